@@ -19,7 +19,19 @@ const incarnationForm = /^[0-9a-f]{16}$/;
 
 /** `89abcdef01234567-2f`: the incarnation, then the counter in hexadecimal. */
 export function formatRef(ref: Ref): string {
-  return `${ref.incarnation}-${ref.counter.toString(16)}`;
+  return `${ref.incarnation}-${hexOf(ref.counter)}`;
+}
+
+const pairs = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+/** All but the last two digits of the latest counter. The next one mostly has the same, and `toString` takes long. */
+const latest = { high: 0, digits: '' };
+
+function hexOf(counter: number): string {
+  const high = Math.floor(counter / 256);
+  if (!(high > 0)) return counter.toString(16);
+  if (high !== latest.high) Object.assign(latest, { high, digits: high.toString(16) });
+  return `${latest.digits}${pairs[counter % 256]}`;
 }
 
 /** @throws ClusterError `bad_options` for any other text than that of `formatRef`. */

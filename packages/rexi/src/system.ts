@@ -17,9 +17,12 @@ export interface SystemTimers {
  * The timers at the time when this module was loaded. If a test replaces the global ones later, heartbeats and timeouts
  * of a cluster continue.
  */
-const { setTimeout, clearTimeout, setImmediate, setInterval, queueMicrotask } = globalThis;
+const { setTimeout, clearTimeout, setImmediate, setInterval } = globalThis;
 const now = performance.now.bind(performance);
 const date = Date.now.bind(Date);
+
+/** A reaction to it costs a fraction of `queueMicrotask`, which makes an async resource. */
+const settled = Promise.resolve();
 
 /** The longest timer that Node supports, in ms. It fires longer ones after 1 ms. */
 const longest = 2 ** 31 - 1;
@@ -38,7 +41,7 @@ export function clockOf(timers: SystemTimers): Clock {
       return { cancel: () => timers.clearTimeout(timer) };
     },
     soon: (run) => timers.setImmediate(run),
-    next: (run) => queueMicrotask(run),
+    next: (run) => void settled.then(run),
     // The calendar goes on while the machine sleeps. Somebody may also set it.
     slept: () => timers.date() - timers.now(),
   };

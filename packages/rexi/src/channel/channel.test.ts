@@ -109,14 +109,16 @@ describe('A channel', () => {
   it('sends a heartbeat at each interval, from the first turn on', () => {
     const { clock, link } = talk();
     clock.advance(3_000);
-    const beats = link.sent.map((frame) => readFrame(frame).pieces[0]?.bytes).map(hex);
+    const beats = link.sent.map((frame) => readFrame(frame).pieces[0]?.content.unread).map(hex);
     expect(beats).toEqual([10_000, 11_000, 12_000, 13_000].map((stamp) => `18${stamp.toString(16).padStart(12, '0')}`));
   });
 });
 
 /** When the heartbeats were sent, by the stamps in them. */
 function beats({ link }: Talk): number[] {
-  const messages = link.sent.flatMap((frame) => readFrame(frame).pieces.map(({ bytes }) => hex(bytes)));
+  const messages = link.sent.flatMap((frame) =>
+    readFrame(frame).pieces.map(({ content: { unread: bytes } }) => hex(bytes)),
+  );
   const heartbeats = messages.filter((text) => /^18/.test(text));
   return heartbeats.map((text) => Number.parseInt(text.slice(2), 16));
 }

@@ -2,7 +2,7 @@ import { chance } from '#chance';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
 import { ProtocolError } from '../errors.ts';
-import { checkRole, encodeMessage, trafficOf, maySkip, readMessage, understands } from '../message/codec.ts';
+import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../message/codec.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import type { Clock, Link, LinkEnd, Peer, Timer } from '../seams.ts';
@@ -211,9 +211,11 @@ export class Channel {
   send(message: Message, atHandOver?: () => Message, sent?: () => void): void {
     if (this.#closing || this.#ended) return;
     const { supports } = this.peer;
-    if (!understands(supports, message.type)) {
-      if (maySkip(message.type)) return;
-      throw tooOld(this.peer, `does not know "${message.type}"`);
+    const { type } = message;
+    const { lane, needs } = layoutOf(type);
+    if (needs !== undefined && !supports(needs)) {
+      if (maySkip(type)) return;
+      throw tooOld(this.peer, `does not know "${type}"`);
     }
     const parts = encodeMessage(message, supports);
     const again =
@@ -222,9 +224,9 @@ export class Channel {
         const latest = atHandOver();
         return latest === message ? parts : encodeMessage(latest, supports);
       });
-    const isBorrowed = message.type === 'rows';
-    this.#outbox.push(trafficOf(message.type), parts, { atHandOver: again, sent, flow: flowOf(message), isBorrowed });
-    if (this.#controlWaiting > this.#constants.controlQueue) {
+    const isBorrowed = type === 'rows';
+    this.#outbox.push(lane, parts, { atHandOver: again, sent, flow: flowOf(message), isBorrowed });
+    if (lane === 'control' && this.#controlWaiting > this.#constants.controlQueue) {
       this.#cut(CloseCode.overflow, 'the control queue is full, because the peer does not read');
       return;
     }
@@ -298,8 +300,8 @@ export class Channel {
     const isSmall = bytes.length < smallFrame;
     try {
       for (const message of this.#inbox.take(isBorrowed && isSmall ? Buffer.from(bytes) : bytes)) {
-        const isOwn = !isBorrowed || isSmall || message[0] === layouts.rows.tag;
-        const known = readMessage(isOwn ? message : Buffer.from(message));
+        const isOwn = !isBorrowed || isSmall || message.bytes[message.at] === layouts.rows.tag;
+        const known = readMessage(isOwn ? message : Buffer.from(message.unread));
         if (known !== undefined) this.#take(known);
         if (this.#closing) return;
       }
@@ -367,9 +369,12 @@ export class Channel {
     const link = this.#link;
     if (link === undefined) return;
     if (this.#outbox.inFlight === 0) this.#readAt = this.#clock.now();
+    let frames = 0;
     for (let frame = this.#next(); frame !== undefined && !this.#ended; frame = this.#next()) {
       for (const part of frame) this.#handedOver += part.length;
-      link.send(frame);
+      frames += 1;
+      if (frames === 1 && this.#empty && link.sendNow !== undefined) link.sendNow([frame]);
+      else link.send(frame);
     }
     if (this.#outbox.controlFrames > this.#constants.controlFrames)
       return this.#cut(CloseCode.overflow, 'too many control frames are not acked');
@@ -377,7 +382,7 @@ export class Channel {
     const drained = this.#isFull && low;
     this.#isFull = !low; // This comes first, because a producer may fill the queue again.
     if (drained) this.#handler.drained?.();
-    if (this.#empty) for (const told of this.#flushers.splice(0)) told();
+    if (this.#flushers.length > 0 && this.#empty) for (const told of this.#flushers.splice(0)) told();
   }
 
   #next(): Uint8Array[] | undefined {

@@ -21,15 +21,15 @@ class Line {
   push(flow: number, size: number, count = 1): void {
     for (let i = 0; i < count; i += 1) {
       this.#number += 1;
-      this.#queue.push(flow, { flow, number: this.#number, size, next: undefined });
+      this.#queue.push({ flow, number: this.#number, size, next: undefined });
     }
   }
 
   next(): Item | undefined {
     const item = this.#queue.peek();
     if (item === undefined) return undefined;
-    this.#queue.spend(item.flow, item.size);
-    this.#queue.drop(item.flow);
+    this.#queue.spend(item, item.size);
+    this.#queue.drop(item);
     return item;
   }
 
@@ -84,8 +84,25 @@ describe('A fair queue', () => {
     line.push(2, 10, 1);
     expect(line.remove(1, ({ number }) => number > 1).map(({ number }) => number)).toEqual([2, 3, 4]);
     line.push(1, 10);
-    expect(line.take().map(({ number }) => number)).toEqual([1, 6, 5]);
+    expect(line.take().map(({ number }) => number)).toEqual([1, 5, 6]);
     expect(line.remove(7, () => true)).toEqual([]);
+  });
+
+  it('lets what arrives at an empty queue share one turn, and no more', () => {
+    const line = new Line(100);
+    line.push(1, 30, 10);
+    line.push(2, 10);
+    // Three entries share the turn, and four more are the first turn of their flow.
+    expect(flows(line.take(8))).toEqual([1, 1, 1, 1, 1, 1, 1, 2]);
+  });
+
+  it('removes entries of one flow from the shared turn and from behind it', () => {
+    const line = new Line(100);
+    line.push(1, 40);
+    line.push(2, 40);
+    line.push(1, 40, 2);
+    expect(line.remove(1, () => true).map(({ number }) => number)).toEqual([1, 3, 4]);
+    expect(flows(line.take())).toEqual([2]);
   });
 
   it('serves everything once, and each flow in order', () => {

@@ -3,6 +3,10 @@ import { Queue } from './queue.ts';
 
 /** What waits in a fair queue. It belongs to one flow. */
 export interface Entry<T> {
+  /** The key of its flow. */
+  readonly flow: number;
+  /** In bytes. */
+  readonly size: number;
   /** The entry behind it, in the same flow. */
   next: T | undefined;
 }
@@ -28,6 +32,8 @@ export const fairness = {
  * Serves flows in turns of so many bytes. Within a flow, the order stays. A flow that has just begun has its first turn
  * before all others, so something small never waits for what is large, whatever its number (deficit round robin with
  * two lists, as in RFC 8290).
+ *
+ * What arrives while no flow waits shares one turn, in the order of arrival. So the many small replies of a quick link need no flow each.
  */
 export class FairQueue<T extends Entry<T>> {
   /** Bytes that each flow may send in its turn. */
@@ -35,21 +41,28 @@ export class FairQueue<T extends Entry<T>> {
   readonly #flows: TurnoverMap<number, Flow<T>> = new TurnoverMap();
   readonly #fresh: Queue<Flow<T>> = new Queue();
   readonly #busy: Queue<Flow<T>> = new Queue();
+  /** The shared turn. Its credit is spent when entries arrive. */
+  readonly #shared: Flow<T>;
 
   constructor(turn: number) {
     this.turn = turn;
+    this.#shared = { key: 0, first: undefined, last: undefined, credit: turn };
   }
 
-  push(key: number, entry: T): void {
-    const flow = this.#flows.get(fairness.flowOf(key));
-    if (flow === undefined) return this.#open(fairness.flowOf(key), entry);
-    if (flow.last === undefined) flow.first = entry;
-    else flow.last.next = entry;
-    flow.last = entry;
+  push(entry: T): void {
+    const shared = this.#shared;
+    if (shared.first === undefined) shared.credit = this.turn;
+    if (this.#flows.size === 0 && entry.size <= shared.credit) {
+      shared.credit -= entry.size;
+      return append(shared, entry);
+    }
+    const key = fairness.flowOf(entry.flow);
+    append(this.#flows.get(key) ?? this.#open(key), entry);
   }
 
   /** The entry whose turn it is. */
   peek(): T | undefined {
+    if (this.#shared.first !== undefined) return this.#shared.first;
     for (;;) {
       const list = this.#fresh.length > 0 ? this.#fresh : this.#busy;
       const flow = list.peek();
@@ -66,39 +79,56 @@ export class FairQueue<T extends Entry<T>> {
     }
   }
 
-  /** So many bytes of the flow have left. */
-  spend(key: number, bytes: number): void {
-    const flow = this.#flows.get(fairness.flowOf(key));
-    if (flow !== undefined) flow.credit -= bytes;
+  /** So many bytes of the first entry of a flow have left. */
+  spend(entry: T, bytes: number): void {
+    const flow = this.#flowOf(entry);
+    if (flow !== undefined && flow !== this.#shared) flow.credit -= bytes;
   }
 
-  /** Removes the first entry of the flow. */
-  drop(key: number): void {
-    const flow = this.#flows.get(fairness.flowOf(key));
+  /** Removes the first entry of a flow. */
+  drop(entry: T): void {
+    const flow = this.#flowOf(entry);
     if (flow === undefined) return;
-    flow.first = flow.first?.next;
+    flow.first = entry.next;
     if (flow.first === undefined) flow.last = undefined;
   }
 
   /** Removes the entries of the flow that match. */
   remove(key: number, matches: (entry: T) => boolean): T[] {
+    const isMeant = (entry: T): boolean => entry.flow === key && matches(entry);
     const flow = this.#flows.get(fairness.flowOf(key));
-    const removed: T[] = [];
-    let entry = flow?.first;
-    if (flow !== undefined) flow.first = flow.last = undefined;
-    while (entry !== undefined) {
-      const { next } = entry;
-      entry.next = undefined;
-      if (matches(entry)) removed.push(entry);
-      else this.push(key, entry);
-      entry = next;
-    }
-    return removed;
+    return [...takeOut(this.#shared, isMeant), ...(flow === undefined ? [] : takeOut(flow, isMeant))];
   }
 
-  #open(key: number, entry: T): void {
-    const flow = { key, first: entry, last: entry, credit: this.turn };
+  #flowOf(first: T): Flow<T> | undefined {
+    return first === this.#shared.first ? this.#shared : this.#flows.get(fairness.flowOf(first.flow));
+  }
+
+  #open(key: number): Flow<T> {
+    const flow = { key, first: undefined, last: undefined, credit: this.turn };
     this.#flows.set(key, flow);
     (fairness.favoursFresh ? this.#fresh : this.#busy).push(flow);
+    return flow;
   }
+}
+
+function append<T extends Entry<T>>(flow: Flow<T>, entry: T): void {
+  if (flow.last === undefined) flow.first = entry;
+  else flow.last.next = entry;
+  flow.last = entry;
+}
+
+/** Removes and returns the entries that match. */
+function takeOut<T extends Entry<T>>(flow: Flow<T>, matches: (entry: T) => boolean): T[] {
+  const removed: T[] = [];
+  let entry = flow.first;
+  flow.first = flow.last = undefined;
+  while (entry !== undefined) {
+    const { next } = entry;
+    entry.next = undefined;
+    if (matches(entry)) removed.push(entry);
+    else append(flow, entry);
+    entry = next;
+  }
+  return removed;
 }

@@ -5,7 +5,8 @@ import type { Message } from '../message/message.ts';
  * one, because a worker expects casts in the order of their counters.
  */
 export function flowOf(message: Message): number {
-  if (message.type === 'request') return 0;
+  if (message.type === 'reply') return message.counter;
+  if (message.type === 'cast' || message.type === 'request') return 0;
   if ('counter' in message) return message.counter;
   return 'id' in message ? -message.id : 0;
 }

@@ -9,7 +9,7 @@ const KiB = 1024;
 function contents(outbox: Outbox): Buffer[] {
   const all: Buffer[] = [];
   for (let frame = outbox.next(); frame !== undefined; frame = outbox.next())
-    all.push(Buffer.concat(readFrame(Buffer.concat(frame)).pieces.map(({ bytes }) => bytes)));
+    all.push(Buffer.concat(readFrame(Buffer.concat(frame)).pieces.map(({ content: { unread: bytes } }) => bytes)));
   return all;
 }
 

@@ -1,5 +1,6 @@
 import { CloseCode } from '../close-code.ts';
 import { ProtocolError } from '../errors.ts';
+import { Reader } from '../message/layout.ts';
 import type { Traffic } from '../message/layouts.ts';
 
 /**
@@ -25,7 +26,8 @@ const askBit = 128;
 export interface Piece {
   readonly first: boolean;
   readonly last: boolean;
-  readonly bytes: Uint8Array;
+  /** Where it is in the frame. A view of its own would cost as much as reading a small message. */
+  readonly content: Reader;
 }
 
 export interface Frame {
@@ -44,16 +46,14 @@ export function writeFrameHead(traffic: Traffic, number: number, lane = 0, asks 
   return head;
 }
 
-export function writePieceHead(flags: number, length: number): Buffer {
-  const head = Buffer.allocUnsafe(pieceHead);
-  head[0] = flags;
-  head.writeUInt32BE(length, 1);
-  return head;
+export function writePieceHead(bytes: Buffer, at: number, flags: number, length: number): void {
+  bytes[at] = flags;
+  bytes.writeUInt32BE(length, at + 1);
 }
 
 /** @throws ProtocolError `badFrame` for anything other than a complete frame with at least one piece. */
 export function readFrame(data: Uint8Array): Frame {
-  const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  const bytes = Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   if (bytes.length < frameHead + pieceHead) throw badFrame(`is only ${bytes.length} bytes long`);
   const kind = bytes[0] ?? 0;
   const traffic = (kind & bodyBit) === 0 ? 'control' : 'body';
@@ -63,7 +63,7 @@ export function readFrame(data: Uint8Array): Frame {
   for (let at = frameHead; at < bytes.length;) {
     const piece = readPiece(bytes, at);
     pieces.push(piece);
-    at += pieceHead + piece.bytes.length;
+    at = piece.content.end;
     if (!piece.last && at < bytes.length) throw badFrame('continues after the piece of an unfinished message');
   }
   return { traffic, lane, asks: kind >= askBit, number: bytes.readUIntBE(1, 6), pieces };
@@ -81,7 +81,7 @@ function readPiece(bytes: Buffer, at: number): Piece {
   return {
     first: (flags & firstPiece) !== 0,
     last: (flags & lastPiece) !== 0,
-    bytes: bytes.subarray(start, start + length),
+    content: new Reader(bytes, start, start + length),
   };
 }
 

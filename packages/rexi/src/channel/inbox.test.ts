@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { CloseCode } from '../close-code.ts';
 import { constants } from '../constants.ts';
+import type { Reader } from '../message/layout.ts';
 import { Inbox } from './inbox.ts';
 import { frameOf, rawFrame } from './testing/scripted-link.ts';
 
 const KiB = 1024;
 const [whole, first, middle, last] = [3, 1, 0, 2];
 const bytes = (text: string): Buffer => Buffer.from(text);
-const texts = (messages: readonly Uint8Array[]): string[] => messages.map((message) => Buffer.from(message).toString());
+const texts = (messages: readonly Reader[]): string[] => messages.map(({ unread }) => unread.toString());
 const refused = (closeCode: number): unknown => expect.objectContaining({ code: 'protocol_error', closeCode });
 
 describe('rule 13: an invalid frame is rejected with badFrame', () => {

@@ -1,5 +1,6 @@
 import type { Constants } from '../constants.ts';
 import { defaults } from '../constants.ts';
+import { Reader } from '../message/layout.ts';
 import type { Traffic } from '../message/layouts.ts';
 import { Assembly } from './assembly.ts';
 import type { Frame, Piece } from './frame.ts';
@@ -26,7 +27,7 @@ export class Inbox {
    * Returns the messages that this frame completes.
    * @throws ProtocolError `badFrame` or `tooLarge`. The link is then unusable.
    */
-  take(bytes: Uint8Array): Uint8Array[] {
+  take(bytes: Uint8Array): Reader[] {
     // The limit does not depend on the frames that this side sends: a node with smaller frames still accepts larger
     // ones.
     const largest = Math.max(defaults.frame, this.#constants.frame);
@@ -35,7 +36,7 @@ export class Inbox {
     if (frame.number !== this.#number + 1) throw badFrame(`has the number ${frame.number} after ${this.#number}`);
     this.#number = frame.number;
     if (frame.traffic === 'body') this.#unackedBytes += bytes.length;
-    const messages: Uint8Array[] = [];
+    const messages: Reader[] = [];
     this.#isAsked ||= frame.asks;
     for (const piece of frame.pieces) {
       const message = this.#add(frame, piece);
@@ -68,26 +69,26 @@ export class Inbox {
     this.#isAsked = false;
   }
 
-  #add({ traffic, lane }: Frame, piece: Piece): Uint8Array | undefined {
+  #add({ traffic, lane }: Frame, { first, last, content }: Piece): Reader | undefined {
     const all = (this.#unfinished[lane] ??= { control: undefined, body: undefined });
     const unfinished = all[traffic];
-    if (piece.first !== (unfinished === undefined)) {
-      throw badFrame(piece.first ? 'starts a message inside another one' : 'continues a message that was not started');
+    if (first !== (unfinished === undefined)) {
+      throw badFrame(first ? 'starts a message inside another one' : 'continues a message that was not started');
     }
-    const size = (unfinished?.size ?? 0) + piece.bytes.length;
+    const size = (unfinished?.size ?? 0) + content.left;
     if (size > this.#constants.message) throw tooLarge(`a message of more than ${this.#constants.message} bytes`);
-    if (unfinished === undefined && piece.last) return piece.bytes;
-    this.#unfinishedBytes += piece.bytes.length;
+    if (unfinished === undefined && last) return content;
+    this.#unfinishedBytes += content.left;
     if (this.#unfinishedBytes > Math.max(this.#constants.bodyQueue, 2 * this.#constants.message))
       throw tooLarge(`unfinished messages of ${this.#unfinishedBytes} bytes`);
     if (unfinished === undefined) {
-      all[traffic] = new Assembly(piece.bytes);
+      all[traffic] = new Assembly(content.unread);
       return undefined;
     }
-    unfinished.add(piece.bytes);
-    if (!piece.last) return undefined;
+    unfinished.add(content.unread);
+    if (!last) return undefined;
     all[traffic] = undefined;
     this.#unfinishedBytes -= size;
-    return unfinished.bytes;
+    return new Reader(unfinished.bytes);
   }
 }

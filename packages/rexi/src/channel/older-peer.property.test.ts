@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { firstBuild, ownBuild } from '../capabilities.ts';
 import { peerOf } from '../peer-of.ts';
 import { constants } from '../constants.ts';
-import { Codec, maySkip, understands, type Layouts } from '../message/codec.ts';
+import { Codec, layoutOf, maySkip, type Layouts } from '../message/codec.ts';
 import { layouts, type Layout } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { anyMessage } from '../message/testing/spoken.ts';
@@ -22,7 +22,6 @@ const first: Layouts = Object.fromEntries(
   }),
 );
 const reader = new Codec(first);
-const nothing = (): boolean => false;
 
 function conversation(link: ScriptedLink) {
   const clock = virtualClock();
@@ -34,12 +33,14 @@ function conversation(link: ScriptedLink) {
 function readBy(codec: Codec, { sent }: ScriptedLink): Message[] {
   const inbox = new Inbox(constants());
   return sent.flatMap((frame) =>
-    inbox.take(frame).map((bytes) => {
+    inbox.take(frame).map(({ unread: bytes }) => {
       expect(bytes[0], 'there are no added fields').not.toBe(0);
       return codec.decode(bytes) as Message;
     }),
   );
 }
+
+const isReleased = (type: Message['type']): boolean => layoutOf(type).needs === undefined;
 
 describe('A peer of the first release', () => {
   it('gets nothing that it does not know', () => {
@@ -47,11 +48,11 @@ describe('A peer of the first release', () => {
       fc.property(fc.array(anyMessage, { maxLength: 20 }), (messages) => {
         const link = new ScriptedLink('worker', firstBuild);
         const { clock, channel } = conversation(link);
-        const known = messages.filter(({ type }) => understands(nothing, type) || maySkip(type));
+        const known = messages.filter(({ type }) => isReleased(type) || maySkip(type));
         for (const message of known) channel.send(message);
         clock.runSoon();
         const said = readBy(reader, link).filter(({ type }) => type !== 'heartbeat');
-        const expected = known.filter(({ type }) => understands(nothing, type) && type !== 'heartbeat');
+        const expected = known.filter(({ type }) => isReleased(type) && type !== 'heartbeat');
         expect(said.map(({ type }) => type).sort()).toEqual(expected.map(({ type }) => type).sort());
       }),
       { numRuns: 300, interruptAfterTimeLimit: 4_000 },

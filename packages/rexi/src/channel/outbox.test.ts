@@ -29,7 +29,12 @@ describe('frames', () => {
     for (const text of ['a', 'b', 'c']) outbox.push('body', [Buffer.from(text)]);
     outbox.push('control', [Buffer.from('k')]);
     const frames = all(outbox).map(readFrame);
-    expect(frames.map(({ traffic: lane, pieces }) => [lane, pieces.map(({ bytes }) => bytes.toString())])).toEqual([
+    expect(
+      frames.map(({ traffic: lane, pieces }) => [
+        lane,
+        pieces.map(({ content: { unread: bytes } }) => bytes.toString()),
+      ]),
+    ).toEqual([
       ['control', ['k']],
       ['body', ['a', 'b', 'c']],
     ]);
@@ -58,7 +63,9 @@ describe('frames', () => {
     const outbox = new Outbox(constants());
     for (let i = 0; i < 10_000; i++) outbox.push('control', [Buffer.of(i & 255)]);
     expect(outbox.waiting('control')).toBe(10_000);
-    const sent = all(outbox).flatMap((frame) => readFrame(frame).pieces.map(({ bytes }) => bytes[0]));
+    const sent = all(outbox).flatMap((frame) =>
+      readFrame(frame).pieces.map(({ content: { unread: bytes } }) => bytes[0]),
+    );
     expect(sent).toEqual(Array.from({ length: 10_000 }, (_, i) => i & 255));
     expect(outbox.waiting('control')).toBe(0);
   });
@@ -68,7 +75,9 @@ describe('A conversation with larger frames', () => {
   it('uses them for large messages, and never splits a message that fits into one', () => {
     const outbox = new Outbox({ ...constants({ inFlight: 4 * 2 ** 20 }), frame: 2 ** 20 });
     for (const size of [100, 900_000, 30_000, 30_000, 30_000, 100]) outbox.push('body', [Buffer.alloc(size)]);
-    const frames = all(outbox).map((frame) => readFrame(frame).pieces.map(({ bytes }) => bytes.length));
+    const frames = all(outbox).map((frame) =>
+      readFrame(frame).pieces.map(({ content: { unread: bytes } }) => bytes.length),
+    );
     expect(frames).toEqual([[100], [900_000], [30_000, 30_000], [30_000, 100]]);
   });
 });

@@ -7,6 +7,7 @@ import { FrameMemory } from './frame-memory.ts';
 import { frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';
 import { InFlightLimit } from './in-flight.ts';
 import { cut, sizeOf, type Pending } from './pending.ts';
+import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
 
 /** A frame that holds one byte of a message. */
@@ -160,7 +161,7 @@ export class Outbox {
       next: undefined,
     };
     if (traffic === 'control') this.#control.push(message);
-    else this.#body.push(flow, message);
+    else this.#body.push(message);
     this.#waiting[traffic] += size;
   }
 
@@ -301,7 +302,7 @@ export class Outbox {
   }
 
   #fillControl(max: number, now: number): Uint8Array[] {
-    const pieces: Uint8Array[] = [];
+    const pieces = new PieceWriter();
     let used = frameHead;
     for (let next = this.#control.peek(); next !== undefined; next = this.#control.peek()) {
       if (max - used <= pieceHead || (used > frameHead && this.#fitsBetterAlone(next, used, max))) break;
@@ -310,11 +311,11 @@ export class Outbox {
       this.#control.drop();
       next.whenSent?.();
     }
-    return this.#handOver({ traffic: 'control', lane: 0, size: used, pieces, memory: nothing }, now);
+    return this.#handOver({ traffic: 'control', lane: 0, size: used, pieces: pieces.finish(), memory: nothing }, now);
   }
 
   #fillBody(max: number, now: number): Uint8Array[] {
-    const pieces: Uint8Array[] = [];
+    const pieces = new PieceWriter();
     let used = frameHead;
     let lane: number | undefined;
     let memory = nothing;
@@ -324,17 +325,17 @@ export class Outbox {
       if (max - used <= pieceHead || (used > frameHead && this.#fitsBetterAlone(next, used, max))) break;
       const length = this.#cut('body', next, max - used, pieces);
       used += length;
-      this.#body.spend(next.flow, length);
+      this.#body.spend(next, length);
       if (next.sent < next.size) {
         this.#keepOpen(next, lane);
         break;
       }
-      this.#body.drop(next.flow);
+      this.#body.drop(next);
       this.#closeLane(next);
       if (next.memory !== undefined) memory = [...memory, next.memory];
       next.whenSent?.();
     }
-    return this.#handOver({ traffic: 'body', lane: lane ?? 0, size: used, pieces, memory }, now);
+    return this.#handOver({ traffic: 'body', lane: lane ?? 0, size: used, pieces: pieces.finish(), memory }, now);
   }
 
   /** The body message whose turn it is. The oldest open one if no more can be under way in pieces. */
@@ -368,7 +369,7 @@ export class Outbox {
   }
 
   /** Moves as much of a message into the frame as fits. Returns the number of bytes, with its head. */
-  #cut(traffic: Traffic, message: Pending, room: number, pieces: Uint8Array[]): number {
+  #cut(traffic: Traffic, message: Pending, room: number, pieces: PieceWriter): number {
     const length = cut(message, room - pieceHead, pieces);
     this.#waiting[traffic] -= length;
     return pieceHead + length;

@@ -1,28 +1,26 @@
 import type { Entry } from './fair-queue.ts';
-import { firstPiece, lastPiece, writePieceHead } from './frame.ts';
+import { firstPiece, lastPiece } from './frame.ts';
+import type { PieceWriter } from './piece-writer.ts';
 
 /** A message that is being split into frames. */
 export interface Pending extends Entry<Pending> {
   parts: readonly Uint8Array[];
   /** A copy of its own, if it was borrowed. */
   readonly memory: Buffer | undefined;
-  readonly size: number;
   sent: number;
   readonly atHandOver: (() => readonly Uint8Array[]) | undefined;
   readonly whenSent: (() => void) | undefined;
-  /** Its place in the order of body messages. */
-  readonly flow: number;
   /** Where its other pieces are, once it is under way in pieces. */
   lane: number | undefined;
 }
 
 /** Moves as much of a message into the frame as fits. Returns the number of bytes. */
-export function cut(message: Pending, room: number, frame: Uint8Array[]): number {
+export function cut(message: Pending, room: number, frame: PieceWriter): number {
   if (message.sent === 0 && message.atHandOver !== undefined) message.parts = checkSize(message, message.atHandOver());
-  const length = Math.min(message.size - message.sent, room);
-  const first = message.sent === 0 ? firstPiece : 0;
-  const last = message.sent + length === message.size ? lastPiece : 0;
-  frame.push(writePieceHead(first | last, length), ...slice(message.parts, message.sent, length));
+  const { parts, size, sent } = message;
+  const length = Math.min(size - sent, room);
+  frame.begin((sent === 0 ? firstPiece : 0) | (sent + length === size ? lastPiece : 0), length);
+  for (const part of length === size ? parts : slice(parts, sent, length)) frame.add(part);
   message.sent += length;
   return length;
 }
@@ -51,5 +49,7 @@ function slice(parts: readonly Uint8Array[], start: number, length: number): Uin
 }
 
 export function sizeOf(parts: readonly Uint8Array[]): number {
-  return parts.reduce((sum, part) => sum + part.length, 0);
+  let size = 0;
+  for (const part of parts) size += part.length;
+  return size;
 }

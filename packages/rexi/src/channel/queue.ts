@@ -26,7 +26,7 @@ export class Queue<T> {
   drop(): void {
     this.#items[this.#head] = undefined; // The item may hold megabytes, and its slot is not compacted at once.
     this.#head += 1;
-    if (this.#head === this.#items.length || this.#head > 4096) {
+    if (this.#head > 4096 || (this.#head > 16 && this.#head === this.#items.length)) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
     }

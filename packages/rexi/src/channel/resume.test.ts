@@ -36,7 +36,7 @@ function talk(table: Parameters<typeof constants>[0] = {}): {
 const framesOf = ({ sent }: ScriptedLink): string[] =>
   sent.map((frame) => {
     const { number, traffic: lane, pieces } = readFrame(frame);
-    return `${number} ${lane} ${pieces.map(({ bytes }) => bytes[0]).join(' ')}`;
+    return `${number} ${lane} ${pieces.map(({ content: { unread: bytes } }) => bytes[0]).join(' ')}`;
   });
 
 describe('A channel that survives its link', () => {

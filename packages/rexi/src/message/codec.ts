@@ -2,6 +2,8 @@ import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import { ProtocolError } from '../errors.ts';
 import type { Role } from '../seams.ts';
+import type { Form, Forms } from './frequent.ts';
+import { frequent } from './frequent.ts';
 import type { AddedField, Field } from './layout.ts';
 import { malformed, Reader, u32, u8, Writer } from './layout.ts';
 import type { Traffic, Layout } from './layouts.ts';
@@ -17,9 +19,7 @@ export type Layouts = Readonly<Record<string, Layout>>;
 interface Entry {
   readonly type: MessageType;
   readonly layout: Layout;
-  /** The names and fields of the first release, in order. */
-  readonly names: readonly string[];
-  readonly fields: readonly Field<unknown>[];
+  readonly form: Form;
   readonly added: readonly (readonly [name: string, field: AddedField<unknown>])[];
 }
 
@@ -39,8 +39,9 @@ export class Codec {
   readonly #byType: ReadonlyMap<string, Entry>;
   readonly #byTag: readonly (Entry | undefined)[];
 
-  constructor(table: Layouts) {
-    const entries = Object.entries(table).map(([type, layout]) => entryFor(type as MessageType, layout));
+  /** `forms`: faster ways to write and read some of these layouts. */
+  constructor(table: Layouts, forms: Forms = {}) {
+    const entries = Object.entries(table).map(([type, layout]) => entryFor(type as MessageType, layout, forms));
     this.#byType = new Map(entries.map((entry) => [entry.type, entry]));
     const byTag: (Entry | undefined)[] = [];
     for (const entry of entries) byTag[entry.layout.tag] = entry;
@@ -51,22 +52,23 @@ export class Codec {
    * Returns the message's fields, then its payload without copying. Added fields that the receiver supports come first.
    */
   encode(message: Message, supports: Supports = nothing): Uint8Array[] {
-    const { layout, names, fields, added } = this.entry(message.type);
+    const { layout, form, added } = this.entry(message.type);
     const front = added.length === 0 ? undefined : encodeAdded(message, added, supports);
     writer.reset();
     u8.write(writer, layout.tag);
-    for (let i = 0; i < fields.length; i++) fields[i]!.write(writer, message[names[i] as keyof Message]);
+    form.write(writer, message);
     const parts = writer.finish();
+    if (front === undefined) return parts;
     const [head = Buffer.of(), ...payload] = parts;
-    return front === undefined ? parts : [Buffer.concat([front, head]), ...payload];
+    return [Buffer.concat([front, head]), ...payload];
   }
 
   /**
    * Returns undefined for an unknown message that may be skipped.
    * @throws ProtocolError `badMessage` for any other unknown tag, an invalid field, or bytes left over.
    */
-  decode(bytes: Uint8Array): Message | undefined {
-    const reader = new Reader(bytes);
+  decode(bytes: Uint8Array | Reader): Message | undefined {
+    const reader = bytes instanceof Reader ? bytes : new Reader(bytes);
     const first = u8.read(reader);
     const front = first === addedTag ? readAdded(reader) : undefined;
     const tag = front === undefined ? first : u8.read(reader);
@@ -75,12 +77,10 @@ export class Codec {
       if (isSkippable(tag)) return undefined;
       throw malformed(`has the unknown tag ${tag}`);
     }
-    const { type, names, fields } = entry;
-    const message: Record<string, unknown> = { type };
-    for (let i = 0; i < fields.length; i++) message[names[i]!] = fields[i]!.read(reader);
+    const message = entry.form.read(reader);
     if (reader.left > 0) throw malformed(`has ${reader.left} bytes too many`);
     if (front !== undefined) decodeAdded(message, entry.added, front);
-    return message as unknown as Message;
+    return message;
   }
 
   entry(type: MessageType): Entry {
@@ -90,18 +90,32 @@ export class Codec {
   }
 }
 
-function entryFor(type: MessageType, layout: Layout): Entry {
+function entryFor(type: MessageType, layout: Layout, forms: Forms): Entry {
   const all: [string, Field<unknown>][] = Object.entries(layout.fields);
   const isAdded = (field: Field<unknown>): field is AddedField<unknown> => 'needs' in field;
   const first = all.filter(([, field]) => !isAdded(field));
   return {
     type,
     layout,
-    names: first.map(([name]) => name),
-    fields: first.map(([, field]) => field),
+    form: (forms[type] as Form | undefined) ?? formOf(type, first),
     added: all
       .flatMap(([name, field]) => (isAdded(field) ? [[name, field] as const] : []))
       .toSorted(([, one], [, other]) => one.number - other.number),
+  };
+}
+
+function formOf(type: MessageType, all: readonly (readonly [name: string, field: Field<unknown>])[]): Form {
+  const names = all.map(([name]) => name);
+  const fields = all.map(([, field]) => field);
+  return {
+    write(to, message) {
+      for (let i = 0; i < fields.length; i++) fields[i]!.write(to, message[names[i] as keyof Message]);
+    },
+    read(reader) {
+      const message: Record<string, unknown> = { type };
+      for (let i = 0; i < fields.length; i++) message[names[i]!] = fields[i]!.read(reader);
+      return message as unknown as Message;
+    },
   };
 }
 
@@ -138,21 +152,17 @@ function readAdded(reader: Reader): ReadonlyMap<number, Uint8Array> {
 }
 
 /** Skips fields that this build does not know. */
-function decodeAdded(
-  message: Record<string, unknown>,
-  added: Entry['added'],
-  front: ReadonlyMap<number, Uint8Array>,
-): void {
+function decodeAdded(message: Message, added: Entry['added'], front: ReadonlyMap<number, Uint8Array>): void {
   for (const [name, { number, field }] of added) {
     const bytes = front.get(number);
     if (bytes === undefined) continue;
     const reader = new Reader(bytes);
-    message[name] = field.read(reader);
+    Object.assign(message, { [name]: field.read(reader) });
     if (reader.left > 0) throw malformed(`has ${reader.left} bytes too many in "${name}"`);
   }
 }
 
-const codec = new Codec(layouts);
+const codec = new Codec(layouts, frequent);
 
 /** Encodes a message. Added fields are left out unless the receiver supports them. */
 export function encodeMessage(message: Message, supports?: Supports): Uint8Array[] {
@@ -163,12 +173,12 @@ export function encodeMessage(message: Message, supports?: Supports): Uint8Array
  * Decodes a message from a peer. Undefined: an optional message of a later build.
  * @throws ProtocolError `badMessage` for anything else that this build does not know.
  */
-export function readMessage(bytes: Uint8Array): Message | undefined {
+export function readMessage(bytes: Uint8Array | Reader): Message | undefined {
   return codec.decode(bytes);
 }
 
 /** Decodes a message that this build must know. @throws ProtocolError `badMessage` for any other. */
-export function decodeMessage(bytes: Uint8Array): Message {
+export function decodeMessage(bytes: Uint8Array | Reader): Message {
   const message = codec.decode(bytes);
   if (message === undefined) throw malformed('this build does not know');
   return message;
@@ -178,10 +188,8 @@ export function trafficOf(type: MessageType): Traffic {
   return codec.entry(type).layout.lane;
 }
 
-/** Whether the peer has announced what this message requires. */
-export function understands(supports: Supports, type: MessageType): boolean {
-  const { needs } = codec.entry(type).layout;
-  return needs === undefined || supports(needs);
+export function layoutOf(type: MessageType): Layout {
+  return codec.entry(type).layout;
 }
 
 /** Whether a peer may skip this message. */

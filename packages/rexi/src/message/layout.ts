@@ -22,6 +22,11 @@ export class Reader {
     return this.end - this.at;
   }
 
+  /** The bytes that were not read yet. */
+  get unread(): Buffer {
+    return this.bytes.subarray(this.at, this.end);
+  }
+
   /** Returns the position of the next `size` bytes and skips them. */
   take(size: number): number {
     const start = this.at;
@@ -204,18 +209,20 @@ function strictText(bytes: Uint8Array): string {
   }
 }
 
+const noBytes = Buffer.alloc(0);
+
 /** Bytes after their length. */
 export const bytes: Field<Uint8Array> = {
   says: 'u32 length, then bytes',
   write(writer, value) {
     u32.write(writer, value.length);
     const at = writer.reserve(value.length);
-    writer.bytes.set(value, at);
+    if (value.length > 0) writer.bytes.set(value, at);
   },
   read(reader) {
     const size = u32.read(reader);
     const start = reader.take(size);
-    return reader.bytes.subarray(start, start + size);
+    return size === 0 ? noBytes : reader.bytes.subarray(start, start + size);
   },
 };
 
@@ -304,7 +311,8 @@ export function list<T>(item: Field<T>, least: number): Field<readonly T[]> {
       const count = u32.read(reader);
       if (count > mostListed) throw malformed(`counts ${count} items, more than ${mostListed}`);
       if (count * least > reader.left) throw malformed(`counts ${count} items, more than it has bytes for`);
-      const items: T[] = [];
+      // Most lists have one item, and a list that grows reserves room for many.
+      const items: T[] = count === 0 ? [] : [item.read(reader)];
       while (items.length < count) items.push(item.read(reader));
       return items;
     },

@@ -37,8 +37,13 @@ export class FrameBuffers {
   /** Returns a frame with its header, in pieces. A piece stays valid until `taken` was called for it. */
   pack(parts: readonly Uint8Array[]): readonly Uint8Array[] {
     const size = sizeOf(parts);
-    const pieces: Uint8Array[] = [];
     let front = headerSize(size, this.#masks);
+    if (size < minSeparate) {
+      const whole = this.#join(parts, front, front + size);
+      writeHeader(whole, size, this.#masks);
+      return [whole];
+    }
+    const pieces: Uint8Array[] = [];
     let small: Uint8Array[] = [];
     let filled = front;
     const put = (): void => {

@@ -3,6 +3,9 @@ import type { Clock } from '../seams.ts';
 /** Maximum time for reading one link per turn of the event loop, in ms. */
 const maxMs = 20;
 
+/** The time counts once so many bytes have arrived. To watch a turn costs a tenth of a small call. */
+const minWatched = 8_192;
+
 /**
  * Limits how long one link is read per turn of the event loop. Node reads a full socket 32 times before it runs timers.
  * While a coordinator casts thousands of jobs, the node's heartbeats would otherwise wait for megabytes of them.
@@ -12,6 +15,8 @@ export class ReadTurn {
   readonly #changed: () => void;
   #began: number | undefined;
   #isOver = false;
+  /** Bytes since the last turn that was watched. */
+  #bytes = 0;
 
   /** `changed` is called when reading must stop, and when it may continue. */
   constructor(clock: Clock, changed: () => void) {
@@ -24,8 +29,10 @@ export class ReadTurn {
     return this.#isOver;
   }
 
-  /** Handles data. Work that it leaves to promises counts with the next data. */
-  handle(run: () => void): void {
+  /** Handles so many bytes. Work that it leaves to promises counts with the next data. */
+  handle(bytes: number, run: () => void): void {
+    this.#bytes += bytes;
+    if (this.#bytes < minWatched) return run();
     this.#began ??= this.#begin();
     run();
     if (this.#isOver || this.#clock.now() - this.#began < maxMs) return;
@@ -36,6 +43,7 @@ export class ReadTurn {
   #begin(): number {
     this.#clock.soon(() => {
       this.#began = undefined;
+      this.#bytes = 0;
       if (!this.#isOver) return;
       this.#isOver = false;
       this.#changed();

@@ -201,7 +201,7 @@ export class UnixLink implements Link {
       this.#socket.cork();
       this.#clock.soon(this.#letGo);
     }
-    this.#turn.handle(() => this.#reader?.read(bytes));
+    this.#turn.handle(bytes.length, () => this.#reader?.read(bytes));
   }
 
   readonly #letGo = (): void => {

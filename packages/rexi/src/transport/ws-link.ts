@@ -100,12 +100,30 @@ export class WsLink implements Link {
   }
 
   send(parts: readonly Uint8Array[]): void {
-    if (this.#end !== undefined || this.#ws.readyState !== WebSocket.OPEN) return;
-    this.#cork.hold();
+    if (this.#isOpen) this.#write(this.#buffers.pack(parts));
+  }
+
+  sendNow(frames: readonly (readonly Uint8Array[])[]): void {
+    if (!this.#isOpen) return;
+    for (const parts of frames) {
+      const pieces = this.#buffers.pack(parts);
+      this.#write(pieces, frames.length === 1 && pieces.length === 1);
+    }
+    this.#cork.release();
+  }
+
+  get #isOpen(): boolean {
+    return this.#end === undefined && this.#ws.readyState === WebSocket.OPEN;
+  }
+
+  /**
+   * Bypasses `ws`, which needs each frame in one piece. `ws` writes its own frames in one call, so frames are never mixed. `isAlone`:
+   * nothing follows that could share its write.
+   */
+  #write(pieces: readonly Uint8Array[], isAlone = false): void {
+    if (!isAlone) this.#cork.hold();
     this.#needsDrain = true;
-    // Bypasses `ws`, which needs each frame in one piece. `ws` writes its own frames in one call, so frames are never
-    // mixed.
-    for (const piece of this.#buffers.pack(parts)) this.#socket.write(piece, this.#written);
+    for (const piece of pieces) this.#socket.write(piece, this.#written);
   }
 
   pause(): void {
@@ -157,12 +175,12 @@ export class WsLink implements Link {
       },
       other: (bytes) => void reads.push(bytes),
     });
-    reads.divert((chunk) => this.#turn.handle(() => reader.read(chunk)));
+    reads.divert((chunk) => this.#turn.handle(chunk.length, () => reader.read(chunk)));
   }
 
   #message(data: Buffer, isBinary: boolean): void {
     if (this.#end !== undefined) return;
-    if (isBinary) this.#turn.handle(() => this.#handler?.frame(data));
+    if (isBinary) this.#turn.handle(data.length, () => this.#handler?.frame(data));
     else this.close(CloseCode.badFrame, 'text frames are not supported');
   }
 

@@ -5,6 +5,8 @@ const lastTag = 36;
 
 /** The tags of messages in a frame that the first release cannot read. */
 export function unknownToFirstBuild(frame: Uint8Array): number[] {
-  const tags = readFrame(frame).pieces.flatMap(({ first, bytes }) => (first ? [...bytes.subarray(0, 1)] : []));
+  const tags = readFrame(frame).pieces.flatMap(({ first, content }) =>
+    first ? [...content.unread.subarray(0, 1)] : [],
+  );
   return tags.filter((tag) => tag === 0 || tag > lastTag);
 }
