@@ -337,7 +337,15 @@ export class Incarnation {
   }
 
   hasUp(names: readonly string[]): boolean {
-    return names.some((name) => this.node(name)?.state === 'up');
+    for (const name of names) if (this.node(name)?.state === 'up') return true;
+    return false;
+  }
+
+  /** Whether each part has a node that is up, and no node would have to be woken. */
+  areUp(parts: readonly { readonly nodes: readonly string[] }[]): boolean {
+    if (this.members.resting > 0) return false;
+    for (const { nodes } of parts) if (!this.hasUp(nodes)) return false;
+    return true;
   }
 
   /**

@@ -82,9 +82,9 @@ export class Operations {
       limit: 1,
       times: this.#hedging.of(job),
     });
-    const [value] = (await request.pull()) ?? [];
+    const values = await request.pull();
     request.end();
-    return value;
+    return values?.[0];
   }
 
   async quorum<Value>(job: string, args: unknown, options: QuorumOptions<Value>): Promise<QuorumResult<Value>> {

@@ -41,7 +41,7 @@ export class NodeSpeeds {
 
   #learn(node: string, measured: number, now: number): void {
     const known = this.#nodes.get(node) ?? this.#add(node);
-    const old = 2 ** ((known.at - now) / halfLife);
+    const old = Math.exp((Math.LN2 * (known.at - now)) / halfLife); // Several times faster than `**`.
     const slower = Math.min(maxLog, Math.max(-maxLog, measured));
     // A new answer replaces what has faded of the old value.
     const share = Math.max(weight, 1 - old);

@@ -21,7 +21,9 @@ export class Standings {
   readonly #nodes: KnownNodes;
   readonly #prefer: readonly Preference[];
   readonly #turn: number;
-  readonly #known: Map<string, NodeStanding | undefined> = new Map();
+  #known: Map<string, NodeStanding | undefined> | undefined;
+  /** Parts that had no choice, by the names of their nodes. Their load counts as soon as another part has one. */
+  #fixed: string[] | undefined;
 
   /** `turn` decides between equal nodes. It changes with each request. */
   constructor(nodes: KnownNodes, prefer: readonly Preference[], turn: number) {
@@ -56,12 +58,21 @@ export class Standings {
   /** Orders the nodes for a part that will be cast to the first one. */
   planned(names: readonly string[], turn?: number): readonly string[] {
     const nodes = this.best(names, turn);
-    const first = this.#of(nodes[0] ?? '');
-    if (first !== undefined) first.load += 1;
+    if (this.#known === undefined) (this.#fixed ??= []).push(nodes[0] ?? '');
+    else this.#count(nodes[0] ?? '');
     return nodes;
   }
 
+  #count(name: string): void {
+    const node = this.#of(name);
+    if (node !== undefined) node.load += 1;
+  }
+
   #of(name: string): NodeStanding | undefined {
+    if (this.#known === undefined) {
+      this.#known = new Map();
+      for (const fixed of this.#fixed ?? []) this.#count(fixed);
+    }
     if (!this.#known.has(name)) this.#known.set(name, this.#read(this.#nodes.find(name)));
     return this.#known.get(name);
   }

@@ -57,6 +57,8 @@ export interface AttemptPlanOptions {
 const besideAnother = /\b(grace|patience|event loop|kill|breach) of \S+-\d+$|, by several jobs together$/;
 
 const none: readonly never[] = [];
+/** Most parts have only this attempt. A list that is spread reserves room for many. */
+const first: readonly number[] = [0];
 
 /**
  * Decides which replicas are asked for one part of a request: pure. It asks one replica, and the next one if the first fails or is not
@@ -90,7 +92,7 @@ export class AttemptPlan {
 
   constructor(options: AttemptPlanOptions) {
     this.#options = options;
-    this.#untried = [...options.nodes];
+    this.#untried = options.nodes.slice();
   }
 
   get chosen(): number | undefined {
@@ -205,7 +207,7 @@ export class AttemptPlan {
     this.#over = true;
     const left = this.#live;
     this.#live = none;
-    return left.map((ordinal) => ({ do: 'cancel', ordinal }));
+    return left.length === 0 ? [] : left.map((ordinal) => ({ do: 'cancel', ordinal }));
   }
 
   /** The chosen attempt is complete. */
@@ -269,12 +271,13 @@ export class AttemptPlan {
     const node = this.#untried.shift();
     if (node === undefined) return [];
     const ordinal = this.#nodes.length;
-    this.#live = [...this.#live, ordinal];
-    this.#nodes = [...this.#nodes, node];
+    this.#live = ordinal === 0 ? first : [...this.#live, ordinal];
+    this.#nodes = ordinal === 0 ? [node] : [...this.#nodes, node];
     const { race, hedged = false, exclusive = false, patient = false } = this.#options;
     const mayBeLate = this.#stream || (hedged && ordinal === 0);
     const more = mayBeLate && !race && !exclusive && !patient && this.#untried.length > 0;
-    return [{ do: 'cast', ordinal, node }, ...(more ? [{ do: 'arm' } as const] : [])];
+    const cast = { do: 'cast', ordinal, node } as const;
+    return more ? [cast, { do: 'arm' }] : [cast];
   }
 
   /** These attempts have not failed. If the chosen one does, their replicas are asked again. */
@@ -287,10 +290,9 @@ export class AttemptPlan {
 
   /** Returns whether the attempt was live. */
   #forget(ordinal: number): boolean {
-    const left = this.#live.filter((other) => other !== ordinal);
-    const was = left.length < this.#live.length;
-    this.#live = left;
-    return was;
+    if (!this.isLive(ordinal)) return false;
+    this.#live = this.#live.length === 1 ? none : this.#live.filter((other) => other !== ordinal);
+    return true;
   }
 
   /** Whether every replica would fail in the same way. An error that a job throws is its answer, unless the job is about a shard. */

@@ -23,6 +23,8 @@ type Wider = (needed: Window | undefined) => Window | undefined;
 
 const nothing = { count: 0, size: 0 };
 const none: Batch[] = [];
+const closed: Window = { rows: 0, bytes: 0 };
+const noWider: Wider = () => undefined;
 
 /** What an attempt knows of the part that it tries. */
 interface TriedPart {
@@ -87,18 +89,23 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   lastBatch: { readonly bytes: Uint8Array; readonly count: number } | undefined;
   /** Whether `lastBatch` is kept. */
   keeps = false;
-  #acked = { rows: 0, bytes: 0 };
+  #acked: Window = closed;
   #ackedAt: number;
-  #window: Window = { rows: 0, bytes: 0 };
+  #window: Window = closed;
   #demand: WindowDemand | undefined;
-  #wider: Wider = () => undefined;
+  #wider: Wider = noWider;
 
-  constructor(options: AttemptOptions<P>, { part, node, ordinal }: Pick<Attempt<P>, 'part' | 'node' | 'ordinal'>) {
+  /** `now`: when it leaves. */
+  constructor(
+    options: AttemptOptions<P>,
+    { part, node, ordinal }: Pick<Attempt<P>, 'part' | 'node' | 'ordinal'>,
+    now: number = options.now(),
+  ) {
     this.#options = options;
     this.part = part;
     this.node = node;
     this.ordinal = ordinal;
-    this.castAt = this.heard = this.#ackedAt = options.now();
+    this.castAt = this.heard = this.#ackedAt = now;
   }
 
   /** The source of its progress and log values. */
@@ -125,14 +132,14 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const rows = batch.single ? [codec.unpack(batch.bytes)] : codec.unpackRows(batch.bytes, batch.count);
     this.#readRows += batch.count;
     this.#readBytes += batch.bytes.length;
-    this.#lastRead = { count: batch.count, size: batch.bytes.length };
+    if (!batch.single) this.#lastRead = { count: batch.count, size: batch.bytes.length };
     if (this.keeps) this.lastBatch = batch;
     else if (!batch.single) this.#options.batches.release(batch.bytes);
     return rows;
   }
 
   /** Grants the first window, which starts the job's work. Each ack asks `wider` for a larger one. */
-  start(window: Window, wider: Wider = () => undefined): void {
+  start(window: Window, wider: Wider = noWider): void {
     failpoint('before-start');
     this.state = 'started';
     this.#window = window;

@@ -49,6 +49,8 @@ export interface AttemptsOptions {
   readonly events: AttemptsEvents;
 }
 
+const settled = Promise.resolve();
+
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
 export class Attempts {
   readonly #options: AttemptsOptions;
@@ -216,7 +218,7 @@ export class Attempts {
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
     if (ordinal > 0) this.#options.stats.replaced += 1;
     if (!this.#pendingCasts.want({ part, ordinal, node })) return;
-    void Promise.resolve().then(() => this.#flush());
+    void settled.then(() => this.#flush());
   }
 
   #flush(): void {
@@ -239,9 +241,10 @@ export class Attempts {
       }
       return;
     }
+    const now = this.#in.clock.now();
     const parts = casts.map(({ part, ordinal }) => ({
       shard: this.#told(part),
-      handler: new Attempt(this.#common, { part, node, ordinal }),
+      handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
     const { args, inlineUpTo, priority } = this.#spec;
     const { trace, deadline } = this.#options;
@@ -313,9 +316,8 @@ export class Attempts {
   }
 
   /** The attempt has answered. */
-  #took({ castAt, node }: PartAttempt, isStream: boolean): void {
+  #took({ castAt, heard: now, node }: PartAttempt, isStream: boolean): void {
     if (this.#spec.isOrder === true) return;
-    const now = this.#in.clock.now();
     this.#in.speeds.answered(node.name, this.#spec.job, now - castAt, now);
     if (!isStream) this.#spec.times?.add(now - castAt);
   }

@@ -1,6 +1,7 @@
 import { ProtocolError } from '@muster/rexi';
 import type { Part, PartAttempt, Mark } from './part.ts';
 import { Heads } from './merge.ts';
+import { PartLine } from './part-line.ts';
 import type { PartBuffer, ReplyFormat } from './request-spec.ts';
 import type { RowOrder } from './row-order.ts';
 
@@ -28,9 +29,10 @@ export class Intake<T> {
   received = 0;
   readonly #options: IntakeOptions<T>;
   readonly #heads: Heads<Part, unknown> | undefined;
-  readonly #inHeads: Set<Part> = new Set();
-  /** Parts whose rows were taken since the last `settle`. */
-  readonly #read: Set<Part> = new Set();
+  /** The parts whose next row is in the heap. Undefined: rows are not merged. */
+  readonly #inHeads: Set<Part> | undefined;
+  /** Streams whose rows were taken since the last `settle`. Undefined: there was none yet. */
+  #read: Set<Part> | undefined;
   /** Reports of missing parts that the caller has not taken yet. */
   #reports: T[] = [];
   /** The part of each row of the last step, if parts are resumable. */
@@ -42,12 +44,13 @@ export class Intake<T> {
   /** The parts at the time of the last step. A part that was added since has delivered nothing. */
   #lastParts: readonly Part[];
   /** Parts of which there may be something to take, in their turn. A scatter over all nodes does not look at those that are silent. */
-  readonly #news: Set<Part> = new Set();
+  readonly #news: PartLine = new PartLine();
 
   constructor(options: IntakeOptions<T>) {
     this.#options = options;
     this.#lastParts = options.parts;
     this.#heads = options.merge && new Heads<Part, unknown>(options.merge.compare);
+    this.#inHeads = options.merge && new Set();
   }
 
   /**
@@ -58,7 +61,8 @@ export class Intake<T> {
   take(max: number): T[] {
     if (this.tracksOrigins) this.#begin();
     if (this.#options.partBuffer !== undefined) return this.#takeWhole(this.#options.partBuffer);
-    const [heads, { merge }] = [this.#heads, this.#options];
+    const heads = this.#heads;
+    const { merge } = this.#options;
     if (heads === undefined || merge === undefined) return this.#takeAny(Math.min(max, enough));
     return merge.run(() => this.#takeInOrder(heads, Math.min(max, mergeBatch)));
   }
@@ -93,6 +97,7 @@ export class Intake<T> {
 
   /** The caller has consumed the rows of the last step. */
   settle(): void {
+    if (this.#read === undefined) return;
     for (const part of this.#read) part.attempt?.consumed(part.hasRows);
     for (const part of this.#read) if (!part.hasRows) this.#read.delete(part);
   }
@@ -102,9 +107,8 @@ export class Intake<T> {
     part.attempt = undefined;
     part.drop();
     this.#options.partBuffer?.forget(part);
-    this.#read.delete(part);
-    this.#news.delete(part);
-    if (this.#inHeads.delete(part)) this.#heads?.remove(part);
+    this.#read?.delete(part);
+    if (this.#inHeads?.delete(part) === true) this.#heads?.remove(part);
   }
 
   /**
@@ -113,11 +117,10 @@ export class Intake<T> {
    */
   #takeAny(min: number): T[] {
     const { replyFormat } = this.#options;
-    let rows: T[] = this.#reports.splice(0);
-    for (const part of [...this.#news]) {
-      if (rows.length >= min) break;
-      this.#news.delete(part);
-      if (!this.#fill(part)) continue;
+    let rows: T[] = this.#reports.length === 0 ? [] : this.#reports.splice(0);
+    for (let left = this.#news.length; left > 0 && rows.length < min; left -= 1) {
+      const part = this.#news.shift();
+      if (part === undefined || !this.#fill(part)) continue;
       const { attempt } = part;
       const batch = replyFormat === undefined ? (part.takeAll() as T[]) : replies(part, replyFormat);
       if (attempt?.exhausted === true) this.#options.exhausted(part, attempt);
@@ -157,7 +160,7 @@ export class Intake<T> {
       if (this.#follows(part, top.key)) heads.replaceTop(this.#keyOf(part));
       else {
         heads.removeTop();
-        this.#inHeads.delete(part);
+        this.#inHeads?.delete(part);
         if (!part.over) break;
       }
     }
@@ -188,12 +191,12 @@ export class Intake<T> {
 
   /** Whether the part's next row is in the heap, or no further row will come. */
   #showHead(heads: Heads<Part, unknown>, part: Part): boolean {
-    if (part.over || this.#inHeads.has(part)) return true;
+    if (part.over || this.#inHeads?.has(part) === true) return true;
     if (!this.#fill(part)) return part.over;
     part.breach ??= this.#options.merge?.violation(this.#keyOf(part), part.last, part.spec.shard);
     if (part.breach !== undefined) throw part.breach;
     heads.add(part, part.rank, this.#keyOf(part));
-    this.#inHeads.add(part);
+    this.#inHeads?.add(part);
     return true;
   }
 
@@ -208,7 +211,7 @@ export class Intake<T> {
       return false;
     }
     this.received += rows.length;
-    if (attempt.state === 'started') this.#read.add(part); // Only a started attempt needs acks.
+    if (attempt.state === 'started') (this.#read ??= new Set()).add(part); // Only a started attempt needs acks.
     part.hold(rows, attempt.lastBatch);
     return rows.length > 0;
   }

@@ -25,6 +25,8 @@ export interface Mark extends PackedRows {
 }
 
 const none: readonly never[] = [];
+/** Never changed, and never given away. */
+const noRows: unknown[] = [];
 
 export type PartAttempt = Attempt<Part>;
 
@@ -57,7 +59,9 @@ export class Part {
   last: unknown;
   /** Why the first waiting row may not be delivered. */
   breach: ClusterError | undefined;
-  #rows: unknown[] = [];
+  /** The next part in its `PartLine`. */
+  behind: Part | undefined;
+  #rows: unknown[] = noRows;
   #at = 0;
   /** Rows before this index were delivered before the last step. */
   #from = 0;
@@ -156,9 +160,9 @@ export class Part {
 
   /** Takes all waiting rows without delivering them. The caller drops them if the attempt fails, and owns the list. */
   holdBack(): unknown[] {
-    const rows = this.resumable || this.#at > 0 ? this.#rows.slice(this.#at) : this.#rows;
+    const rows = this.resumable || this.#at > 0 || !this.hasRows ? this.#rows.slice(this.#at) : this.#rows;
     if (this.resumable) this.#at = this.#rows.length;
-    else this.hold([]);
+    else this.hold(noRows);
     return rows;
   }
 

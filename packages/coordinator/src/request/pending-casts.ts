@@ -18,7 +18,7 @@ export interface Registry {
 export class PendingCasts {
   readonly #registry: Registry;
   readonly #cast: (node: string, casts: readonly PendingCast[]) => void;
-  readonly #wanted: PendingCast[] = [];
+  #wanted: PendingCast[] = [];
   /** Whether the casts wait for the guardian. */
   #waits = false;
 
@@ -29,7 +29,9 @@ export class PendingCasts {
 
   /** Returns whether the caller has to arrange a flush: the first cast of a turn needs one. */
   want(cast: PendingCast): boolean {
-    return this.#wanted.push(cast) === 1;
+    if (this.#wanted.length === 0) this.#wanted = [cast];
+    else this.#wanted.push(cast);
+    return this.#wanted.length === 1;
   }
 
   /**
@@ -54,12 +56,13 @@ export class PendingCasts {
   }
 
   #castAll(): void {
-    // An attempt may have been cancelled while it waited.
-    const live = this.#wanted.splice(0).filter(({ part, ordinal }) => part.plan.isLive(ordinal));
-    const [first] = live;
-    if (first !== undefined && live.length === 1) return this.#cast(first.node, live);
+    const wanted = this.#wanted;
+    this.#wanted = [];
+    const only = wanted.length === 1 ? wanted[0] : undefined;
+    if (only !== undefined) return isLive(only) ? this.#cast(only.node, wanted) : undefined;
     const byNode = new Map<string, PendingCast[]>();
-    for (const cast of live) {
+    for (const cast of wanted) {
+      if (!isLive(cast)) continue;
       const casts = byNode.get(cast.node);
       if (casts === undefined) byNode.set(cast.node, [cast]);
       else casts.push(cast);
@@ -68,4 +71,9 @@ export class PendingCasts {
       for (let at = 0; at < casts.length; at += mostListed) this.#cast(node, casts.slice(at, at + mostListed));
     }
   }
+}
+
+/** An attempt may have been cancelled while it waited. */
+function isLive({ part, ordinal }: PendingCast): boolean {
+  return part.plan.isLive(ordinal);
 }

@@ -37,14 +37,17 @@ export class Request<T> {
   readonly #deadline: number;
   /** Decides which of several overlapping parts answer. */
   #covering: Covering | undefined;
-  readonly #watch: PartTimeouts;
+  /** Undefined: it asks functions, which may be silent for as long as they like. */
+  readonly #watch: PartTimeouts | undefined;
   readonly #record: PlanRecord<PartAttempt> | undefined;
   /** Undefined: nobody has asked for it. */
   #id: string | undefined;
-  readonly #ending: (() => void)[] = [];
+  /** Stops listening to the caller's signal. */
+  #unlisten: (() => void) | undefined;
   /** Failed attempts with rows that are still to be read. */
   #failing: readonly PartAttempt[] = [];
-  #wakers: (() => void)[] = [];
+  /** Wakes the readers that wait. */
+  #wake: (() => void) | undefined;
   #timer: Timer | undefined;
   #error: ClusterError | undefined;
   #over = false;
@@ -74,21 +77,7 @@ export class Request<T> {
         this.#attempts.complete(part, attempt);
       },
     });
-    this.#watch = new PartTimeouts({
-      clock,
-      constants: incarnation.constants,
-      parts: this.#parts,
-      messageTimeout: spec.messageTimeout,
-      silent: (part, attempt) =>
-        this.#attempts.timedOut(part, attempt, 'message', `Nothing was heard for ${spec.messageTimeout} ms.`),
-      late: (part, attempt, ms) =>
-        this.#attempts.timedOut(
-          part,
-          attempt,
-          'ready',
-          `It was not ready within ${ms} ms, while others waited for it.`,
-        ),
-    });
+    if (spec.stream !== false || spec.messageTimeout !== Infinity) this.#watch = this.#newWatch();
     if (spec.timeout !== Infinity) this.#timer = clock.after(spec.timeout, () => this.#expired());
     this.#record = spec.explain && this.#newRecord();
     this.#began = clock.now();
@@ -102,6 +91,25 @@ export class Request<T> {
     this.#in = incarnation;
     this.#attempts = this.#newAttempts();
     this.#begin(incarnation.admit(this));
+  }
+
+  #newWatch(): PartTimeouts {
+    const { messageTimeout } = this.#spec;
+    return new PartTimeouts({
+      clock: this.#in.clock,
+      constants: this.#in.constants,
+      parts: this.#parts,
+      messageTimeout,
+      silent: (part, attempt) =>
+        this.#attempts.timedOut(part, attempt, 'message', `Nothing was heard for ${messageTimeout} ms.`),
+      late: (part, attempt, ms) =>
+        this.#attempts.timedOut(
+          part,
+          attempt,
+          'ready',
+          `It was not ready within ${ms} ms, while others waited for it.`,
+        ),
+    });
   }
 
   #newAttempts(): Attempts {
@@ -168,7 +176,7 @@ export class Request<T> {
   async pull(): Promise<T[] | undefined> {
     try {
       this.#intake.settle();
-      this.#watch.reading();
+      this.#watch?.reading();
       const pause = this.stats.delivered > 0 ? this.#in.readTime.next() : undefined;
       if (pause !== undefined) await pause;
       for (;;) {
@@ -209,21 +217,21 @@ export class Request<T> {
   /** Ends the request when the signal aborts. */
   endWith(signal: AbortSignal): void {
     if (this.#over) return;
-    this.#ending.push(onAbort(signal, () => this.fail('cancelled', 'The caller cancelled.', signal.reason)));
+    this.#unlisten = onAbort(signal, () => this.fail('cancelled', 'The caller cancelled.', signal.reason));
   }
 
   /** Ends the request and kills what is left of it. May be called twice. `unread`: delivered rows that nobody will read. */
   end(unread: readonly T[] = []): void {
-    this.#in.release(unread);
+    if (unread.length > 0) this.#in.release(unread);
     if (this.#over) return;
     this.#over = true;
     this.#timer?.cancel();
-    this.#watch.end();
+    this.#watch?.end();
     this.#attempts.end(this.#parts);
     for (const part of this.#parts) if (part.hasRows) this.#in.release(part.unread);
     this.#explain();
     this.#measure();
-    for (const told of this.#ending.splice(0)) told();
+    this.#unlisten?.();
     this.#in.finish(this);
     this.#stir();
   }
@@ -271,6 +279,7 @@ export class Request<T> {
 
   #reach(): void {
     const { parts, timeout, partial } = this.#spec;
+    if (this.#in.areUp(parts) && !partial) return this.#ask(0);
     // Overlapping parts begin together. Half of the time is left for their answers.
     const wait = Math.min(partial && this.#overlaps ? timeout / 2 : timeout, this.#in.constants.connect);
     const until = this.#in.clock.now() + wait;
@@ -297,7 +306,7 @@ export class Request<T> {
     if (wrong !== undefined) return this.fail('bad_options', wrong);
     this.#intake.tracksOrigins =
       resumable && this.#spec.replyFormat === undefined && this.#spec.partBuffer === undefined;
-    this.#watch.begin(stream);
+    this.#watch?.begin(stream);
     const begin = (part: Part): void => this.#beginPart(part, stream);
     if (this.#overlaps) return this.#cover(begin);
     for (const part of this.#parts) {
@@ -355,10 +364,10 @@ export class Request<T> {
 
   /** An option that the job's declaration does not allow, as a sentence. */
   #undeclared(resumable: boolean): string | undefined {
-    const { job, retry = {}, startAfter } = this.#spec;
+    const { job, retry, startAfter } = this.#spec;
     if (startAfter !== undefined && !resumable)
       return `startAfter needs a job that can go on behind a row, and "${job}" is not declared resumable.`;
-    const again = Object.values(retry).some((times) => times > 0);
+    const again = retry !== undefined && Object.values(retry).some((times) => times > 0);
     if (again && !this.#in.declares(job, 'idempotent'))
       return `retry needs a job that may run twice, and "${job}" is not declared idempotent.`;
     return undefined;
@@ -502,7 +511,7 @@ export class Request<T> {
     this.stats.delivered += some.length;
     this.#record?.delivered(some.length);
     this.#consumed += some.length;
-    this.#watch.delivered();
+    this.#watch?.delivered();
     this.stats.received = this.#intake.received;
     if (this.#covering !== undefined) this.stats.replaced = this.#covering.replaced;
     if (this.stats.delivered >= this.#spec.limit) this.#enough();
@@ -569,14 +578,14 @@ export class Request<T> {
 
   /** Resolves when something has changed. */
   #news(): Promise<void> {
-    return new Promise((resolve) => this.#wakers.push(resolve));
+    const others = this.#wake;
+    return new Promise((resolve) => (this.#wake = others === undefined ? resolve : () => (others(), resolve())));
   }
 
   #stir(): void {
-    if (this.#wakers.length === 0) return;
-    const wakers = this.#wakers;
-    this.#wakers = [];
-    for (const wake of wakers) wake();
+    const wake = this.#wake;
+    this.#wake = undefined;
+    wake?.();
   }
 }
 

@@ -29,8 +29,8 @@ export function castMessage(order: CastSpec, parts: Cast['parts'], now: number, 
   const { job, inlineUpTo, trace, priority, deadline } = order;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
   const args = follow ? nothing : order.args;
-  const following = follow ? { following: order.args.length } : {};
-  return { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts, ...following };
+  const cast: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
+  return follow ? { ...cast, following: order.args.length } : cast;
 }
 
 /**

@@ -47,10 +47,11 @@ export class Kills {
 
   /** The casts of these counters are being sent. */
   sending(counters: readonly number[]): void {
+    this.#lastSending = counters.at(-1) ?? this.#lastSending;
+    if (this.#ahead.size + this.#held.size === 0) return;
     const held: Held[] = [];
     const delayed: number[] = [];
     for (const counter of counters) {
-      this.#lastSending = counter;
       this.#ahead.delete(counter);
       const one = this.#held.get(counter);
       if (one === undefined) continue;

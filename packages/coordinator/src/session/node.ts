@@ -69,9 +69,7 @@ export class ClusterNode {
   /** How often the session was used. */
   uses = 0;
   #hasSaidGoodbye = false;
-  readonly #casts: Casts = new Casts((counter, how, code) =>
-    this.#note('ended', () => ({ ref: this.#ref(counter), how, code })),
-  );
+  readonly #casts: Casts;
   /** The circuit breaker of the node. */
   readonly circuit: Circuit = new Circuit(() => this.#sendCircuit());
   readonly #kills: Kills;
@@ -96,6 +94,9 @@ export class ClusterNode {
 
   constructor(options: NodeOptions<ClusterNode>) {
     this.#options = options;
+    this.#casts = new Casts(
+      options.note && ((counter, how, code) => this.#note('ended', () => ({ ref: this.#ref(counter), how, code }))),
+    );
     const addresses = (this.#addresses = [...options.addresses]);
     this.#post = new Post(options.guardian, addresses);
     this.#kills = new Kills(options.constants.questions, (kill) => this.send(kill));
@@ -212,10 +213,7 @@ export class ClusterNode {
       const later = castMessage(spec, counted, clock.now(), follow);
       return later.timeLeft === message.timeLeft ? message : later;
     };
-    this.#channel?.send(message, atHandOver, () => {
-      if (follow && counters.some((counter) => this.#casts.has(counter)))
-        this.send({ type: 'cast-args', counter: counters[0] ?? 0, args });
-    });
+    this.#channel?.send(message, atHandOver, follow ? () => this.#sendArgs(counters, args) : undefined);
     parts.forEach(({ handler }, i) => this.#casts.add(counters[i] ?? 0, handler));
     this.#surelyDead.cast(counters);
     this.#note('cast', () => ({
@@ -225,6 +223,11 @@ export class ClusterNode {
     }));
     failpoint('after-cast');
     return counters;
+  }
+
+  #sendArgs(counters: readonly number[], args: Uint8Array): void {
+    if (counters.some((counter) => this.#casts.has(counter)))
+      this.send({ type: 'cast-args', counter: counters[0] ?? 0, args });
   }
 
   /** `atHandOver`: see `Channel.send`. */
@@ -440,6 +443,9 @@ export class ClusterNode {
 
   #message(message: Message): void {
     switch (message.type) {
+      case 'reply':
+      case 'rows':
+        return this.#casts.pass(message);
       case 'heartbeat':
         return this.#heartbeat(message.stamp);
       case 'session-accepted':
