@@ -17,6 +17,14 @@ describe('A reference', () => {
     expect(formatRef({ incarnation: '89abcdef01234567', counter: 47 })).toBe('89abcdef01234567-2f');
   });
 
+  it('has the right digits for one counter after the other', () => {
+    const counters = [250, 4_090, maxCounter - 600].flatMap((first) =>
+      Array.from({ length: 600 }, (_, i) => first + i),
+    );
+    const printed = counters.map((counter) => formatRef({ incarnation: 'a', counter }));
+    expect(printed).toEqual(counters.map((counter) => `a-${counter.toString(16)}`));
+  });
+
   it('can be parsed again', () => {
     fc.assert(
       fc.property(anyRef, (ref) => {

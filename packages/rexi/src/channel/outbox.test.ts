@@ -24,6 +24,21 @@ describe('frames', () => {
     expect(sizes).toEqual([64 * KiB, 64 * KiB, 64 * KiB, 200_000 - 3 * (64 * KiB - 12) + 12]);
   });
 
+  it('stay whole if another link sends while they are filled', () => {
+    const [outbox, other] = [new Outbox(constants()), new Outbox(constants())];
+    const texts = Array.from({ length: 300 }, (_, i) => ''.padEnd(1 + ((i * 37) % 700), `${i},`));
+    const between: Uint8Array[][] = [];
+    const sent = (): void => {
+      other.push('control', [Buffer.from('other')]);
+      between.push(other.next() ?? []);
+    };
+    for (const text of texts) outbox.push('control', [Buffer.from(text)], { sent });
+    const textsOf = (frames: readonly Buffer[]): string[] =>
+      frames.flatMap((frame) => readFrame(frame).pieces.map(({ content }) => content.unread.toString()));
+    expect(textsOf(all(outbox)).join('')).toBe(texts.join(''));
+    expect(textsOf(between.map(joined))).toEqual(texts.map(() => 'other'));
+  });
+
   it('are shared by the messages of one turn, separately for control and body', () => {
     const outbox = new Outbox(constants());
     for (const text of ['a', 'b', 'c']) outbox.push('body', [Buffer.from(text)]);
