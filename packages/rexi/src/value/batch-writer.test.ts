@@ -96,8 +96,20 @@ describe('A batch writer', () => {
     writer.add({ own: 1, inherited: 2 }, most);
     const parent = Object.prototype as { inherited?: number };
     parent.inherited = 3;
-    const isAdded = writer.add({ own: 1 }, most);
+    writer.add({ own: 1 }, most);
     delete parent.inherited;
-    expect([isAdded, writer.add({ own: 1 }, most)]).toEqual([false, true]);
+    expect(arrived(writer)).toEqual([{ own: 1, inherited: 2 }, { own: 1 }]);
+  });
+
+  it('leaves a row to the codec whose getter removes another field', () => {
+    const row: { first: number; second?: number } = {
+      get first() {
+        delete row.second;
+        return 1;
+      },
+      second: 2,
+    };
+    const writer = new BatchWriter(valueLimits);
+    expect([writer.add(row, most), writer.count]).toEqual([false, 0]);
   });
 });

@@ -48,6 +48,8 @@ class Scan {
   #depth = 0;
   /** Number of keys of each record, by id. Negative: undefined record. */
   readonly #records: Int8Array = new Int8Array(MAX_RECORDS);
+  /** The keys of the definition that is being checked, and leftovers of longer ones. */
+  readonly #keys: string[] = [];
   #position = 1;
   #items = 1;
   /** Entries of Maps and Sets. */
@@ -92,15 +94,17 @@ class Scan {
     if (this.#position > bytes.length) refuse('it is cut short');
   }
 
-  /** Skips plain values in a list. Most values in rows are plain, so this loop uses only local variables. */
+  /** Skips plain values and texts of up to 255 bytes in a list. Most values in rows are plain, so this loop uses only local variables. */
   #skipPlain(bytes: Buffer): void {
     let position = this.#position;
     let left = this.#left;
     while (left > 0) {
       // Beyond the end, the byte is undefined and also needs a check.
-      const skip = plain[bytes[position]!] ?? LOOK;
-      if (skip === LOOK) break;
-      position += 1 + skip;
+      const token = bytes[position]!;
+      const skip = plain[token] ?? LOOK;
+      if (skip !== LOOK) position += 1 + skip;
+      else if (token === 0xd9 && position + 1 < bytes.length) position += 2 + bytes[position + 1]!;
+      else break;
       left--;
     }
     this.#position = position;
@@ -180,11 +184,11 @@ class Scan {
     const count = this.#listLength(this.#byte());
     if (id < firstRecord || id > 0x7f || this.#records[id - firstRecord]! >= 0) refuse('a record with a wrong id');
     if (count === undefined || count > MAX_FIELDS) refuse(`a record of no array of at most ${MAX_FIELDS} keys`);
-    const keys: string[] = [];
-    while (keys.length < count) {
+    const keys = this.#keys;
+    for (let at = 0; at < count; at += 1) {
       const key = this.#stringKey(this.#byte()) ?? refuse('a record with a key that is no string');
-      if (keys.includes(key)) refuse('a record with one key twice');
-      keys.push(key);
+      for (let before = 0; before < at; before += 1) if (keys[before] === key) refuse('a record with one key twice');
+      keys[at] = key;
     }
     this.#records[id - firstRecord] = count;
     this.#enter(count, LIST);

@@ -10,6 +10,9 @@ const emptyBinary = 2;
 /** The lowest id of a record. */
 const firstRecord = 0x40;
 
+/** Unlike `Object.hasOwn`, it costs nothing in a loop over the keys of the same object. */
+const { hasOwnProperty } = Object.prototype;
+
 /** The keys of a record. */
 interface Layout {
   readonly keys: readonly string[];
@@ -54,7 +57,7 @@ export abstract class PlainWriter extends ScalarWriter {
 
   /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
   protected write(value: unknown, most: number): boolean {
-    if ((most / emptyBinary) * HEAVY > this.#limits.items || inheritsFields()) return false;
+    if ((most / emptyBinary) * HEAVY > this.#limits.items) return false;
     const { at } = this;
     const records = this.#records;
     this.limitTo(most);
@@ -68,22 +71,14 @@ export abstract class PlainWriter extends ScalarWriter {
 
   /** `last[place]`: the layout that a record at this position had last. */
   #value(value: unknown, depth: number, last: Layouts, place: number): boolean {
-    switch (typeof value) {
-      case 'string':
-        return this.text(value);
-      case 'number':
-        return this.number(value);
-      case 'object':
-        return value === null ? this.token(0xc0) : this.#object(value, depth + 1, last, place);
-      case 'boolean':
-        return this.token(value ? 0xc3 : 0xc2);
-      case 'undefined':
-        return this.undefined();
-      case 'bigint':
-        return this.bigint(value);
-      default:
-        return false;
-    }
+    // A switch over `typeof` would compute its text.
+    if (typeof value === 'string') return this.text(value);
+    if (typeof value === 'number') return this.number(value);
+    if (typeof value === 'object')
+      return value === null ? this.token(0xc0) : this.#object(value, depth + 1, last, place);
+    if (typeof value === 'boolean') return this.token(value ? 0xc3 : 0xc2);
+    if (typeof value === 'bigint') return this.bigint(value);
+    return value === undefined && this.undefined();
   }
 
   #object(value: object, depth: number, last: Layouts, place: number): boolean {
@@ -105,8 +100,13 @@ export abstract class PlainWriter extends ScalarWriter {
     }
     if (!(layout.message === this.#message ? this.token(layout.id) : this.#define(layout))) return false;
     const { keys, inner } = layout;
-    for (let i = 0; i < keys.length; i++) if (!this.#value(value[keys[i]!], depth, inner, i)) return false;
-    return true;
+    let at = 0;
+    // V8 finds the fields of this loop without a look-up. A getter may have changed them.
+    for (const key in value) {
+      if (!hasOwnProperty.call(value, key)) continue;
+      if (key !== keys[at] || !this.#value(value[key], depth, inner, at++)) return false;
+    }
+    return at === keys.length;
   }
 
   #define(layout: Layout): boolean {
@@ -137,15 +137,9 @@ export abstract class PlainWriter extends ScalarWriter {
   }
 }
 
-/** Whether plain objects have enumerable fields that are not their own. */
-function inheritsFields(): boolean {
-  for (const _ in Object.prototype) return true;
-  return false;
-}
-
 function hasKeys(value: object, keys: readonly string[]): boolean {
   let at = 0;
-  for (const key in value) if (key !== keys[at++]) return false;
+  for (const key in value) if (hasOwnProperty.call(value, key) && key !== keys[at++]) return false;
   return at === keys.length;
 }
 

@@ -1,5 +1,5 @@
 import { spoil } from '#chance';
-import { isWellFormed } from './text.ts';
+import { survivesUtf8 } from './text.ts';
 import { Ext } from './wire.ts';
 
 /** Texts up to this length are written byte by byte. For longer ones, the native method is faster. */
@@ -159,12 +159,12 @@ export class ScalarWriter {
 
   /** Half a surrogate pair, or a byte order mark in front, would not arrive. */
   #longText(text: string): boolean {
-    if (!isWellFormed(text) || text.charCodeAt(0) === 0xfeff) return false;
     if (!this.room(3 * text.length + 5) && !this.room(Buffer.byteLength(text) + 5)) return false;
     const { bytes, at } = this;
     // Most texts have as many bytes as characters.
     const expected = textHead(text.length);
     const size = bytes.write(text, at + expected);
+    if (size !== text.length && !survivesUtf8(text)) return false;
     const head = textHead(size);
     if (head !== expected) bytes.copyWithin(at + head, at + expected, at + expected + size);
     if (head === 1) bytes[at] = 0xa0 | size;
