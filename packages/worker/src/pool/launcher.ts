@@ -134,6 +134,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#reaper.forget(pid);
     const imprint = this.#imprints.get(id);
     this.#imprints.delete(id);
+    // Whoever waits for the executor's end hears of it first.
+    await new Promise<void>((resolve) => this.#around.clock.soon(resolve));
     await Promise.all([removeGroups(prey, this.#around.clock), removeDirectory(this.#dir(id)), this.#drop(imprint)]);
   }
 

@@ -131,5 +131,8 @@ function discard(child: ChildProcess): void {
 
 /** What comes there is not heard, but its end is: the agent's side then goes as well. */
 function quiet(pipe: Socket): void {
-  pipe.on('error', () => undefined).resume();
+  pipe
+    .on('error', () => undefined)
+    .once('end', () => pipe.destroy())
+    .resume();
 }

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, openSync, readdirSync, readFileSync, rmdirSync, writeSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from '@muster/rexi';
@@ -88,8 +88,13 @@ export function isEmpty(group: string | undefined): boolean {
 export function killMembers(group: string | undefined): boolean {
   if (group === undefined) return false;
   try {
-    writeFileSync(join(group, 'cgroup.kill'), '1', { flag: 'r+' });
-    return true;
+    // `writeFileSync` would delay the kill by as long again.
+    const file = openSync(`${group}/cgroup.kill`, constants.O_WRONLY);
+    try {
+      return writeSync(file, '1') > 0;
+    } finally {
+      closeSync(file);
+    }
   } catch {
     return false;
   }

@@ -63,6 +63,8 @@ const lastPause = 50;
 export class TreeKiller {
   readonly #clock: Clock;
   readonly #pendingKills: Set<Kill> = new Set();
+  /** Kills whose cgroups were killed since the last search. */
+  readonly #dying: Kill[] = [];
   readonly #scan: ProcessScan = new ProcessScan();
   #pause: number = firstPause;
   #isScheduled = false;
@@ -75,7 +77,10 @@ export class TreeKiller {
   /** Kills a process tree. Resolves when none of its processes is alive. */
   kill(tree: ProcessTree): Promise<void> {
     return new Promise((done) => {
-      this.#pendingKills.add(newKill(tree, done));
+      const pending = newKill(tree, done);
+      this.#pendingKills.add(pending);
+      // Before anything else, since a busy process takes processor time from all that follows.
+      if (killMembers(tree.group)) this.#dying.push(pending);
       this.#schedule();
     });
   }
@@ -114,7 +119,7 @@ export class TreeKiller {
   }
 
   #killAll(): void {
-    const killed = this.#killTogether();
+    const killed = this.#followCgroups();
     for (const pending of this.#pendingKills) {
       if (killed.includes(pending)) continue;
       if (pending.isKilled) {
@@ -127,16 +132,16 @@ export class TreeKiller {
   }
 
   /**
-   * Kills the processes that have a cgroup, all of them before anything else: busy ones would take processor time from the
-   * search for descendants. Descendants that have left the cgroup are searched afterwards.
+   * Descendants may have left a killed cgroup. Unless the leader shows that it has none, they are searched while it dies. That
+   * takes the kernel longer than the search.
    */
-  #killTogether(): Kill[] {
-    const killed = [...this.#pendingKills].filter(({ isKilled, tree }) => !isKilled && killMembers(tree.group));
+  #followCgroups(): Kill[] {
+    const killed = this.#dying.splice(0);
     for (const { tree } of killed) if (leadsGroup(tree)) kill(-tree.pid);
     for (const pending of killed) {
       pending.isKilled = true;
       pending.hadNoDescendants = isAlone(pending.tree);
-      pending.searchedAt = this.#clock.now();
+      if (pending.hadNoDescendants) pending.searchedAt = this.#clock.now();
     }
     return killed;
   }
