@@ -68,6 +68,7 @@ export class JobsBench {
         adopt: () => undefined,
         release: (task) => void this.released.push(task),
         operate: () => Promise.resolve(new Uint8Array()),
+        followsJobs: () => true,
         note: (event) => void this.notes.push(event),
       },
     });

@@ -169,6 +169,7 @@ export class ObjectTable {
 
   /** Drops the objects that the job still owns. Call it when the job cannot store any more. */
   endJob(job: number): void {
+    if (this.#rooms.size + this.#ofJob.size === 0) return;
     this.#aside -= this.#rooms.get(job) ?? 0;
     this.#rooms.delete(job);
     this.#releaseAll(this.#ofJob.get(job));

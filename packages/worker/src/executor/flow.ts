@@ -21,11 +21,17 @@ export class Flow {
   #window: Totals = { rows: 0, bytes: 0 };
   #acked: Totals = { rows: 0, bytes: 0 };
   #sent: Totals = { rows: 0, bytes: 0 };
+  /** Number of rows that were sent but not acknowledged. */
+  unacked = 0;
+  /** Rows and bytes that may still be sent. Every row asks for them. */
+  #rowsLeft = 0;
+  #credit = 0;
   /** Recent size of a row in bytes. Unknown at first, so the first row is sent alone. */
   #rowBytes = Infinity;
 
   open({ rows, bytes }: Totals): void {
     this.#window = { rows, bytes };
+    this.#count();
   }
 
   /** @throws RangeError if more was acknowledged than sent. */
@@ -35,6 +41,7 @@ export class Flow {
     }
     // Totals only grow. An outdated one is ignored.
     if (rows >= this.#acked.rows && bytes >= this.#acked.bytes) this.#acked = { rows, bytes };
+    this.#count();
   }
 
   /** The last received acknowledged totals. */
@@ -54,16 +61,10 @@ export class Flow {
     return Math.min(batchBytes, this.#credit);
   }
 
-  /** Number of rows that were sent but not acknowledged. */
-  get unacked(): number {
-    return this.#sent.rows - this.#acked.rows;
-  }
-
   /** Whether another row may be computed because it will probably fit. */
   get room(): boolean {
-    const pending = this.unacked + this.held;
-    if (pending === 0) return true;
-    return this.held < batchRows && pending < this.#window.rows && this.#expected < this.#credit;
+    if (this.unacked + this.held === 0) return true;
+    return this.held < batchRows && this.held < this.#rowsLeft && this.#expected < this.#credit;
   }
 
   /** Whether the waiting rows fill a batch. */
@@ -73,7 +74,7 @@ export class Flow {
 
   /** Number of waiting rows for the next batch. 0: there is no credit. */
   get next(): number {
-    const rows = Math.min(this.held, batchRows, this.#window.rows - this.unacked);
+    const rows = Math.min(this.held, batchRows, this.#rowsLeft);
     if (rows <= 0) return 0;
     if (this.unacked > 0 && this.#credit <= 0) return 0;
     return Math.max(1, Math.min(rows, Math.floor(this.free / this.#rowBytes)));
@@ -81,7 +82,7 @@ export class Flow {
 
   /** Whether a batch of this size may be sent now. */
   fits(rows: number, bytes: number): boolean {
-    if (this.unacked + rows > this.#window.rows) return false;
+    if (rows > this.#rowsLeft) return false;
     return bytes <= this.#credit || (this.unacked === 0 && rows === 1);
   }
 
@@ -91,6 +92,7 @@ export class Flow {
     this.held -= rows;
     this.#minBytes -= minBytes;
     this.#sent = { rows: this.#sent.rows + rows, bytes: this.#sent.bytes + bytes };
+    this.#count();
     this.#estimate(rows, bytes);
   }
 
@@ -104,8 +106,10 @@ export class Flow {
     this.#estimate(rows, Math.max(bytes, this.#credit));
   }
 
-  get #credit(): number {
-    return this.#window.bytes - (this.#sent.bytes - this.#acked.bytes);
+  #count(): void {
+    this.unacked = this.#sent.rows - this.#acked.rows;
+    this.#rowsLeft = this.#window.rows - this.unacked;
+    this.#credit = this.#window.bytes - (this.#sent.bytes - this.#acked.bytes);
   }
 
   /** Estimated size of the waiting rows in bytes. The very first one is sent alone, however small it is. */

@@ -8,7 +8,7 @@ export class HeldObjects {
 
   /** Decodes the arguments of a task. */
   of<T>(task: number, read: () => T): T {
-    this.#found.length = 0;
+    if (this.#found.length > 0) this.#found.length = 0;
     try {
       return read();
     } finally {
@@ -18,7 +18,7 @@ export class HeldObjects {
 
   /** Releases the objects that the task has not passed on. */
   end(task: number): void {
-    const held = this.#byTask.get(task);
+    const held = this.#byTask.size === 0 ? undefined : this.#byTask.get(task);
     if (held === undefined) return;
     this.#byTask.delete(task);
     for (const one of held) one[Symbol.dispose]();

@@ -73,17 +73,17 @@ export abstract class RunningTask implements HostedTask {
   /** The job has printed this number of lines. */
   print(lines: number): void {
     if (lines === 0 || this.state === 'ended') return;
-    if (this.#unreportedLines === 0) this.host.turn.atEnd(this.#reportPrinted);
+    if (this.#unreportedLines === 0) this.host.turn.atEnd(() => this.#reportPrinted());
     this.#unreportedLines += lines;
     if (this.#unreportedLines < maxUnreportedLines) return;
     this.#reportPrinted();
     this.host.flush();
   }
 
-  readonly #reportPrinted = (): void => {
+  #reportPrinted(): void {
     if (this.#unreportedLines > 0) this.host.send({ type: 'printed', task: this.id, lines: this.#unreportedLines });
     this.#unreportedLines = 0;
-  };
+  }
 
   /** Starts the job after it was taken. */
   abstract begin(): void;
@@ -160,12 +160,16 @@ export abstract class RunningTask implements HostedTask {
     const small = inlineUpTo === 0 ? undefined : this.#packed(value, inlineUpTo);
     if (small !== undefined) return this.finish({ type, task: this.id, ...small });
     const kept = host.as(this, () => host.store.put(value));
-    kept.then((ref) => this.#sendResult(type, ref), this.#notStored);
+    kept.then(
+      (ref) => this.#sendResult(type, ref),
+      (error: unknown) => this.#notStored(error),
+    );
   }
 
   #sendResult(type: 'reply' | 'last', value: unknown): void {
     try {
-      this.finish({ type, task: this.id, ...this.#pack(value) });
+      const { keys, value: packed } = this.#pack(value);
+      this.finish({ type, task: this.id, keys, value: packed });
     } catch (error) {
       this.fail(notSerializable(error));
     }
@@ -191,10 +195,10 @@ export abstract class RunningTask implements HostedTask {
   }
 
   /** The value could not be packed or stored. */
-  readonly #notStored = (error: unknown): void => {
+  #notStored(error: unknown): void {
     const { code } = error as { readonly code?: unknown };
     if (code === 'not_serializable') return this.fail(notSerializable(error));
     if (code === 'full') return this.fail(failure('overloaded', asError(error).message, 'objects'));
     this.fail(thrown(error, this.host.codec));
-  };
+  }
 }

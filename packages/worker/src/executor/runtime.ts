@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { TurnoverMap, ValueCodec, valueLimits } from '@muster/rexi';
+import { SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -80,7 +80,7 @@ export class Runtime implements Host {
   readonly #agentRequests: AgentRequests = new AgentRequests();
   readonly #counts: Counts;
   readonly #heldObjects: HeldObjects = new HeldObjects();
-  readonly #tasks: TurnoverMap<number, RunningTask> = new TurnoverMap();
+  readonly #tasks: SerialMap<RunningTask> = new SerialMap();
   /** Whether a job has ended that was not tracked all the time. */
   #hasUntracked = false;
   /** Ended jobs whose connections others may use, see `ErrorScene`. */
@@ -196,6 +196,7 @@ export class Runtime implements Host {
     if (this.contexts.wasUntracked(task)) this.#hasUntracked = true;
     // After the job's remaining work in this turn, and written together with its end.
     if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task));
+    else if (this.#tasks.size === 0) this.flush(); // No other job could add to the write.
   }
 
   #checkLeftovers(task: RunningTask): void {

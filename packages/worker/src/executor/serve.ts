@@ -1,10 +1,12 @@
 import { Socket } from 'node:net';
-import { formatsWritten, onJobWaits, systemClock } from '@muster/rexi';
+import type { Reader } from '@muster/rexi';
+import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
 import { loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from '../nested/outside-waits.ts';
 import { trackMicrotasks, asNoJob, isNoJob, stopTracking } from './job-contexts.ts';
+import { DirectSink } from './direct-sink.ts';
 import { described } from './failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
 import { Intervals } from './intervals.ts';
@@ -25,14 +27,24 @@ import { codecsFor } from '../wire/message-codec.ts';
 /** Maximum number of unsent bytes before streams are paused. */
 const maxUnsentBytes = 1024 * 1024;
 
+/** Enough for all unsent batches, two in each. New memory for them would cause full garbage collections. */
+const maxUnusedSlabs = 12;
+
 /** The exit code after an uncaught error that cannot be assigned to one job. */
 const unattributable = 70;
 
 /** The pipe for requests that block the main thread. */
 const requestPipe = 5;
-const socket = new Socket({ fd: 3, readable: true, writable: true });
+/** The socket for everything else. */
+const agentPipe = 3;
+/** A stream would allocate 64 KiB for each read. */
+const memory = readMemory(65_536);
+let receive: ((chunk: Buffer) => void) | undefined;
+const onread = { buffer: memory, callback: read };
+const options = { fd: agentPipe, readable: true, writable: true, onread };
+const socket = new Socket(options).pause();
 const turn = new Turn(systemClock);
-const outbox = new Outbox(socket, turn.flush);
+const outbox = new Outbox(new DirectSink(socket, agentPipe), turn.flush, maxUnusedSlabs);
 const leftovers = new LeftoverCheck({
   clock: systemClock,
   turn,
@@ -45,6 +57,13 @@ let runtime: Runtime | undefined;
 let waiting: (() => void)[] = [];
 /** The agent reports its capabilities in its first message. */
 let codecs = codecsFor();
+
+function read(size: number): boolean {
+  const chunk = memory.subarray(0, size);
+  receive?.(chunk);
+  spoil(chunk);
+  return true;
+}
 
 function send(message: FromExecutor): void {
   codecs.fromExecutor.write(outbox, message);
@@ -170,15 +189,17 @@ function uncaught(error: unknown): void {
  * watchdog ends it.
  */
 export function serve({ watching, killProcess }: Watchdog): void {
-  const inbox = new Inbox(maxFrameBytes, (type, fields) => {
+  const handle = (type: number, fields: Reader): void => {
     const message = codecs.toExecutor.read(type, fields);
     if (message.type !== 'init') return runtime?.handle(message);
     codecs = codecsFor(message.understands);
     void load(message, watching);
-  });
+  };
+  const inbox = new Inbox(maxFrameBytes, handle, {});
   process.on('uncaughtException', uncaught);
   process.on('unhandledRejection', uncaught);
   socket.on('drain', drained);
   socket.on('end', killProcess).on('close', killProcess).on('error', killProcess);
-  socket.on('data', (chunk: Buffer) => inbox.push(chunk));
+  receive = (chunk) => inbox.push(chunk);
+  socket.resume();
 }

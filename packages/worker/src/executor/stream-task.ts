@@ -10,13 +10,16 @@ import { RunningTask } from './running-task.ts';
 /** How long single rows wait for more while the consumer is busy, in ms. */
 const maxWaitMs = 2;
 
+/** So many full batches share a write, which wakes agent and coordinator. More would not fit into the socket. */
+const batchesPerTurn = 3;
+
 /** How a stream ends after all of its rows were sent. */
 type End = { readonly result: unknown } | { readonly failure: Failure | Thrown };
 
 /**
  * A job that yields rows. Rows are computed one by one while there is credit, packed when they are yielded, and sent in
  * batches: at the end of the turn if the consumer is waiting, otherwise when a batch is full or after a short delay. A
- * generator that never awaits is paused after each full batch and after some milliseconds.
+ * generator that never awaits is paused after a few full batches and after some milliseconds.
  *
  *     (start) ──> pulling ──row──> held ──batch──> sent        without credit: parked until there is more
  *                    └─return, throw──> last, failed: after all rows were sent
@@ -36,8 +39,8 @@ export class StreamTask extends RunningTask {
   #waitTimer: Timer | undefined;
   /** When the last batch was sent. */
   #sentAt = -Infinity;
-  /** Whether a batch was sent because the last row had no room in it. */
-  #isBatchOver = false;
+  /** Batches since the last pause that were sent because the next row had no room in them. */
+  #fullBatches = 0;
 
   constructor(order: RunOptions) {
     super(order);
@@ -118,8 +121,8 @@ export class StreamTask extends RunningTask {
     if (done === true) this.#end = { result: value };
     else if (!this.#addRow(value)) return;
     if (this.#flow.full) this.#flushFull();
-    else if (!this.#isBatchOver && !this.host.turn.over) return this.#pull();
-    this.#isBatchOver = false;
+    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.over) return this.#pull();
+    this.#fullBatches = 0;
     this.host.turn.next(this.#continuePulling);
   };
 
@@ -144,7 +147,7 @@ export class StreamTask extends RunningTask {
   #write(row: unknown): number | undefined {
     const bytes = this.#rows.write(row, this.#flow.free);
     if (bytes !== undefined || !this.#rows.isWritten) return bytes;
-    this.#isBatchOver = this.#send(this.#flow.held);
+    if (this.#send(this.#flow.held)) this.#fullBatches += 1;
     return this.#rows.write(row, this.#flow.free);
   }
 

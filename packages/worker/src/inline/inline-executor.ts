@@ -1,5 +1,5 @@
 import type { Clock, HoldFacts } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../executor/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
@@ -40,7 +40,7 @@ export class InlineExecutor implements Executor {
   readonly #options: InlineOptions;
   readonly #runtime: GuestRuntime;
   readonly #watch: LoopWatch;
-  readonly #running: TurnoverMap<number, Running> = new TurnoverMap();
+  readonly #running: SerialMap<Running> = new SerialMap();
   #outgoing: FromExecutor[] = [];
   /** Streams that wait until they are read again. Undefined: they are being read. */
   #paused: (() => void)[] | undefined;
@@ -49,7 +49,7 @@ export class InlineExecutor implements Executor {
     const { clock, node, dataDir, jobs, pid, held } = options;
     this.pid = pid;
     this.#options = options;
-    this.#watch = new LoopWatch({ clock, held });
+    this.#watch = new LoopWatch({ clock, held, running: () => Array.from(this.#running.values(), ({ task }) => task) });
     this.#runtime = new GuestRuntime({
       node,
       dataDir,
@@ -64,7 +64,7 @@ export class InlineExecutor implements Executor {
 
   run(task: Task, events: ExecutorEvents): void {
     this.#running.set(task.id, { task, events });
-    this.#watch.began(task);
+    this.#watch.began();
     this.#runtime.handle(runOf(task, false));
   }
 
@@ -158,8 +158,9 @@ export class InlineExecutor implements Executor {
 
   #forget(task: number): Running | undefined {
     const running = this.#running.get(task);
+    if (running === undefined) return undefined;
     this.#running.delete(task);
-    this.#watch.ended(task);
+    this.#watch.ended(running.task);
     return running;
   }
 }

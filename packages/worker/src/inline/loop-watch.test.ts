@@ -13,9 +13,11 @@ function task(id: number): Task {
 class Loop implements Clock {
   #now = 0;
   #timers: { readonly at: number; readonly fire: () => void }[] = [];
+  readonly #running: Set<number> = new Set();
   readonly holds: string[] = [];
   readonly watch: LoopWatch = new LoopWatch({
     clock: this,
+    running: () => [...this.#running].map(task),
     held: ({ ms, tasks }) => this.holds.push(`${ms} ms: ${tasks.map(({ job }) => job).join()}`),
   });
 
@@ -35,6 +37,16 @@ class Loop implements Clock {
     return this.#timers.length;
   }
 
+  begins(id: number): void {
+    this.#running.add(id);
+    this.watch.began();
+  }
+
+  ends(id: number): void {
+    this.#running.delete(id);
+    this.watch.ended(task(id));
+  }
+
   /** Code runs for this time. */
   computes(ms: number): void {
     this.#now += ms;
@@ -51,11 +63,11 @@ class Loop implements Clock {
 describe('A blocked event loop', () => {
   it('is blamed once on the job whose code was running', () => {
     const loop = new Loop();
-    loop.watch.began(task(1));
-    loop.watch.began(task(2));
+    loop.begins(1);
+    loop.begins(2);
     loop.computes(300);
     loop.watch.ran(2, 0, 300);
-    loop.watch.ended(2);
+    loop.ends(2);
     loop.turns();
     expect(loop.holds).toEqual(['300 ms: job-2']);
     expect(loop.watch.facts).toEqual({ times: 1, longest: 300 });
@@ -63,22 +75,22 @@ describe('A blocked event loop', () => {
 
   it('is blamed on all running jobs if they had waited before', () => {
     const loop = new Loop();
-    for (const id of [1, 2, 3]) loop.watch.began(task(id));
-    loop.watch.ended(1);
+    for (const id of [1, 2, 3]) loop.begins(id);
+    loop.ends(1);
     loop.computes(20);
     loop.turns();
     loop.computes(170);
-    loop.watch.ended(2); // Including the last part of the job.
+    loop.ends(2); // Including the last part of the job.
     loop.turns();
     expect(loop.holds).toEqual(['150 ms: job-2,job-3']);
   });
 
   it('is not reported if it is only slightly late, and nothing is checked without jobs', () => {
     const loop = new Loop();
-    loop.watch.began(task(1));
+    loop.begins(1);
     loop.computes(60);
     loop.turns();
-    loop.watch.ended(1);
+    loop.ends(1);
     loop.computes(20);
     loop.turns();
     loop.computes(1_000);

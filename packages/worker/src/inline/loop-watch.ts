@@ -1,5 +1,4 @@
 import type { Clock, HoldFacts, Timer } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
 import type { Task } from '../executor/executor.ts';
 
 /** A blocked event loop, and the jobs that may have caused it. */
@@ -12,6 +11,8 @@ export interface Hold {
 export interface LoopWatchOptions {
   readonly clock: Clock;
   readonly held: (hold: Hold) => void;
+  /** The tasks that have begun and not ended. */
+  readonly running: () => readonly Task[];
 }
 
 /** Interval between two checks in ms. */
@@ -20,19 +21,16 @@ const intervalMs = 20;
 /** Shorter blocks in ms are not reported, because they also happen on a busy machine. */
 export const minBlockMs = 100;
 
-interface Watched {
-  readonly task: Task;
-  /** Undefined: it is running. */
-  ended?: number;
-}
-
 /**
  * Measures how long the event loop is blocked while jobs run in it, and which job caused that. The cause is known until
  * a job waits for the first time. After that, all running jobs are suspects. Without jobs, it does nothing.
  */
 export class LoopWatch {
   readonly #options: LoopWatchOptions;
-  readonly #watched: TurnoverMap<number, Watched> = new TurnoverMap();
+  /** When the next check is due. */
+  #due = Infinity;
+  /** Tasks that have ended since then. */
+  readonly #endedLate: Task[] = [];
   /** Blocks before this time were already reported. */
   #reportedUntil = -Infinity;
   #timer: Timer | undefined;
@@ -43,22 +41,22 @@ export class LoopWatch {
     this.#options = options;
   }
 
-  began(task: Task): void {
-    this.#watched.set(task.id, { task });
+  /** A task has begun. */
+  began(): void {
     if (this.#timer === undefined) this.#wait();
   }
 
   /** The task's code ran without a pause between these times. */
   ran(id: number, from: number, to: number): void {
-    const task = this.#watched.get(id)?.task;
-    if (to - from < minBlockMs || task === undefined) return;
+    if (to - from < minBlockMs) return;
+    const task = this.#options.running().find((one) => one.id === id);
+    if (task === undefined) return;
     this.#reportedUntil = to;
     this.#held({ ms: to - from, tasks: [task] });
   }
 
-  ended(id: number): void {
-    const watched = this.#watched.get(id);
-    if (watched !== undefined) watched.ended = this.#options.clock.now();
+  ended(task: Task): void {
+    if (this.#options.clock.now() >= this.#due) this.#endedLate.push(task);
   }
 
   stop(): void {
@@ -73,17 +71,17 @@ export class LoopWatch {
 
   #wait(): void {
     const { clock } = this.#options;
-    const due = clock.now() + intervalMs;
-    this.#timer = clock.after(intervalMs, () => this.#look(due));
+    this.#due = clock.now() + intervalMs;
+    this.#timer = clock.after(intervalMs, () => this.#look());
   }
 
-  #look(due: number): void {
-    const late = this.#options.clock.now() - due;
-    const suspects = [...this.#watched.values()].filter(({ ended = Infinity }) => ended >= due);
-    if (late >= minBlockMs && this.#reportedUntil < due && suspects.length > 0)
-      this.#held({ ms: late, tasks: suspects.map(({ task }) => task) });
-    for (const [id, { ended }] of this.#watched) if (ended !== undefined) this.#watched.delete(id);
+  #look(): void {
+    const late = this.#options.clock.now() - this.#due;
+    const running = this.#options.running();
+    const suspects = [...this.#endedLate.splice(0), ...running].sort((one, other) => one.id - other.id);
+    if (late >= minBlockMs && this.#reportedUntil < this.#due && suspects.length > 0)
+      this.#held({ ms: late, tasks: suspects });
     this.#timer = undefined;
-    if (this.#watched.size > 0) this.#wait();
+    if (running.length > 0) this.#wait();
   }
 }

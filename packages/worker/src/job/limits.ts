@@ -68,6 +68,16 @@ export const ofProcesses: readonly LimitName[] = ['memory', 'heap', 'cpu', 'file
 /** Those that require checking the process regularly. */
 export const sampled: readonly SampledName[] = ['memory', 'cpu', 'files', 'processes'];
 
+/** Whether any of `sampled` is set. Every job asks this, and a loop over names would look up each one. */
+export function isSampled({ memory, cpu, files, processes }: JobLimits): boolean {
+  return (memory ?? cpu ?? files ?? processes) !== undefined;
+}
+
+/** Whether any of `ofProcesses` is set. */
+export function limitsProcess(limits: JobLimits): boolean {
+  return limits.heap !== undefined || isSampled(limits);
+}
+
 /**
  * Checks limits. `whose` starts the message: `The job "x"`.
  * @throws ClusterError `bad_options`

@@ -177,7 +177,7 @@ export class Agent {
       ...(options.room && { room: options.room }),
       ...(snapshots && { snapshots }),
       ...(logs && { logs }),
-      port: this.#port(),
+      port: this.#port(note !== undefined),
       log,
       metrics: new JobMetrics(clock, metrics),
     });
@@ -569,7 +569,8 @@ export class Agent {
     };
   }
 
-  #port(): ConstructorParameters<typeof Jobs>[0]['port'] {
+  /** `isWatched`: somebody receives all events. */
+  #port(isWatched: boolean): ConstructorParameters<typeof Jobs>[0]['port'] {
     return {
       send: (session, message, left) => this.#send(session, message, left),
       forget: (session, counter) => {
@@ -585,6 +586,7 @@ export class Agent {
       },
       operate: (job, operation, payload) =>
         isAsk(operation) ? this.#asks.ask(job, operation, payload) : this.#objects.operate(job, operation, payload),
+      followsJobs: () => isWatched || this.log.has('debug'),
       note: (event, facts) => this.#note(event, facts),
     };
   }

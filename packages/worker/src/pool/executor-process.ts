@@ -1,5 +1,5 @@
 import type { Clock, Reader } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import type { Breach } from '../job/limits.ts';
 import { describeBreach } from '../job/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
@@ -61,7 +61,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #aside: Outbox;
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
   #codecs: MessageCodecs = codecsFor();
-  readonly #events: TurnoverMap<number, ExecutorEvents> = new TurnoverMap();
+  readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
   readonly #aborted: Set<number> = new Set();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;
@@ -83,11 +83,12 @@ export class ExecutorProcess implements PooledExecutor {
     this.#clock = clock;
     this.#treeKiller = treeKiller;
     this.#keeper = keeper;
+    const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
     this.#outbox = new Outbox(spawned.socket, (flush) =>
-      this.isolation === 'exclusive' || this.#outbox.isCalm ? queueMicrotask(flush) : clock.soon(flush),
+      this.isolation === 'exclusive' || this.#outbox.isCalm ? next(flush) : clock.soon(flush),
     );
-    this.#aside = new Outbox(spawned.aside, (flush) => queueMicrotask(flush));
+    this.#aside = new Outbox(spawned.aside, next);
     this.#gone = this.#live();
   }
 
@@ -143,6 +144,7 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   get aborted(): number {
+    if (this.#aborted.size === 0) return 0;
     for (const task of this.#aborted) if (!this.#events.has(task)) this.#aborted.delete(task);
     return this.#aborted.size;
   }
@@ -220,7 +222,7 @@ export class ExecutorProcess implements PooledExecutor {
     // A broken socket means that the executor is ending, which `exit` reports.
     socket.on('error', () => undefined);
     this.#readRequests();
-    const closed = new Promise<void>((resolve) => void socket.once('close', () => resolve()));
+    const closed = new Promise<void>((resolve) => void socket.once('end', resolve).once('close', resolve));
     const cause = await new Promise<string>((resolve) => {
       child.once('exit', (code, signal) => {
         if (this.#fault === 'died') this.#fault = this.#breach(signal) ?? 'died';

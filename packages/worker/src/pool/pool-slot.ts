@@ -54,6 +54,8 @@ export class PoolSlot implements Slot {
   spoiled = false;
   verdict: Verdict | undefined;
   idleSince = 0;
+  /** When it must be idle after its latest job. Undefined: no timer watches that. */
+  settlesBy: number | undefined;
   suspended = 0;
   /** Callbacks of idle users, which give the executor back on request. */
   readonly offers: Set<() => void> = new Set();

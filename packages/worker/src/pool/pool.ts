@@ -211,7 +211,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return this.#reload.over;
   }
 
-  acquire(isolation: Isolation, incarnation: string, { left, parks = true, make }: Waiting = {}): Promise<Executor> {
+  acquire(
+    isolation: Isolation,
+    incarnation: string,
+    { left, parks = true, make }: Waiting = {},
+  ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
@@ -224,9 +228,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (choice.do === 'refuse') return Promise.reject(this.#overloaded());
     if (choice.do === 'take' && !(this.#serving && choice.slot.state.is === 'spare')) {
       this.#waiters.served(wish);
+      const wasSpare = choice.slot.state.is === 'spare';
       const taken = this.#take(choice.slot, wish);
-      this.#fill();
-      return Promise.resolve(taken);
+      if (wasSpare) this.#fill();
+      return taken;
     }
     if (choice.do === 'evict') this.#end(choice.slot, 'its slot is needed');
     if (this.#starts.hopeless) return Promise.reject(this.#unavailable('No executor can be started.'));
@@ -249,7 +254,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot.spoiled ||= slot.returning;
     this.#endIfDone(slot);
     // Other jobs may have waited to see whether an aborted one ends.
-    this.#serve();
+    if (this.#waiters.size > 0 || !this.#suspensions.isEmpty) this.#serve();
   }
 
   suspend(executor: Executor): Suspension | undefined {
@@ -457,12 +462,21 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** Its job has ended. It is reused if the job left nothing behind. */
   #settle(slot: PoolSlot): void {
-    const settling = { is: 'settling' } as const;
-    slot.state = settling;
+    slot.state = { is: 'settling' };
     if (slot.verdict !== undefined || slot.spoiled) return this.#settled(slot);
-    this.#settings.clock.after(settleTimeoutMs, () => {
-      // Compared by identity, because it may have run another job since.
-      if (slot.state === settling) this.#end(slot, 'it was still busy after its job');
+    const isWatched = slot.settlesBy !== undefined;
+    slot.settlesBy = this.#settings.clock.now() + settleTimeoutMs;
+    if (!isWatched) this.#watchSettling(slot, settleTimeoutMs);
+  }
+
+  /** One timer serves all jobs of a second. */
+  #watchSettling(slot: PoolSlot, ms: number): void {
+    const { clock } = this.#settings;
+    clock.after(ms, () => {
+      const left = (slot.settlesBy ?? 0) - clock.now();
+      if (slot.state.is === 'settling' && left > 0) return this.#watchSettling(slot, left);
+      slot.settlesBy = undefined;
+      if (slot.state.is === 'settling') this.#end(slot, 'it was still busy after its job');
     });
   }
 

@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
-import { readMemory, systemEntropy } from '@muster/rexi';
+import { readMemory, spoil, systemEntropy } from '@muster/rexi';
 
 /** Two connected sockets. */
 export interface SocketPair {
@@ -46,7 +46,9 @@ export class SocketPairs {
     const token = newToken();
     const key = token.toString('hex');
     const callback = (size: number): boolean => {
-      pair?.take(memory.subarray(0, size));
+      const chunk = memory.subarray(0, size);
+      pair?.take(chunk);
+      spoil(chunk);
       return true;
     };
     const near = connect({ path: this.#path, onread: { buffer: memory, callback } });

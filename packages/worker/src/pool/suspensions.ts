@@ -44,6 +44,11 @@ export class Suspensions {
     return this.#suspension(slot);
   }
 
+  /** Whether no executor waits to resume. */
+  get isEmpty(): boolean {
+    return this.#returning.size === 0;
+  }
+
   /** Resumes executors in order while there is room. */
   serve(): void {
     const { slots, limits } = this.#options;

@@ -49,6 +49,8 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
   readonly #waiting: Map<string, number> = new Map();
   /** The recent turns of clients, latest last. Turns of more than a round ago are removed. */
   readonly #served: Map<string, number> = new Map();
+  /** The client of the latest turn. */
+  #latest: string | undefined;
   #turn = 0;
   #size = 0;
 
@@ -58,7 +60,7 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
 
   /** Number of waiting jobs of this client. */
   waitingOf(client: string): number {
-    return this.#waiting.get(client) ?? 0;
+    return this.#size === 0 ? 0 : (this.#waiting.get(client) ?? 0);
   }
 
   enqueue(run: Item, { id = '', client = '', priority = 0 }: Partial<TurnOptions> = {}): void {
@@ -90,8 +92,10 @@ export class Turns<Item> implements Queue<Item, TurnOptions> {
   /** The client got a slot, with or without waiting. */
   served(client: string): void {
     this.#turn += 1;
-    this.#served.delete(client);
+    if (client !== this.#latest) this.#served.delete(client);
+    this.#latest = client;
     this.#served.set(client, this.#turn);
+    if (this.#served.size === 1) return;
     for (const [other, turn] of this.#served) {
       if (turn >= this.#turn - this.#waiting.size) return;
       this.#served.delete(other);

@@ -32,7 +32,8 @@ it('Frames of all sizes arrive whole from memory that is used again, however the
   const property = fc.property(
     fc.array(frame, { maxLength: 20 }),
     fc.array(fc.integer({ min: 1, max: 262_144 }), { minLength: 1, maxLength: 8 }),
-    (frames, cuts) => {
+    fc.constantFrom({ type: rows }, {}),
+    (frames, cuts, passing) => {
       const all = Buffer.concat(frames.map(written));
       const memory = Buffer.alloc(262_144);
       const kept: { readonly of: Frame; readonly bytes: Uint8Array }[] = [];
@@ -40,11 +41,9 @@ it('Frames of all sizes arrive whole from memory that is used again, however the
       const take = (type: number, bytes: Uint8Array): void => {
         const expected = frames[count++] as Frame;
         expect([type, check(expected, bytes)]).toEqual([expected.type, true]);
-        if (type !== rows) kept.push({ of: expected, bytes });
+        if (type !== rows || !('type' in passing)) kept.push({ of: expected, bytes });
       };
-      const inbox = new Inbox(2 ** 20, (type, fields) => take(type, fields.bytes.subarray(fields.at, fields.end)), {
-        type: rows,
-      });
+      const inbox = new Inbox(2 ** 20, (type, fields) => take(type, fields.unread), passing);
       for (let at = 0, turn = 0; at < all.length; turn++) {
         const cut = Math.min(cuts[turn % cuts.length] ?? 1, all.length - at);
         memory.set(all.subarray(at, at + cut));

@@ -27,8 +27,8 @@ const minPassing = 16_384;
 
 /** How an inbox reads from memory that is used again. */
 export interface Passing {
-  /** Frames of this type are not kept by whoever handles them. */
-  readonly type: number;
+  /** Frames of this type are not kept by whoever handles them. Absent: all may be kept. */
+  readonly type?: number;
 }
 
 /**
@@ -39,7 +39,7 @@ export interface Passing {
 export class Inbox {
   readonly #limit: number;
   readonly #frame: (type: number, fields: Reader) => void;
-  readonly #passing: number | undefined;
+  readonly #passing: Passing | undefined;
   /** The start of a frame whose length is not known yet. */
   #head: Buffer = nothing;
   /** An unfinished frame, without its length. */
@@ -53,7 +53,7 @@ export class Inbox {
   constructor(limit: number, frame: (type: number, fields: Reader) => void, passing?: Passing) {
     this.#limit = limit;
     this.#frame = frame;
-    this.#passing = passing?.type;
+    this.#passing = passing;
   }
 
   /** @throws InvalidFrame for an empty frame or one above the limit. */
@@ -63,7 +63,7 @@ export class Inbox {
     let bytes = chunk;
     let isOwn = this.#passing === undefined;
     if (this.#head.length > 0 || (!isOwn && chunk.length - at < minPassing)) {
-      bytes = Buffer.concat([this.#head, chunk.subarray(at)]);
+      bytes = joined(this.#head, at === 0 ? chunk : chunk.subarray(at));
       this.#head = nothing;
       at = 0;
       isOwn = true;
@@ -77,7 +77,7 @@ export class Inbox {
       if (size === 0 || size > this.#limit)
         throw new InvalidFrame(`a frame of ${size} bytes; the limit is ${this.#limit}`);
       at += headBytes;
-      const passes = this.#passing !== undefined && bytes[at] === this.#passing && size <= maxPassing;
+      const passes = this.#passing?.type !== undefined && bytes[at] === this.#passing.type && size <= maxPassing;
       if (bytes.length - at < size) {
         this.#size = size;
         this.#received = 0;
@@ -113,4 +113,12 @@ export class Inbox {
     }
     return end;
   }
+}
+
+/** For small chunks, `Buffer.concat` takes longer than the copy. */
+function joined(head: Buffer, chunk: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(head.length + chunk.length);
+  if (head.length > 0) bytes.set(head);
+  bytes.set(chunk, head.length);
+  return bytes;
 }

@@ -1,18 +1,8 @@
-import type { Field, Reader, Trace } from '@muster/rexi';
-import {
-  bytes,
-  flag,
-  isShortAscii,
-  KnownTexts,
-  malformed,
-  optional,
-  rest,
-  u32,
-  u48,
-  u8,
-  writeAscii,
-} from '@muster/rexi';
-import { maxLines } from './notice.ts';
+import type { Field, Reader } from '@muster/rexi';
+import { bytes, flag, malformed, optional, rest, u32, u48 } from '@muster/rexi';
+import { f64, lines, name, oneOf, text, texts, trace } from './fields.ts';
+import type { Form, Forms } from './frequent.ts';
+import { frequentFromExecutor, frequentToExecutor } from './frequent.ts';
 import type { Outbox } from './outbox.ts';
 import type { Capability } from './capabilities.ts';
 import { announced } from './capabilities.ts';
@@ -21,89 +11,6 @@ import type { FromExecutor, ToExecutor } from './messages.ts';
 /** A field that was added to a released message is only sent if both sides have this capability. Otherwise it is undefined. */
 interface LaterField<T> extends Field<T> {
   readonly since?: string;
-}
-
-const f64: Field<number> = {
-  says: 'f64',
-  write(outbox, value) {
-    const at = outbox.reserve(8);
-    outbox.bytes.writeDoubleBE(value, at);
-  },
-  read: (fields) => fields.bytes.readDoubleBE(fields.take(8)),
-};
-
-/** Unlike texts between machines, it has no maximum length, and invalid characters are replaced. */
-const text: Field<string> = {
-  says: 'u32 length, then UTF-8',
-  write(outbox, value) {
-    const isShort = isShortAscii(value);
-    const size = isShort ? value.length : Buffer.byteLength(value);
-    u32.write(outbox, size);
-    const at = outbox.reserve(size);
-    if (isShort) writeAscii(outbox.bytes, at, value);
-    else outbox.bytes.write(value, at);
-  },
-  read(fields) {
-    const size = u32.read(fields);
-    const at = fields.take(size);
-    return fields.bytes.toString('utf8', at, at + size);
-  },
-};
-
-const names = new KnownTexts();
-
-/** A text that comes again and again. */
-const name: Field<string> = {
-  ...text,
-  read(fields) {
-    const size = u32.read(fields);
-    const at = fields.take(size);
-    return names.read(fields.bytes, at, at + size) ?? fields.bytes.toString('utf8', at, at + size);
-  },
-};
-
-/** A list of byte strings, limited to the maximum number of lines in a notice plus one for dropped lines. */
-const lines: Field<readonly Uint8Array[]> = {
-  says: 'u32 count, then each after its length',
-  write(outbox, values) {
-    u32.write(outbox, values.length);
-    for (const value of values) bytes.write(outbox, value);
-  },
-  read(fields) {
-    const count = u32.read(fields);
-    if (count > maxLines + 1) throw malformed(`has a notice of ${count} lines; the limit is ${maxLines + 1}`);
-    return Array.from({ length: count }, () => bytes.read(fields));
-  },
-};
-
-/** Maximum number of references in a value. */
-const maxTexts = 2 ** 17;
-
-const texts: Field<readonly string[]> = {
-  says: 'u32 count, then the texts',
-  write(outbox, values) {
-    u32.write(outbox, values.length);
-    for (const value of values) text.write(outbox, value);
-  },
-  read(fields) {
-    const values: string[] = [];
-    const count = u32.read(fields);
-    if (count > maxTexts) throw malformed(`has a list of ${count} texts; the limit is ${maxTexts}`);
-    while (values.length < count) values.push(text.read(fields));
-    return values;
-  },
-};
-
-function oneOf<const T extends string>(...values: readonly T[]): Field<T> {
-  return {
-    says: `u8: ${values.join(', ')}`,
-    write: (outbox, value) => u8.write(outbox, values.indexOf(value)),
-    read(fields) {
-      const value = values[u8.read(fields)];
-      if (value === undefined) throw malformed(`has none of the values ${values.join(', ')}`);
-      return value;
-    },
-  };
 }
 
 /** A field that was added to a released message. It is only sent if both sides have the capability. */
@@ -120,22 +27,6 @@ function atTheEnd<T>(field: Field<T>): Field<T | undefined> {
   return { ...always, read: (fields) => (fields.left === 0 ? undefined : always.read(fields)) };
 }
 
-/** None of its strings can be empty. */
-const trace: Field<Trace> = {
-  says: 'three texts',
-  write(outbox, { traceparent = '', tracestate = '', correlationId = '' }) {
-    for (const part of [traceparent, tracestate, correlationId]) text.write(outbox, part);
-  },
-  read(fields) {
-    const [traceparent, tracestate, correlationId] = [text.read(fields), text.read(fields), text.read(fields)];
-    return {
-      ...(traceparent !== '' && { traceparent }),
-      ...(tracestate !== '' && { tracestate }),
-      ...(correlationId !== '' && { correlationId }),
-    };
-  },
-};
-
 /** The fields in order, and the payload that fills the rest of the frame, if any. */
 interface Layout<W> {
   /** The message is only sent if both sides have this capability. */
@@ -150,7 +41,7 @@ type Layouts<W extends { readonly type: string }> = {
   readonly [T in W['type']]: Layout<Extract<W, { readonly type: T }>>;
 };
 
-const toExecutor: Layouts<ToExecutor> = {
+export const toExecutor: Layouts<ToExecutor> = {
   init: { fields: { jobs: text, node: text, dataDir: text, imprint: text, anew: flag, understands: atTheEnd(texts) } },
   run: {
     fields: {
@@ -174,7 +65,7 @@ const toExecutor: Layouts<ToExecutor> = {
   count: { since: 'counts', fields: {} },
 };
 
-const fromExecutor: Layouts<FromExecutor> = {
+export const fromExecutor: Layouts<FromExecutor> = {
   loaded: { fields: { jobs: text, unkept: text, understands: atTheEnd(texts) } },
   broken: { fields: { message: text, stack: text } },
   taken: { fields: { task: u48 } },
@@ -204,64 +95,55 @@ export interface MessageCodec<W> {
   read(type: number, fields: Reader): W;
 }
 
-interface Compiled {
+interface Compiled<W> {
   readonly type: string;
   readonly code: number;
-  readonly names: readonly string[];
-  readonly fields: readonly Field<unknown>[];
-  readonly payload: string | undefined;
+  readonly form: Form<W>;
 }
 
-/** Creates the codec for two sides with these common capabilities. */
+/** Creates the codec for two sides with these common capabilities. `forms`: faster ways to write and read some of the layouts. */
 export function messageCodec<W extends { readonly type: string }>(
   layouts: Layouts<W>,
   common: ReadonlySet<string> = new Set(),
+  forms: Forms<W> = {},
 ): MessageCodec<W> {
   const isCommon = ({ since }: { readonly since?: string }): boolean => since === undefined || common.has(since);
-  const entries = Object.entries(layouts) as [string, Layout<W>][];
-  const compiled = entries.map(([type, layout], code): Compiled | undefined => {
+  const entries = Object.entries(layouts) as [W['type'], Layout<W>][];
+  const compiled = entries.map(([type, layout], code): Compiled<W> | undefined => {
+    if (!isCommon(layout)) return undefined;
     const fields = Object.entries<LaterField<unknown>>(layout.fields).filter(([, field]) => isCommon(field));
-    return isCommon(layout)
-      ? {
-          type,
-          code,
-          names: fields.map(([name]) => name),
-          fields: fields.map(([, field]) => field),
-          payload: layout.payload,
-        }
-      : undefined;
+    if (layout.payload !== undefined) fields.push([layout.payload, rest]);
+    return { type, code, form: (forms[type] as Form<W> | undefined) ?? formOf(type, fields) };
   });
   const byType = new Map(compiled.map((layout) => [layout?.type, layout]));
   return {
     write(outbox, message) {
       const layout = byType.get(message.type);
-      if (layout !== undefined) writeMessage(outbox, layout, message);
-      return layout !== undefined;
+      if (layout === undefined) return false;
+      outbox.open(layout.code);
+      layout.form.write(outbox, message);
+      outbox.close();
+      return true;
     },
     read(code, fields) {
       const layout = compiled[code];
       if (layout === undefined) throw malformed(`has the unknown type ${code}`);
-      return readMessage(layout, fields) as W;
+      return layout.form.read(fields);
     },
   };
 }
 
-function writeMessage(outbox: Outbox, layout: Compiled, message: Readonly<Record<string, unknown>>): void {
-  outbox.open(layout.code);
-  for (let i = 0; i < layout.fields.length; i++) {
-    (layout.fields[i] as Field<unknown>).write(outbox, message[layout.names[i] as string]);
-  }
-  if (layout.payload !== undefined) rest.write(outbox, message[layout.payload] as Uint8Array);
-  outbox.close();
-}
-
-function readMessage(layout: Compiled, fields: Reader): unknown {
-  const message: Record<string, unknown> = { type: layout.type };
-  for (let i = 0; i < layout.fields.length; i++) {
-    message[layout.names[i] as string] = (layout.fields[i] as Field<unknown>).read(fields);
-  }
-  if (layout.payload !== undefined) message[layout.payload] = rest.read(fields);
-  return message;
+function formOf<W>(type: string, fields: readonly (readonly [name: string, field: Field<unknown>])[]): Form<W> {
+  return {
+    write(outbox, message) {
+      for (const [name, field] of fields) field.write(outbox, message[name as keyof W]);
+    },
+    read(reader) {
+      const message: Record<string, unknown> = { type };
+      for (const [name, field] of fields) message[name] = field.read(reader);
+      return message as W;
+    },
+  };
 }
 
 /** The codecs of both directions for a known peer. */
@@ -276,8 +158,8 @@ export interface MessageCodecs {
 export function codecsFor(understands: readonly string[] = []): MessageCodecs {
   const common = new Set(understands.filter((name) => announced.includes(name)));
   return {
-    toExecutor: messageCodec(toExecutor, common),
-    fromExecutor: messageCodec(fromExecutor, common),
+    toExecutor: messageCodec(toExecutor, common, frequentToExecutor),
+    fromExecutor: messageCodec(fromExecutor, common, frequentFromExecutor),
     understands: (capability) => common.has(capability),
   };
 }

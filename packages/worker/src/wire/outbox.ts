@@ -13,9 +13,6 @@ export interface Sink {
 const maxCopiedBytes = 65_536;
 const slabSize = 65_536;
 
-/** Number of slabs that are kept for later. */
-const maxUnused = 2;
-
 /** Memory for frames. */
 class Slab {
   readonly bytes: Buffer;
@@ -66,6 +63,7 @@ export class Outbox implements FieldWriter {
   #current: Slab;
   #slab: Buffer;
   readonly #unused: Slab[] = [];
+  readonly #maxUnused: number;
   /** Positions in the slab: the start of unwritten data, the start of the open frame, and the end of the data. */
   #from = 0;
   #frame = 0;
@@ -79,8 +77,9 @@ export class Outbox implements FieldWriter {
   /** The payload of the open frame. */
   #tail: Uint8Array = nothing;
 
-  /** `schedule` calls back at the end of this turn. */
-  constructor(sink: Sink, schedule: (flush: () => void) => void) {
+  /** `schedule` calls back at the end of this turn. `maxUnused`: number of slabs that are kept for later. */
+  constructor(sink: Sink, schedule: (flush: () => void) => void, maxUnused = 2) {
+    this.#maxUnused = maxUnused;
     this.#sink = sink;
     this.#schedule = schedule;
     this.#current = new Slab(slabSize, this.#emptied);
@@ -179,7 +178,7 @@ export class Outbox implements FieldWriter {
   readonly #emptied = (slab: Slab): void => {
     if (slab !== this.#current) {
       spoil(slab.bytes);
-      if (this.#unused.length < maxUnused) this.#unused.push(slab);
+      if (this.#unused.length < this.#maxUnused) this.#unused.push(slab);
     } else if (this.#from === this.#at) {
       spoil(slab.bytes);
       this.#from = this.#frame = this.#at = 0;

@@ -79,6 +79,7 @@ export class Asks {
 
   /** The job has ended completely. */
   over(task: number): void {
+    if (this.#byTask.size === 0) return;
     for (const id of this.#byTask.get(task) ?? []) {
       // The executor may continue to run, and would keep waiting.
       this.#open.get(id)?.reject(new ClusterError('closed', 'The job has ended.'));

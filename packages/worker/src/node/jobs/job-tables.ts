@@ -1,5 +1,5 @@
 import type { Ref } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import { Counters } from './counters.ts';
 import type { Job } from './job.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
@@ -7,7 +7,7 @@ import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 /** The jobs of a session. */
 export interface Table {
   readonly counters: Counters;
-  readonly jobs: TurnoverMap<number, Job>;
+  readonly jobs: SerialMap<Job>;
   ended: { readonly code: SessionEndCode; readonly by: EndedBy } | undefined;
   killed: number;
 }
@@ -23,7 +23,7 @@ export class JobTables {
   of(session: Session): Table {
     const known = this.#tables.get(session);
     if (known !== undefined) return known;
-    const fresh: Table = { counters: new Counters(), jobs: new TurnoverMap(), ended: undefined, killed: 0 };
+    const fresh: Table = { counters: new Counters(), jobs: new SerialMap(), ended: undefined, killed: 0 };
     this.#tables.set(session, fresh);
     return fresh;
   }

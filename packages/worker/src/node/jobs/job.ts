@@ -133,3 +133,8 @@ export function exceedsWindow({ window, sent, acked }: Job, rows: number, bytes:
   const openBytes = sent.bytes + bytes - acked.bytes;
   return openRows > window.rows || (openBytes > window.bytes && openRows > 1);
 }
+
+/** The trace as a field of an event. */
+export function traced({ trace }: Task): Partial<Pick<Task, 'trace'>> {
+  return trace === undefined ? {} : { trace };
+}

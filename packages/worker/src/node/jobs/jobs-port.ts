@@ -31,6 +31,8 @@ export interface JobsPort {
   release(task: number): void;
   /** Handles a store operation of a job. */
   operate(job: Job, operation: string, payload: Uint8Array): Promise<Uint8Array>;
+  /** Whether anybody wants the events of each job's start and end. */
+  followsJobs(): boolean;
   /** Records an event of the node. */
   note(event: string, facts: Record<string, unknown>): void;
 }

@@ -6,14 +6,16 @@ import { Actors } from '../../actor/actors.ts';
 import type { ActorDown } from '../../actor/orders.ts';
 import type { Snapshots } from '../../actor/snapshots.ts';
 import { memorySnapshots } from '../../actor/snapshots.ts';
-import type { Executors, Failure, Fault, JobEntry, Task } from '../../executor/executor.ts';
+import type { Executors, Failure, Fault, JobEntry } from '../../executor/executor.ts';
 import type { Log } from '../../log/log.ts';
 import { noLog } from '../../log/log.ts';
-import { Failures } from '../failures.ts';
+import type { Failures } from '../failures.ts';
 import { History } from '../history/history.ts';
+import type { Subject } from './exits.ts';
+import { Exits } from './exits.ts';
 import type { JobsPort, Reason } from './jobs-port.ts';
 import type { Job } from './job.ts';
-import { hasBegun, newJob } from './job.ts';
+import { hasBegun, newJob, traced } from './job.ts';
 import { JobEvents } from './job-events.ts';
 import type { Table } from './job-tables.ts';
 import { JobTables } from './job-tables.ts';
@@ -29,7 +31,6 @@ import { Placing } from './placing.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { StopOptions } from './stopping.ts';
 import { Stopping } from './stopping.ts';
-import { thrownAt } from './thrown-at.ts';
 
 export interface JobsOptions {
   readonly clock: Clock;
@@ -81,7 +82,7 @@ export class Jobs {
   readonly constants: Constants;
   readonly executors: Executors;
   readonly port: JobsPort;
-  readonly failures: Failures = new Failures();
+  readonly failures: Failures;
   /** What observers are told of the recent past. */
   readonly history: History;
   readonly outlets: Outlets;
@@ -94,6 +95,7 @@ export class Jobs {
   readonly stopping: Stopping;
   readonly #room: () => string | undefined;
   readonly #tables: JobTables = new JobTables();
+  readonly #exits: Exits;
   readonly #placing: Placing;
   readonly #late: LateCasts = new LateCasts();
   readonly #idle: (() => void)[] = [];
@@ -115,6 +117,8 @@ export class Jobs {
     this.#lanes = lanes;
     this.#limits = limits;
     this.#room = room;
+    this.#exits = new Exits(clock, port);
+    this.failures = this.#exits.failures;
     this.history = new History(clock);
     this.metrics = options.metrics ?? new JobMetrics(clock);
     this.limiter = new Limiter({
@@ -153,10 +157,12 @@ export class Jobs {
         if (poison !== undefined) throw new ClusterError('poisoned', poison);
       },
       makeFor: (job) => this.limiter.makeFor(job),
+      jobsOf: (session) => this.#tables.find(session)?.jobs.values() ?? [],
       started: (job, executor) => {
         const { task, entry } = job;
         job.began = clock.now();
-        port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
+        if (port.followsJobs())
+          port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
         this.history.started(job);
         this.limiter.began(job, executor);
         this.metrics.began(job);
@@ -201,6 +207,7 @@ export class Jobs {
   cast(session: Session, cast: Cast): void {
     const { counters } = this.#tables.of(session);
     const late: Cast['parts'][number][] = [];
+    const arrival = this.#arrival();
     for (const part of cast.parts) {
       const verdict = counters.cast(part.counter);
       if (verdict === 'duplicate') continue;
@@ -213,17 +220,22 @@ export class Jobs {
           'The job was killed before its cast arrived.',
           'coordinator',
         );
-      else if (cast.following === undefined) this.#begin(session, cast, part);
+      else if (cast.following === undefined) this.#begin(session, cast, part, arrival);
       else if (this.#late.count(session) + late.length < this.constants.jobs) late.push(part);
       else this.#refuse(session, cast, part.counter, 'overloaded', 'Too many casts of the session wait for arguments.');
     }
-    this.#late.add(session, cast, late, this.clock.now());
+    if (late.length > 0) this.#late.add(session, cast, late, arrival.now);
   }
 
   /** The arguments of an earlier cast have arrived. */
   castArgs(session: Session, { counter, args }: CastArgs): void {
-    const cast = this.#late.complete(session, counter, args, this.clock.now());
-    for (const part of cast?.parts ?? []) this.#begin(session, cast as Cast, part);
+    const arrival = this.#arrival();
+    const cast = this.#late.complete(session, counter, args, arrival.now);
+    for (const part of cast?.parts ?? []) this.#begin(session, cast as Cast, part, arrival);
+  }
+
+  #arrival(): Arrival {
+    return { now: this.clock.now(), shortage: this.#room() };
   }
 
   start(session: Session, { counter, rows, bytes }: StreamStart): void {
@@ -355,9 +367,9 @@ export class Jobs {
       if (grace === 0) this.#killExecutor(job, 'kill');
       return;
     }
-    if (reason !== undefined) this.#exit(job.session, job.counter, job.task, reason);
+    if (reason !== undefined) this.#exits.send(job.session, job.counter, job.task, reason);
     const cause = reason ?? (this.#isOverdue(job) ? overdue : undefined);
-    if (cause !== undefined && recorded.has(cause.code)) this.#noteExit(job, cause);
+    if (cause !== undefined && recorded.has(cause.code)) this.#exits.note(job, cause);
     this.#stopTimers(job);
     this.outlets.forget(job);
     const begun = hasBegun(job);
@@ -418,8 +430,8 @@ export class Jobs {
     job.endedBy ??= reason.message.slice(0, 256);
     if (job.state !== 'dying') this.outlets.flush(job);
     if (job.state !== 'dying') {
-      this.#exit(job.session, job.counter, job.task, { ...reason, error: reason.error ?? new Uint8Array() });
-      this.#noteExit(job, reason);
+      this.#exits.send(job.session, job.counter, job.task, { ...reason, error: reason.error ?? new Uint8Array() });
+      this.#exits.note(job, reason);
       this.#throttle(job); // The error may be as large as a value.
     }
     this.finish(job);
@@ -428,13 +440,6 @@ export class Jobs {
   /** Whether the job's timeout has expired. Its coordinator may notice that first, and then kills without a reason. */
   #isOverdue({ task: { timeLeft = Infinity }, since }: Job): boolean {
     return this.clock.now() - since >= timeLeft - maxCastDelay;
-  }
-
-  /** Records a failure that the job caused itself. */
-  #noteExit({ task, entry }: Job, { code, detail, message, error }: Reason): void {
-    const said = { ...(detail !== '' && { detail: detail.slice(0, 256) }), why: message.slice(0, 1_024) };
-    const where = error && thrownAt(error);
-    this.port.note('exit', { ref: task.ref, job: entry.name, code, ...said, ...(where && { where }), ...traced(task) });
   }
 
   /** Answers a question about an actor. Such a job never runs in an executor. */
@@ -458,26 +463,27 @@ export class Jobs {
     this.#placing.leave(job);
     this.stopping.over(job);
     this.port.release(job.task.id);
-    this.port.note('gone', { ref: job.task.ref });
+    if (this.port.followsJobs()) this.port.note('gone', { ref: job.task.ref });
     for (const told of job.exitListeners) told();
     if (this.#idle.length > 0 && this.all.length === 0) for (const told of this.#idle.splice(0)) told();
     this.#closeIfDone(job.session, table);
   }
 
-  #begin(session: Session, cast: Cast, { counter, shard }: Cast['parts'][number]): void {
-    const refuse = (code: ErrorCode, message: string, detail = ''): void =>
-      this.#refuse(session, cast, counter, code, message, detail);
+  #begin(session: Session, cast: Cast, { counter, shard }: Cast['parts'][number], arrival: Arrival): void {
     const entry = this.executors.jobs.get(cast.job) ?? this.actors.orderEntry(cast.job);
     // A draining node still handles requests to move an actor.
-    if (this.#draining && entry?.actor?.order === undefined) return refuse('maintenance', 'The node is draining.');
-    if (entry === undefined) return refuse('unknown_job', `The node has no job "${cast.job}".`);
+    if (this.#draining && entry?.actor?.order === undefined)
+      return this.#refuse(session, cast, counter, 'maintenance', 'The node is draining.');
+    if (entry === undefined)
+      return this.#refuse(session, cast, counter, 'unknown_job', `The node has no job "${cast.job}".`);
     const poison = this.limiter.refusal({ job: cast.job, args: cast.args, shard });
-    if (poison !== undefined) return refuse('poisoned', poison);
+    if (poison !== undefined) return this.#refuse(session, cast, counter, 'poisoned', poison);
     // This check comes before any allocation, because one message may contain thousands of casts.
     const down = this.#lanes.watch?.trouble(entry.lane);
-    if (down !== undefined) return refuse('unavailable', down, 'lane');
-    const refusalFor = this.#refusalFor(session, entry);
-    if (refusalFor !== undefined) return refuse('overloaded', refusalFor);
+    if (down !== undefined) return this.#refuse(session, cast, counter, 'unavailable', down, 'lane');
+    const { jobs } = this.#tables.of(session);
+    const full = this.#refusalFor(session, jobs.size, entry, arrival);
+    if (full !== undefined) return this.#refuse(session, cast, counter, 'overloaded', full);
     const ref = formatRef({ incarnation: session.incarnation, counter });
     const id = (this.#tasks += 1);
     const timeLeft = cast.timeLeft > 0 ? cast.timeLeft : undefined;
@@ -487,35 +493,39 @@ export class Jobs {
     // Listing the fields is much faster than copying them.
     const { job: name, trace } = subjectOf(cast, counter);
     const task = { id, job: name, trace, ref, args, shard, inlineUpTo, memory, timeLeft };
-    const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: this.clock.now() });
-    this.#tables.of(session).jobs.set(counter, job);
+    const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: arrival.now });
+    jobs.set(counter, job);
     if (cast.timeLeft > 0) job.deadline = this.clock.after(cast.timeLeft, () => this.#expired(job));
-    void this.#place(job);
+    this.#place(job);
   }
 
   #refuse(session: Session, cast: Cast, counter: number, code: ErrorCode, message: string, detail = ''): void {
     this.metrics.refused(this.executors.jobs.get(cast.job), code);
-    this.#exit(session, counter, subjectOf(cast, counter), { code, detail, message });
+    this.#exits.send(session, counter, subjectOf(cast, counter), { code, detail, message });
   }
 
-  #refusalFor(session: Session, { lane, actor }: JobEntry): string | undefined {
+  #refusalFor(session: Session, jobs: number, { lane, actor }: JobEntry, { shortage }: Arrival): string | undefined {
     const { jobs: most } = this.constants;
     // It is answered at once, and another job may have to end because of it.
     if (actor?.order === 'exit') return undefined;
-    if (this.#tables.of(session).jobs.size >= most) return `The session already has ${most} jobs, which is the limit.`;
-    const room = this.#room();
-    if (room !== undefined) return room;
+    if (jobs >= most) return `The session already has ${most} jobs, which is the limit.`;
+    if (shortage !== undefined) return shortage;
     return actor === undefined ? this.#lanes.full(lane, session.incarnation) : undefined; // The actor's mailbox has its own limit.
   }
 
-  async #place(job: Job): Promise<void> {
+  #place(job: Job): void {
     try {
-      await this.#placing.place(job);
+      const waiting = this.#placing.place(job);
+      if (waiting instanceof Promise) waiting.catch((error: unknown) => this.#notPlaced(job, error));
     } catch (error) {
-      if (job.state === 'dying') return; // It was killed while it waited.
-      if (!(error instanceof ClusterError)) throw error;
-      this.fail(job, { code: error.code, detail: error.detail ?? '', message: error.message });
+      this.#notPlaced(job, error);
     }
+  }
+
+  #notPlaced(job: Job, error: unknown): void {
+    if (job.state === 'dying') return; // It was killed while it waited.
+    if (!(error instanceof ClusterError)) throw error;
+    this.fail(job, { code: error.code, detail: error.detail ?? '', message: error.message });
   }
 
   /**
@@ -580,21 +590,6 @@ export class Jobs {
     this.park(job);
   }
 
-  #exit(session: Session, counter: number, { job, trace }: Subject, reason: Reason): void {
-    const { code, error = new Uint8Array() } = reason;
-    // Both texts may come from a job. If they were too long for their field, they would end the agent.
-    const [detail, message] = [reason.detail.slice(0, 256), reason.message.slice(0, 1024)];
-    const ref = formatRef({ incarnation: session.incarnation, counter });
-    this.failures.add({ ref, job, code, detail, message, ...(trace && { trace }), at: this.clock.now() });
-    const exit = { type: 'exit', counter, code, detail, message } as const;
-    try {
-      this.port.send(session, { ...exit, error });
-    } catch (cause) {
-      if (!(cause instanceof ClusterError)) throw cause;
-      this.port.send(session, { ...exit, error: new Uint8Array() }); // The error that the job threw is too large for a message.
-    }
-  }
-
   #closeIfDone(session: Session, table: Table): void {
     if (table.ended === undefined || table.jobs.size > 0 || !this.#tables.delete(session)) return;
     this.port.note('session-gone', {
@@ -609,14 +604,12 @@ export class Jobs {
   }
 }
 
-/** The job that an end is about. */
-type Subject = Pick<Task, 'job' | 'trace'>;
+/** What holds for all parts of a cast. `shortage`: why the node accepts no jobs now. */
+interface Arrival {
+  readonly now: number;
+  readonly shortage: string | undefined;
+}
 
 function subjectOf({ job, trace }: Cast, counter: number): Subject {
   return { job, trace: trace && traceOf(trace, counter) };
-}
-
-/** The trace as a field of an event. */
-function traced({ trace }: Task): Partial<Pick<Task, 'trace'>> {
-  return trace === undefined ? {} : { trace };
 }

@@ -43,6 +43,7 @@ export class Limiter {
 
   /** Why the job is refused now. */
   refusal(dose: JobCall): string | undefined {
+    if (this.#poison.isEmpty) return undefined;
     const refusal = this.#poison.refuses(dose, this.#options.clock.now());
     if (refusal === undefined) return undefined;
     const { left, cause } = refusal;
@@ -77,6 +78,7 @@ export class Limiter {
   allows(job: Job, said: Partial<Record<'rows' | 'bytes' | 'lines', number>>): boolean {
     const { limits, sent } = job;
     job.lines += said.lines ?? 0;
+    if (limits.rows === undefined && limits.bytes === undefined && limits.lines === undefined) return true;
     const totals = { rows: sent.rows + (said.rows ?? 0), bytes: sent.bytes + (said.bytes ?? 0), lines: job.lines };
     for (const limit of ['rows', 'bytes', 'lines'] as const) {
       const most = limits[limit];

@@ -68,8 +68,8 @@ export class Outlets {
 
   /** Sends the waiting notices of a job that is about to end, as far as the limit allows. */
   flush(job: Job): void {
-    const outlet = this.#outlets.get(job.session);
-    if (outlet === undefined || job.notices === 0) return;
+    const outlet = job.notices === 0 ? undefined : this.#outlets.get(job.session);
+    if (outlet === undefined) return;
     let dropped = 0;
     for (const { notice, size, lines } of this.#remove(outlet, job)) {
       if (job.state === 'dying') return;
@@ -85,8 +85,8 @@ export class Outlets {
 
   /** The job has ended: drops its notices. */
   forget(job: Job): void {
-    const outlet = this.#outlets.get(job.session);
-    if (outlet !== undefined && job.notices > 0) this.#remove(outlet, job);
+    const outlet = job.notices === 0 ? undefined : this.#outlets.get(job.session);
+    if (outlet !== undefined) this.#remove(outlet, job);
     job.notices = 0;
   }
 

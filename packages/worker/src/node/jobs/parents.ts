@@ -56,6 +56,7 @@ export class Parents {
 
   /** The job has ended completely. */
   over(job: Job): void {
+    if (this.#waits.size === 0) return;
     this.#waits.get(job)?.suspension?.end();
     this.#waits.delete(job);
   }

@@ -30,6 +30,7 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
   const one = { jobs, acquire: () => Promise.resolve(executor), release: tell('release') } as unknown as Executors;
   const executors = others ?? one;
   const clock = virtualClock();
+  const all: Job[] = [];
   const placing = new Placing({
     clock,
     executors,
@@ -47,6 +48,7 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
     listen: () => ({}) as never,
     admit: () => undefined,
     makeFor: () => undefined,
+    jobsOf: () => all,
     started: () => undefined,
   });
   const session = newSession(1);
@@ -59,7 +61,8 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
       shard: new Uint8Array(),
     };
     const job = newJob({ session, counter, entry, task, priority: 128, limits: {}, since: 0 });
-    return [job, placing.place(job)];
+    all.push(job);
+    return [job, (async () => placing.place(job))()];
   };
   return {
     placing,

@@ -1,9 +1,9 @@
 import type { Clock } from '@muster/rexi';
-import { ClusterError, TurnoverMap } from '@muster/rexi';
+import { ClusterError, SerialMap } from '@muster/rexi';
 import type { Actors } from '../../actor/actors.ts';
 import type { Turn } from '../../actor/live-actor.ts';
 import type { Executor, ExecutorEvents, Executors, Failure, Isolation, Make, Task } from '../../executor/executor.ts';
-import { ofProcesses } from '../../job/limits.ts';
+import { limitsProcess } from '../../job/limits.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
 import type { Slot } from '../lanes/lane.ts';
@@ -21,6 +21,8 @@ export interface PlacingOptions {
   readonly admit: (job: Job) => void;
   /** The start options that the job's executor needs. Undefined: the default ones. */
   readonly makeFor: (job: Job) => Make | undefined;
+  /** The jobs of a session that have not ended. */
+  readonly jobsOf: (session: Session) => Iterable<Job>;
   readonly started: (job: Job, executor: Executor) => void;
 }
 
@@ -28,7 +30,7 @@ export interface PlacingOptions {
 export class Placing {
   readonly #options: PlacingOptions;
   /** By task id. */
-  readonly #jobs: TurnoverMap<Executor, TurnoverMap<number, Job>> = new TurnoverMap();
+  readonly #jobs: WeakMap<Executor, SerialMap<Job>> = new WeakMap();
   /** Sessions whose link is full, and their paused executors. */
   readonly #paused: Map<Session, Set<Executor>> = new Map();
 
@@ -37,31 +39,38 @@ export class Placing {
   }
 
   /**
-   * Gets a slot and an executor, and starts the task. The job may be killed before each step.
-   * @throws ClusterError `overloaded`, `unavailable`, `poisoned`
+   * Gets a slot and an executor, and starts the task. The job may be killed while it waits for either. Only then it returns a
+   * promise, since those would be a fifth of a short job.
+   * @throws ClusterError `overloaded`, `unavailable`, `poisoned`, or rejects with it
    */
-  async place(job: Job): Promise<void> {
-    const { lanes, executors } = this.#options;
+  place(job: Job): void | Promise<void> {
     if (job.entry.actor !== undefined) return this.#toActor(job);
-    const entered = lanes.enter(queueKeyOf(job), () => slotSignal(job));
-    // Avoids an await if possible, because each one delays the job and all later ones by a turn.
-    const slot = entered instanceof Promise ? await entered : entered;
+    const slot = this.#options.lanes.enter(queueKeyOf(job), () => slotSignal(job));
+    return slot instanceof Promise ? slot.then((given) => this.#withSlot(job, given)) : this.#withSlot(job, slot);
+  }
+
+  #withSlot(job: Job, slot: Slot): void | Promise<void> {
     if (job.state !== 'queued') return slot();
     job.slot = slot;
     job.state = 'placing';
-    const { stream } = job.entry;
-    const isolation = isolationOf(job);
-    let executor: Executor;
-    do {
-      const acquired = executors.acquire(isolation, job.session.incarnation, {
-        left: () => slotSignal(job),
-        parks: stream,
-        make: this.#options.makeFor(job),
-      });
-      executor = acquired instanceof Promise ? await acquired : acquired;
-      if (job.state !== 'placing') return executors.release(executor);
-      // The executor may have been killed for another job in the meantime.
-    } while (executor.ending);
+    return this.#acquire(job);
+  }
+
+  #acquire(job: Job): void | Promise<void> {
+    const executor = this.#options.executors.acquire(isolationOf(job), job.session.incarnation, {
+      left: () => slotSignal(job),
+      parks: job.entry.stream,
+      make: this.#options.makeFor(job),
+    });
+    if (executor instanceof Promise) return executor.then((given) => this.#withExecutor(job, given));
+    return this.#withExecutor(job, executor);
+  }
+
+  #withExecutor(job: Job, executor: Executor): void | Promise<void> {
+    const { executors } = this.#options;
+    if (job.state !== 'placing') return executors.release(executor);
+    // The executor may have been killed for another job in the meantime.
+    if (executor.ending) return this.#acquire(job);
     if (executors.jobs.get(job.entry.name) !== job.entry && !this.#isStill(job)) {
       executors.release(executor);
       throw new ClusterError(
@@ -129,7 +138,7 @@ export class Placing {
   pause({ session, executor }: Job): void {
     if (this.#paused.has(session)) return this.#pause(session, executor);
     this.#paused.set(session, new Set());
-    for (const one of this.#jobs.keys()) if (this.#serves(one, session)) this.#pause(session, one);
+    for (const job of this.#options.jobsOf(session)) this.#pause(session, job.executor);
   }
 
   /** Reads the job's executor again. */
@@ -164,19 +173,15 @@ export class Placing {
 
   /** Adds a job to its executor. */
   #join(job: Job, executor: Executor): void {
-    const jobs = this.#jobs.get(executor);
-    if (jobs !== undefined) return jobs.set(job.task.id, job);
-    const first: TurnoverMap<number, Job> = new TurnoverMap();
-    first.set(job.task.id, job);
-    this.#jobs.set(executor, first);
+    let jobs = this.#jobs.get(executor);
+    if (jobs === undefined) this.#jobs.set(executor, (jobs = new SerialMap()));
+    jobs.set(job.task.id, job);
   }
 
   /** Removes a job from its executor. */
   #leave(job: Job, executor: Executor): void {
-    const jobs = this.#jobs.get(executor);
-    jobs?.delete(job.task.id);
-    if (jobs?.size === 0) this.#jobs.delete(executor);
-    if (!this.#serves(executor, job.session)) this.#read(job.session, executor);
+    this.#jobs.get(executor)?.delete(job.task.id);
+    if (this.#paused.size > 0 && !this.#serves(executor, job.session)) this.#read(job.session, executor);
   }
 
   #runIn(job: Job, executor: Executor, turn?: Turn): void {
@@ -211,7 +216,7 @@ export class Placing {
   }
 
   #pause(session: Session, executor: Executor | undefined): void {
-    const paused = this.#paused.get(session);
+    const paused = this.#paused.size === 0 ? undefined : this.#paused.get(session);
     if (executor === undefined || paused === undefined || paused.has(executor)) return;
     if (this.#jobsIn(executor).some(({ state }) => state === 'dying')) return;
     paused.add(executor);
@@ -233,5 +238,5 @@ const nothing = new Uint8Array(0);
 
 /** Limits of a process cannot be enforced inside the agent. */
 function isolationOf({ entry: { isolation }, limits }: Job): Isolation {
-  return isolation === 'inline' && ofProcesses.some((limit) => limits[limit] !== undefined) ? 'shared' : isolation;
+  return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
 }

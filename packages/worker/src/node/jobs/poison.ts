@@ -45,6 +45,11 @@ export class Poison {
   /** Number of remembered deaths per job, to skip the hash for all other jobs. */
   readonly #suspects: Map<string, number> = new Map();
 
+  /** Whether no death is remembered. */
+  get isEmpty(): boolean {
+    return this.#deaths.size === 0;
+  }
+
   /** An executor died while running the job. Returns whether the job is refused from now on. */
   died(dose: JobCall, cause: string, now: number): boolean {
     const key = keyOf(dose);

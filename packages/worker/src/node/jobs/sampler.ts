@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@muster/rexi';
 import type { Executor, Usage } from '../../executor/executor.ts';
 import type { Breach, JobLimits } from '../../job/limits.ts';
-import { sampled } from '../../job/limits.ts';
+import { isSampled, sampled } from '../../job/limits.ts';
 import type { Job } from './job.ts';
 
 /** Time between two samples, in ms. */
@@ -37,14 +37,14 @@ export class Sampler {
 
   /** The job starts in this executor. */
   watch(job: Job, executor: Executor, limits: JobLimits): void {
-    if (sampled.every((name) => limits[name] === undefined)) return;
+    if (!isSampled(limits)) return;
     const computed = limits.cpu === undefined ? 0 : (executor.usage()?.cpu ?? 0);
     this.#watched.set(job, { executor, limits, computed });
     this.#timer ??= this.#options.clock.after(intervalMs, () => this.#sample());
   }
 
   forget(job: Job): void {
-    if (!this.#watched.delete(job) || this.#watched.size > 0) return;
+    if (this.#timer === undefined || !this.#watched.delete(job) || this.#watched.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }

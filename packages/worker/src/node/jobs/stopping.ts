@@ -84,6 +84,7 @@ export class Stopping {
 
   /** The job has left its executor. If no other job needs it any more, the executor is killed. */
   over(job: Job): void {
+    if (this.#lingering.size === 0) return;
     const { executor } = job;
     const lingering = executor && this.#lingering.get(executor);
     if (executor === undefined || lingering === undefined) return;

@@ -56,11 +56,13 @@ export class Lane {
   #take(client: string): Slot {
     this.#turns.served(client);
     this.#direct += 1;
-    return once(() => {
-      this.#direct -= 1;
-      if (this.waiting > 0) this.#share();
-    });
+    return once(this.#release);
   }
+
+  readonly #release = (): void => {
+    this.#direct -= 1;
+    if (this.waiting > 0) this.#share();
+  };
 
   #wait(client: string, priority: number, signal: AbortSignal): Promise<Slot> {
     this.#share();

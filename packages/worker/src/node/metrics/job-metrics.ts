@@ -25,6 +25,7 @@ export class JobMetrics {
   readonly registry: Registry;
   readonly #clock: Clock;
   readonly #series: Map<string, JobSeries> = new Map();
+  #latest: JobSeries | undefined;
   readonly #ended: Family<Counter, readonly [string, string]>;
   readonly #kills: Family<Counter, readonly [string]>;
   readonly #cleanups: Family<Histogram, readonly [string]>;
@@ -85,8 +86,8 @@ export class JobMetrics {
 
   #of(entry: JobEntry): JobSeries {
     const { name, lane, stream } = entry;
-    const known = this.#series.get(name);
-    if (known?.entry === entry) return known;
+    const known = this.#latest?.entry === entry ? this.#latest : this.#series.get(name);
+    if (known?.entry === entry) return (this.#latest = known);
     const shown = shownName(name);
     const series: JobSeries = {
       entry,
