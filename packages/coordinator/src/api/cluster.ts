@@ -248,9 +248,13 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
    * const sum = await cluster.call('add', { a: 1, b: 2 }, { timeout: 5_000 });
    * @throws ClusterError, JobError
    */
-  async call(job: string, args?: unknown, options: CallOptions = {}): Promise<unknown> {
-    checkCall(job, options);
-    return await this.#operations.value(job, args, options, { inlineUpTo: inlineUpTo(options.result) });
+  call(job: string, args?: unknown, options: CallOptions = {}): Promise<unknown> {
+    try {
+      checkCall(job, options);
+      return this.#operations.value(job, args, options, { inlineUpTo: inlineUpTo(options.result) });
+    } catch (error) {
+      return Promise.reject(error); // As an async function would, whose promise costs a twentieth of a call.
+    }
   }
 
   /**

@@ -219,11 +219,11 @@ export class Incarnation {
 
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
   admit(request: OpenRequest): Promise<void> | undefined {
-    this.#standstill.look();
+    const now = this.#standstill.look();
     const state: OpenState = { release: this.#hold() };
     this.#requests.set(request, state);
     if (request.isOrder) return undefined;
-    const effects = this.#admissionFor(request).add(request, request.priority, this.clock.now());
+    const effects = this.#admissionFor(request).add(request, request.priority, now);
     const isDecided = effects.some((effect) => effect.request === request);
     const room = isDecided ? undefined : new Promise<void>((resolve) => (state.decided = resolve));
     this.#perform(effects);

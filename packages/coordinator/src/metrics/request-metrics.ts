@@ -40,6 +40,7 @@ export class RequestMetrics {
   readonly #missing: Family<Counter, readonly [string, string]> = this.registry.counter(
     'muster_request_parts_missing_total',
   );
+  #latest: RequestSeries | undefined;
   readonly #series: Map<string, RequestSeries> = new Map();
 
   /** `knows`: whether a node has the job. Callers may ask for any text, and only jobs are worth a series. */
@@ -63,8 +64,8 @@ export class RequestMetrics {
   }
 
   #of(asked: string): RequestSeries {
-    const known = this.#series.get(asked);
-    if (known !== undefined) return known;
+    const known = this.#latest?.job === asked ? this.#latest : this.#series.get(asked);
+    if (known !== undefined) return (this.#latest = known);
     if (asked === otherValue || this.#knows(asked)) return this.#begin(asked);
     return this.#of(otherValue);
   }

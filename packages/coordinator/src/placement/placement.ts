@@ -21,12 +21,11 @@ type Target = Pick<CallOptions, 'shard' | 'node' | 'key' | 'prefer'>;
 
 /** Decides which nodes a request goes to: by shard, by name, by key or by load. */
 export class Placement {
-  readonly #shards: ReadonlyMap<number | string, Shard>;
+  /** The nodes of each shard, and the packed value that jobs get for it. */
+  readonly #shards: ReadonlyMap<number | string, Pick<PartSpec, 'nodes' | 'value'>>;
   readonly #nodes: () => KnownNodes;
   readonly #candidates: Candidates = new Candidates();
   readonly #codec: ValueCodec;
-  /** The packed value that jobs get for each shard. */
-  readonly #packed: ReadonlyMap<Shard, Uint8Array>;
   readonly #ring: Ring | undefined;
   /** Whether shards of the ring overlap. */
   readonly #overlap: boolean;
@@ -37,11 +36,10 @@ export class Placement {
 
   /** @throws ClusterError `not_serializable` for a range that cannot be sent. */
   constructor(map: ShardMap, codec: ValueCodec, nodes: () => KnownNodes) {
-    this.#shards = new Map(map.shards.map((shard) => [shard.id, shard]));
     this.#ring = map.hash === undefined ? undefined : (map as Ring);
     this.#overlap = this.#ring !== undefined && overlaps(this.#ring);
     const pack = ({ id, range }: Shard): Uint8Array => codec.pack({ id, range }, `shard ${id}`);
-    this.#packed = new Map(map.shards.map((shard) => [shard, pack(shard)]));
+    this.#shards = new Map(map.shards.map((shard) => [shard.id, { nodes: shard.nodes, value: pack(shard) }]));
     this.#nodes = nodes;
     this.#codec = codec;
   }
@@ -109,7 +107,7 @@ export class Placement {
         "There is no shard map to scatter over; pass `shards` to connect, or scatter with over: 'nodes'.",
       );
     }
-    if (new Set(ids).size < ids.length) {
+    if (!ascends(ids) && new Set(ids).size < ids.length) {
       const twice = ids.find((id, i) => ids.indexOf(id) !== i);
       throw new ClusterError('bad_options', `over names shard ${twice} twice.`);
     }
@@ -156,7 +154,7 @@ export class Placement {
     const shard = this.#shards.get(id);
     if (shard === undefined)
       throw new ClusterError('bad_options', `Unknown shard ${id} in the shard map.`, { shard: id });
-    return { shard: id, value: this.#packed.get(shard) ?? none, nodes: standings.planned(shard.nodes) };
+    return { shard: id, value: shard.value, nodes: standings.planned(shard.nodes) };
   }
 
   /** The nodes for a key by rendezvous hashing, which has to compare all nodes, so the result is cached. */
@@ -175,6 +173,11 @@ export class Placement {
     this.#turn += 1;
     return new Standings(this.#nodes(), prefer, this.#turn);
   }
+}
+
+/** Ascending numbers are all different, which takes less time to see than with a Set. */
+function ascends(ids: readonly (number | string)[]): boolean {
+  return ids.every((id, i) => typeof id === 'number' && (i === 0 || id > (ids[i - 1] as number)));
 }
 
 function rendezvousOf(nodes: readonly ClusterNode[], key: string | Uint8Array): readonly string[] {

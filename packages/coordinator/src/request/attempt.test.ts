@@ -1,5 +1,7 @@
 import type { Message } from '@muster/rexi';
 import { CloseCode, ClusterError, constants, FrameMemory, ValueCodec } from '@muster/rexi';
+import type { VirtualClock } from '@muster/rexi/testing';
+import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { WindowBudget } from '../limits/window-budget.ts';
 import type { Part, PartAttempt } from './part.ts';
@@ -13,12 +15,12 @@ function bench(): {
   attempt: PartAttempt;
   said: Message[];
   heard: string[];
-  time: { now: number };
+  clock: VirtualClock;
   rows(first: number, ...values: unknown[]): number;
 } {
   const said: Message[] = [];
   const heard: string[] = [];
-  const time = { now: 0 };
+  const clock = virtualClock();
   const node = { name: 'w1', send: (message: Message) => void said.push(message) } as unknown as ClusterNode;
   const note = (what: string) => (): void => void heard.push(what);
   const part = { spec: { shard: 's' } } as Part;
@@ -28,7 +30,7 @@ function bench(): {
     constants: table,
     batches: new FrameMemory(),
     memory: new WindowBudget(table),
-    now: () => time.now,
+    clock,
     trace: () => undefined,
     ref: (counter: number) => `ref-${counter}`,
     events: {
@@ -48,7 +50,7 @@ function bench(): {
     batch.fill(0xdb); // A link uses the memory of a frame again after the call.
     return batch.length;
   };
-  return { attempt, said, heard, time, rows };
+  return { attempt, said, heard, clock, rows };
 }
 
 const violation = expect.objectContaining({ closeCode: CloseCode.badState }) as Error;
@@ -151,15 +153,65 @@ describe('An attempt', () => {
     rows(2, 'x'.repeat(500));
   });
 
+  describe('whose reader has taken everything', () => {
+    const window = { rows: 4_096, bytes: 1_048_576 };
+    const half = Buffer.alloc(25_000);
+    const acked = (said: readonly Message[]): number[] => said.flatMap((one) => (one.type === 'ack' ? one.rows : []));
+
+    function reading() {
+      const { attempt, rows, said, clock } = bench();
+      attempt.start(window);
+      const take = (...values: unknown[]): void => {
+        rows(attempt.received, ...values);
+        attempt.read();
+        attempt.consumed(false);
+      };
+      return { attempt, said, clock, take };
+    }
+
+    it('rule 4: acks full batches a quarter of the window at a time', () => {
+      const { said, take } = reading();
+      for (let batch = 0; batch < 12; batch += 1) take(half, half);
+      expect(acked(said)).toEqual([12, 24]);
+    });
+
+    it('rule 4: acks a full batch after 2 ms if no other follows, since the next row may need the whole window', () => {
+      const { said, clock, take } = reading();
+      take(half, half);
+      clock.advance(1);
+      take(half, half);
+      expect(acked(said)).toEqual([]);
+      clock.advance(1);
+      expect(acked(said)).toEqual([4]);
+    });
+
+    it('rule 4: acks a small batch at once, and never goes back behind that', () => {
+      const { said, clock, take } = reading();
+      take(half, half);
+      take(1);
+      expect(acked(said)).toEqual([3]);
+      clock.advance(10);
+      expect(acked(said)).toEqual([3]);
+    });
+
+    it('sends no late ack after its end', () => {
+      const { attempt, said, clock, take } = reading();
+      take(half, half);
+      attempt.discard();
+      clock.advance(10);
+      expect(acked(said)).toEqual([]);
+    });
+  });
+
   it('rule 6: repeats the last ack every 20 s to show that the caller still exists', () => {
-    const { attempt, rows, said, time } = bench();
+    const { attempt, rows, said, clock } = bench();
     attempt.start({ rows: 8, bytes: 10_000 });
     rows(0, 1);
     attempt.read();
-    time.now = table.stillWanted - 1;
+    clock.advance(table.stillWanted - 1);
     attempt.stillWanted();
     expect(said).toHaveLength(1);
-    time.now = table.stillWanted;
+    clock.advance(1);
     attempt.stillWanted();
     attempt.stillWanted();
     expect(said.slice(1)).toEqual([{ type: 'ack', counter: 5, rows: 0, bytes: 0 }]);
@@ -187,10 +239,10 @@ describe('An attempt', () => {
   });
 
   it('rule 6: counts rows, pings and progress as signs of life', () => {
-    const { attempt, rows, time } = bench();
+    const { attempt, rows, clock } = bench();
     attempt.start({ rows: 8, bytes: 10_000 });
-    const heardAt = [() => rows(0, 1), () => attempt.ping(), () => attempt.progress(codec.pack(1))].map((say, i) => {
-      time.now = 100 * (i + 1);
+    const heardAt = [() => rows(0, 1), () => attempt.ping(), () => attempt.progress(codec.pack(1))].map((say) => {
+      clock.advance(100);
       say();
       return attempt.heard;
     });

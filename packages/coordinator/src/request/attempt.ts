@@ -1,4 +1,4 @@
-import type { Constants, ErrorContext, Exit, FrameMemory, Rows, Trace, ValueCodec } from '@muster/rexi';
+import type { Clock, Constants, ErrorContext, Exit, FrameMemory, Rows, Timer, Trace, ValueCodec } from '@muster/rexi';
 import { CloseCode, ClusterError, ProtocolError, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import { acking } from './acking.ts';
@@ -52,7 +52,7 @@ export interface AttemptOptions<P extends TriedPart> {
   readonly batches: FrameMemory;
   /** Counts bytes that wait to be read. */
   readonly memory: Pick<WindowBudget, 'arrived' | 'left'>;
-  readonly now: () => number;
+  readonly clock: Pick<Clock, 'now' | 'after'>;
   /** The printable reference of a counter. */
   readonly ref: (counter: number) => string;
   /** The trace of the cast of a counter. */
@@ -91,6 +91,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   keeps = false;
   #acked: Window = closed;
   #ackedAt: number;
+  /** The ack that waits for more rows. */
+  #delayed: { totals: Window; readonly timer: Timer } | undefined;
   #window: Window = closed;
   #demand: WindowDemand | undefined;
   #wider: Wider = noWider;
@@ -99,7 +101,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   constructor(
     options: AttemptOptions<P>,
     { part, node, ordinal }: Pick<Attempt<P>, 'part' | 'node' | 'ordinal'>,
-    now: number = options.now(),
+    now: number = options.clock.now(),
   ) {
     this.#options = options;
     this.part = part;
@@ -144,7 +146,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.state = 'started';
     this.#window = window;
     this.#wider = wider;
-    this.heard = this.#ackedAt = this.#options.now(); // It may have been ready for a while.
+    this.heard = this.#ackedAt = this.#options.clock.now(); // It may have been ready for a while.
     this.#demand = new WindowDemand(this.heard);
     this.node.send({ type: 'stream-start', counter: this.counter, ...window });
     failpoint('after-start');
@@ -160,14 +162,14 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const bytes = this.#readBytes - size;
     const unacked = { rows: rows - this.#acked.rows, bytes: bytes - this.#acked.bytes };
     if (!acking.isDue(unacked, this.#window, !holding && !this.hasRows)) return;
-    this.#widen({ rows, bytes });
-    this.#ack({ rows, bytes });
+    if (acking.mayWait(unacked, this.#window, this.#lastRead)) this.#grantLater({ rows, bytes });
+    else this.#grant({ rows, bytes });
   }
 
   /** Tells the node that a slow caller is still there. Grants nothing. */
   stillWanted(): void {
     const due = this.#ackedAt + this.#options.constants.stillWanted;
-    if (this.state === 'started' && this.#options.now() >= due) this.#ack(this.#acked);
+    if (this.state === 'started' && this.#options.clock.now() >= due) this.#ack(this.#acked);
   }
 
   /** Drops all rows that have arrived. */
@@ -260,10 +262,24 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#options.events.failed(this, error);
   }
 
+  #grant(totals: Window): void {
+    this.#delayed?.timer.cancel();
+    this.#delayed = undefined;
+    if (this.state !== 'started') return;
+    this.#widen(totals);
+    this.#ack(totals);
+  }
+
+  #grantLater(totals: Window): void {
+    if (this.#delayed !== undefined) return void (this.#delayed.totals = totals);
+    const delayed = { totals, timer: this.#options.clock.after(acking.delay, () => this.#grant(delayed.totals)) };
+    this.#delayed = delayed;
+  }
+
   /** Sent before the ack, so that the node applies both together. */
   #widen(read: Window): void {
     const { rows, bytes } = this.#window;
-    const wider = this.#wider(this.#demand?.after(read, this.#window, this.#options.now()));
+    const wider = this.#wider(this.#demand?.after(read, this.#window, this.#options.clock.now()));
     if (wider === undefined || (wider.rows <= rows && wider.bytes <= bytes)) return;
     this.#window = wider;
     this.node.send({ type: 'stream-start', counter: this.counter, ...wider });
@@ -271,7 +287,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 
   #ack(totals: { readonly rows: number; readonly bytes: number }): void {
     this.#acked = totals;
-    this.#ackedAt = this.#options.now();
+    this.#ackedAt = this.#options.clock.now();
     this.node.send({ type: 'ack', counter: this.counter, ...this.#acked });
   }
 
@@ -284,7 +300,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   }
 
   #hear(): void {
-    this.heard = this.#options.now();
+    this.heard = this.#options.clock.now();
   }
 
   #context(): ErrorContext {

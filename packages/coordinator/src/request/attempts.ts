@@ -287,7 +287,7 @@ export class Attempts {
       constants,
       batches: windows.batches,
       memory: windows,
-      now: () => clock.now(),
+      clock,
       ref: (counter) => incarnation.ref(counter),
       trace: (counter) => trace && traceOf(trace, counter),
       events: {

@@ -1,5 +1,5 @@
 import type { Cast, CastTrace, ClusterError, Exit, Last, Message, Reply, Rows } from '@muster/rexi';
-import { CloseCode, ProtocolError, TurnoverMap } from '@muster/rexi';
+import { CloseCode, ProtocolError, SerialMap } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -54,7 +54,7 @@ export type CastEnd = 'value' | 'last' | 'exit' | 'down';
 
 /** The running casts of one session. Passes each message to the handler of its cast. */
 export class Casts {
-  readonly #handlers: TurnoverMap<number, CastHandler> = new TurnoverMap();
+  readonly #handlers: SerialMap<CastHandler> = new SerialMap();
   /** Callers that wait for the end of a cast. */
   readonly #watchers: Map<number, (() => void)[]> = new Map();
   readonly #ended: (counter: number, how: CastEnd, code?: string) => void;

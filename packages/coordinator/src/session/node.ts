@@ -206,7 +206,7 @@ export class ClusterNode {
     // What no message can carry is sent whole, which throws before anything was registered.
     const isLarge = args.length > mostArgs && args.length < constants.message - 65_536;
     const follow = isLarge && !staysInOrder(spec) && this.supports('late-arguments');
-    const message = castMessage(spec, counted, clock.now(), follow);
+    const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);
     const atHandOver = (): Message => {
       this.#kills.sending(counters);
       if (spec.deadline === Infinity) return message;

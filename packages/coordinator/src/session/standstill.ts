@@ -25,7 +25,8 @@ export class Standstill {
     this.#schedule();
   }
 
-  look(): void {
+  /** Returns the time. */
+  look(): number {
     const { clock, constants, noticed } = this.#options;
     const now = clock.now();
     const slept = clock.slept?.() ?? 0;
@@ -34,6 +35,7 @@ export class Standstill {
     this.#last = now;
     this.#slept = slept;
     if (isLate) noticed();
+    return now;
   }
 
   stop(): void {

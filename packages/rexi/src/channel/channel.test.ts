@@ -50,8 +50,8 @@ describe('A channel', () => {
     expect(heard.messages.map(({ type }) => type)).toEqual(['stream-init', 'killed']);
   });
 
-  it('acks body frames as they are read, and everything else with the next heartbeat', () => {
-    const { clock, link } = talk();
+  it('acks body frames of a peer that cannot ask for that as they are read, and everything else with the next heartbeat', () => {
+    const { clock, link } = talk({ build: firstBuild });
     const { length } = link.messages;
     link.says(rows(30 * KiB));
     clock.runSoon();

@@ -95,8 +95,9 @@ export class Channel {
     this.#vouched = vouched;
     this.#answers = answers;
     const keep = handler.broken !== undefined;
-    this.#outbox = new Outbox(constants, { keep, interleaves: link.peer.supports('interleaving') });
-    this.#inbox = new Inbox(constants);
+    const interleaves = link.peer.supports('interleaving');
+    this.#outbox = new Outbox(constants, { keep, interleaves });
+    this.#inbox = new Inbox(constants, interleaves);
     this.#liveness = new Liveness(constants, clock.now(), keep);
     this.#readAt = clock.now();
     this.#attach(link);

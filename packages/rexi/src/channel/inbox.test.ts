@@ -102,6 +102,14 @@ describe('messages', () => {
 });
 
 describe('An ack is due', () => {
+  it('only on request, if the peer can ask for one', () => {
+    const inbox = new Inbox(constants({ inFlight: 8_000 }), true);
+    inbox.take(frameOf('body', 1, Buffer.alloc(5_000)));
+    expect(inbox.due).toBeUndefined();
+    inbox.take(rawFrame(129, 2, [whole, bytes('a')]));
+    expect(inbox.due).toBe(2);
+  });
+
   it('when an eighth of the first in-flight limit was read as body', () => {
     const inbox = new Inbox(constants({ inFlight: 8_000 }));
     inbox.take(frameOf('control', 1, Buffer.alloc(5_000)));

@@ -14,12 +14,16 @@ export class Inbox {
   readonly #unfinished: Record<Traffic, Assembly | undefined>[] = [];
   /** Their bytes. */
   #unfinishedBytes = 0;
+  /** So many body bytes make an ack due without a request. */
+  readonly #mostUnacked: number;
   #isAsked = false;
   #number = 0;
   #acked = 0;
   #unackedBytes = 0;
 
-  constructor(constants: Constants) {
+  /** `asks`: the peer says for which frames it needs an ack. */
+  constructor(constants: Constants, asks = false) {
+    this.#mostUnacked = asks ? Infinity : constants.inFlight / 8;
     this.#constants = constants;
   }
 
@@ -52,9 +56,9 @@ export class Inbox {
 
   /** The frame to ack, if the peer may be waiting for an ack. */
   get due(): number | undefined {
-    const { inFlight, controlFrames } = this.#constants;
+    const { controlFrames } = this.#constants;
     const isDue =
-      this.#isAsked || this.#unackedBytes * 8 >= inFlight || (this.#number - this.#acked) * 64 >= controlFrames;
+      this.#isAsked || this.#unackedBytes >= this.#mostUnacked || (this.#number - this.#acked) * 64 >= controlFrames;
     return isDue ? this.#number : undefined;
   }
 
