@@ -53,6 +53,7 @@ const unmeasured = [
   'released-data',
   'reload',
   'replaced-build',
+  'reused-memory',
   'stores',
   'streams',
   'tls',
