@@ -131,6 +131,8 @@ class Seat implements Executor {
   readonly #witness: JobWitness;
   readonly #refs: Map<number, string> = new Map();
   readonly #started: Set<number> = new Set();
+  /** Actors that end for another reason than to make room, such as a move to another node. */
+  readonly #leaving: Set<string> = new Set();
 
   constructor(inner: ScriptedExecutor, { agent, witness }: SimExecutorsOptions) {
     this.inner = inner;
@@ -149,7 +151,7 @@ class Seat implements Executor {
   /** The actor in this executor, if it is idle. */
   get idleActor(): string | undefined {
     const [actor, message] = this.#refs.values();
-    return message === undefined && actor !== undefined && isActor(actor) ? actor : undefined;
+    return message === undefined && actor !== undefined && isActor(actor) && !this.#leaving.has(actor) ? actor : undefined;
   }
 
   get isolation(): Isolation {
@@ -184,7 +186,10 @@ class Seat implements Executor {
   }
 
   abort(task: number, reason: string): void {
-    this.#tell(task, () => this.inner.abort(task, reason));
+    this.#tell(task, (ref) => {
+      if (isActor(ref) && reason !== 'idle') this.#leaving.add(ref);
+      this.inner.abort(task, reason);
+    });
   }
 
   answer(request: number, ok: boolean, payload: Uint8Array): void {
