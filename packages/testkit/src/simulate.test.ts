@@ -139,25 +139,29 @@ describe('Planted bugs', () => {
     expect([...rules]).toContain(rule);
   });
 
-  it('are caught, such as acks-in-quarters-only in streams with rows of many sizes', async () => {
-    const undo = plantedBug('acks-in-quarters-only').plant();
-    const rules = new Set<string>();
-    try {
-      for (let seed = 12; seed < 40 && !rules.has('awaitedRowsArrive'); seed += 1) {
-        const { violations } = await simulate({
-          seed,
-          scenario: 'streams',
-          duration: 25_000,
-          faults: [],
-          rival: false,
-        });
-        for (const violation of violations) rules.add(violation.rule);
+  it.each(['acks-in-quarters-only', 'delayed-ack-never-leaves'])(
+    'are caught, such as %s in streams with rows of many sizes',
+    async (bug) => {
+      const undo = plantedBug(bug).plant();
+      const rules = new Set<string>();
+      try {
+        for (let seed = 12; seed < 40 && !rules.has('awaitedRowsArrive'); seed += 1) {
+          const { violations } = await simulate({
+            seed,
+            scenario: 'streams',
+            constants: { windowRows: 4_096, windowBytes: 1_048_576 },
+            duration: 25_000,
+            faults: [],
+            rival: false,
+          });
+          for (const violation of violations) rules.add(violation.rule);
+        }
+      } finally {
+        undo();
       }
-    } finally {
-      undo();
-    }
-    expect([...rules]).toContain('awaitedRowsArrive');
-  });
+      expect([...rules]).toContain('awaitedRowsArrive');
+    },
+  );
 });
 
 describe('A run over many seeds', () => {

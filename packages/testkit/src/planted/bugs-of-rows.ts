@@ -73,6 +73,11 @@ export const bugsOfRows: readonly Planted[] = [
     breaks: 'When no more rows of a stream wait to be read, all of its rows that were read are acknowledged.',
     plant: () => swap(acking, 'isDue', (real) => (read, window) => real(read, window, false)),
   },
+  {
+    name: 'delayed-ack-never-leaves',
+    breaks: 'The ack of a full batch waits only a moment for the next batch.',
+    plant: () => swap(acking, 'delay', () => 3_600_000),
+  },
 ];
 
 /** Changes the window that a stream gets. */

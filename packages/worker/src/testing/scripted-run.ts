@@ -106,8 +106,7 @@ export class ScriptedRun {
     const { id } = this.task;
     switch (step.do) {
       case 'rows':
-        // A larger batch could never be sent.
-        this.#held.push(...batches(step.rows, Math.min(step.batch ?? 1, this.#window.rows)));
+        this.#hold(step.rows, step.batch ?? 1);
         return true;
       case 'flood':
         for (const { bytes, count } of batches(step.rows, 1)) this.events.rows(id, count, bytes);
@@ -146,6 +145,12 @@ export class ScriptedRun {
         this.#finish(step);
         return false;
     }
+  }
+
+  /** A batch beyond the window could never be sent. */
+  #hold(rows: readonly unknown[], batch: number): void {
+    const wanted = batches(rows, Math.min(batch, this.#window.rows));
+    this.#held.push(...(wanted.every(({ bytes }) => bytes.length <= this.#window.bytes) ? wanted : batches(rows, 1)));
   }
 
   #finish(step: Extract<Step, { do: 'end' | 'fail' }>): void {
