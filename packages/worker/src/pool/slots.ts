@@ -139,8 +139,13 @@ export function executorsFor(wishes: readonly ExecutorRequest[]): number {
  * Whether the executor will certainly be free again, because its job never parks, its users are idle, or all of its jobs
  * were asked to end: if they do not, the executor does.
  */
-export function willBeFree({ state, suspended, offered, leaving }: Slot): boolean {
-  return offered || leaving || (state.is === 'exclusive' && !state.parks && suspended === 0);
+export function willBeFree(slot: Slot): boolean {
+  return slot.offered || endsByItself(slot);
+}
+
+/** Idle users give their executor back only when a new job asks for it. */
+function endsByItself({ state, suspended, leaving }: Slot): boolean {
+  return leaving || (state.is === 'exclusive' && !state.parks && suspended === 0);
 }
 
 /**
@@ -152,12 +157,12 @@ export function isSuspended(slot: Slot): boolean {
 }
 
 /**
- * Whether a suspended executor may resume: if there is room, or if none of the active ones will certainly be free,
+ * Whether a suspended executor may resume: if there is room, or if none of the active ones will be free by itself,
  * because their jobs may wait for this one.
  */
 export function mayResume(slots: Iterable<Slot>, limits: Limits): boolean {
   const working = [...slots].filter(isWorking);
-  return working.length < limits.executors || !working.some(willBeFree);
+  return working.length < limits.executors || !working.some(endsByItself);
 }
 
 /** Whether it will certainly release its executor. */

@@ -49,6 +49,14 @@ describe('A job that waits for jobs that it requested', () => {
     await b.during(Promise.resolve(wait.resume()), 10);
   });
 
+  it('resumes at once if the place belongs to an idle actor, which nobody would ask for it', async () => {
+    const b = await PoolBench.open(one);
+    const parent = await b.run('exclusive', 1, 'a', function_);
+    const wait = b.pool.suspend(parent) as Suspension;
+    b.pool.offer(await b.run('shared', 2, 'b'), () => undefined);
+    expect(wait.resume()).toBeUndefined();
+  });
+
   it('is refused with `overloaded` if too many jobs wait like this', async () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1, suspended: 2 }, spares: 0 });
     for (const task of [1, 2]) b.pool.suspend(await b.run('exclusive', task, 'a', function_));
