@@ -37,6 +37,20 @@ describe('The system clock', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it('reports an error of the code that runs next as an uncaught one, not as a rejected promise', async () => {
+    const listeners = process.listeners('uncaughtException');
+    process.removeAllListeners('uncaughtException');
+    const heard = new Promise((resolve) =>
+      process.once('uncaughtException', (error, how) => resolve([error.message, how])),
+    );
+    systemClock.next?.(() => {
+      throw new Error('a bug');
+    });
+    const outcome = await heard;
+    for (const listener of listeners) process.on('uncaughtException', listener);
+    expect(outcome).toEqual(['a bug', 'uncaughtException']);
+  });
+
   it('continues while a test has replaced the global timers', async () => {
     const began = systemClock.now();
     vi.useFakeTimers();

@@ -17,12 +17,23 @@ export interface SystemTimers {
  * The timers at the time when this module was loaded. If a test replaces the global ones later, heartbeats and timeouts
  * of a cluster continue.
  */
-const { setTimeout, clearTimeout, setImmediate, setInterval } = globalThis;
+const { setTimeout, clearTimeout, setImmediate, setInterval, queueMicrotask } = globalThis;
 const now = performance.now.bind(performance);
 const date = Date.now.bind(Date);
 
 /** A reaction to it costs a fraction of `queueMicrotask`, which makes an async resource. */
 const settled = Promise.resolve();
+
+/** An error is an uncaught one, as from a timer. Some services only log rejected promises, and would go on after half a frame. */
+function runUncaught(run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}
 
 /** The longest timer that Node supports, in ms. It fires longer ones after 1 ms. */
 const longest = 2 ** 31 - 1;
@@ -41,7 +52,7 @@ export function clockOf(timers: SystemTimers): Clock {
       return { cancel: () => timers.clearTimeout(timer) };
     },
     soon: (run) => timers.setImmediate(run),
-    next: (run) => void settled.then(run),
+    next: (run) => void settled.then(() => runUncaught(run)),
     // The calendar goes on while the machine sleeps. Somebody may also set it.
     slept: () => timers.date() - timers.now(),
   };

@@ -30,10 +30,10 @@ export const fairness = {
 
 /**
  * Serves flows in turns of so many bytes. Within a flow, the order stays. A flow that has just begun has its first turn
- * before all others, so something small never waits for what is large, whatever its number (deficit round robin with
+ * before older flows, so something small never waits for what is large, whatever its number (deficit round robin with
  * two lists, as in RFC 8290).
  *
- * What arrives while no flow waits shares one turn, in the order of arrival. So the many small replies of a quick link need no flow each.
+ * What arrives while no flow waits shares one turn before them, in the order of arrival. So the many small replies of a quick link need no flow each.
  */
 export class FairQueue<T extends Entry<T>> {
   /** Bytes that each flow may send in its turn. */

@@ -10,7 +10,7 @@ import { RunningTask } from './running-task.ts';
 /** How long single rows wait for more while the consumer is busy, in ms. */
 const maxWaitMs = 2;
 
-/** So many full batches share a write, which wakes agent and coordinator. More would not fit into the socket. */
+/** So many batches that are full of bytes share a write, which wakes agent and coordinator. More would not fit into the socket. */
 const batchesPerTurn = 3;
 
 /** How a stream ends after all of its rows were sent. */
@@ -19,7 +19,7 @@ type End = { readonly result: unknown } | { readonly failure: Failure | Thrown }
 /**
  * A job that yields rows. Rows are computed one by one while there is credit, packed when they are yielded, and sent in
  * batches: at the end of the turn if the consumer is waiting, otherwise when a batch is full or after a short delay. A
- * generator that never awaits is paused after a few full batches and after some milliseconds.
+ * generator that never awaits is paused after at most three full batches, and after some milliseconds.
  *
  *     (start) ──> pulling ──row──> held ──batch──> sent        without credit: parked until there is more
  *                    └─return, throw──> last, failed: after all rows were sent

@@ -237,6 +237,7 @@ export class ExecutorProcess implements PooledExecutor {
     const timeout = this.#clock.after(maxOutputMs, () => socket.destroy());
     await Promise.all([this.#killing, closed]);
     timeout.cancel();
+    this.#clock.soon(() => socket.destroy()); // What was not written would keep it open.
     const why = typeof this.#fault === 'object' ? describeBreach(this.#fault) : this.#why;
     this.#end(why === '' ? cause : `${cause}: ${why}`);
   }

@@ -52,8 +52,8 @@ const lastPause = 50;
  * the search until no process is left. A process that clears its environment *and* changes its parent is only found in
  * the executor's cgroup, if there is one.
  *
- * Leaders are killed last. An executor has a watchdog that does the same if agent and reaper die during a kill. It ends
- * with its executor, so by then nothing may be left to do.
+ * A cgroup is killed at once. Without one, leaders are killed last: an executor has a watchdog that does the same if agent
+ * and reaper die during a kill. It ends with its executor, so by then nothing may be left to do.
  *
  * If /proc cannot be read for lack of file descriptors, groups are killed, and the search is repeated until it works.
  *
@@ -299,7 +299,7 @@ function addDescendants(pending: Kill): void {
   pending.isListed = true;
 }
 
-/** Adds the members of its cgroup, which a process cannot leave. */
+/** Adds the members of its cgroup, which a process leaves only if it asks the kernel for that. */
 function addGroupMembers({ tree, known }: Kill): void {
   for (const pid of membersOf(tree.group)) addProcess(known, pid);
 }

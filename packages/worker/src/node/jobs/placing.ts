@@ -39,8 +39,8 @@ export class Placing {
   }
 
   /**
-   * Gets a slot and an executor, and starts the task. The job may be killed while it waits for either. Only then it returns a
-   * promise, since those would be a fifth of a short job.
+   * Gets a slot and an executor, and starts the task. The job may be killed while it waits for either. One that gets both at
+   * once needs no promise, which would be a fifth of a short job.
    * @throws ClusterError `overloaded`, `unavailable`, `poisoned`, or rejects with it
    */
   place(job: Job): void | Promise<void> {
