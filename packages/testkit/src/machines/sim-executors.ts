@@ -151,7 +151,9 @@ class Seat implements Executor {
   /** The actor in this executor, if it is idle. */
   get idleActor(): string | undefined {
     const [actor, message] = this.#refs.values();
-    return message === undefined && actor !== undefined && isActor(actor) && !this.#leaving.has(actor) ? actor : undefined;
+    return message === undefined && actor !== undefined && isActor(actor) && !this.#leaving.has(actor)
+      ? actor
+      : undefined;
   }
 
   get isolation(): Isolation {
