@@ -25,6 +25,7 @@ const first = {
   'One call at a time': 'call/shared/p50',
   'Calls, 64 at a time': 'call/64-in-flight',
   'One answer from each of 64 parts': 'scatter/64',
+  'A killed job is dead': 'executors/kill',
   '64 jobs that never rest are gone after their service was killed': 'kill/sigkill-64-spinning',
   'Objects of 10 KB put into an object server': 'store/server/put/10KB',
   '10 KB events as jobs': 'stream/dispatch/10KB',
@@ -62,9 +63,13 @@ function sections() {
   return new Map(parts.map((text) => [text.slice(0, text.indexOf('\n')), text.slice(text.indexOf('\n')).trim()]));
 }
 
+/** Two rounds of these say too little, since their processes compete for the processors. */
+const noisy = ['rows', 'call', 'scatter', 'kill', 'executors'];
+const flagsOf = (name) => (noisy.includes(name) ? [] : ['--quick']);
+
 function measure(asked) {
   const [name] = asked.split('/');
-  const words = [`${root}scripts/run.mjs`, 'bench', name, '--quick', '--json'];
+  const words = [`${root}scripts/run.mjs`, 'bench', name, ...flagsOf(name), '--json'];
   if (asked !== name) words.push('--only', asked);
   const { stdout, status } = spawnSync(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] });
   if (status !== 0) process.exit(status ?? 1);
@@ -86,7 +91,7 @@ function section({ bench, date, node, cores, results }, kept = '') {
   const rows = new Map([...kept.matchAll(/^\| `(.+?)` .*$/gm)].map(([row, name]) => [name, row]));
   for (const result of results) rows.set(result.name, rowsOf(result));
   const [today, [since = today]] = [date.slice(0, 10), /\d{4}-\d\d-\d\d/.exec(kept) ?? []];
-  return `\`npm run bench -- ${bench} --quick\`, ${since === today ? '' : `${since} to `}${today}, ${machine}.
+  return `\`npm run bench -- ${[bench, ...flagsOf(bench)].join(' ')}\`, ${since === today ? '' : `${since} to `}${today}, ${machine}.
 
 | result | Muster | unit | compared with |
 | --- | --- | --- | --- |

@@ -65,6 +65,7 @@ async function kills(dir, rounds) {
   const warm = [
     muster,
     await startPoolSide('a bare process', '../yardsticks/bare-process.mjs', {}),
+    await startPoolSide('the same with three sockets and a session', '../yardsticks/bare-process.mjs', { apart: true }),
     await startWorkers('piscina', 'piscina', 3),
     await startWorkers('tinypool processes', 'processes', 3),
   ];

@@ -7,16 +7,25 @@ import { fileURLToPath } from 'node:url';
 
 const main = fileURLToPath(new URL('bare-process-main.mjs', import.meta.url));
 
-/** @returns {import('../harness/child.mjs').Role} */
-export function pool() {
+/**
+ * `apart`: like an executor, it has three sockets and a session of its own.
+ * @param {{ apart?: boolean }} options
+ * @returns {import('../harness/child.mjs').Role}
+ */
+export function pool({ apart = false }) {
   return {
     verbs: {
       /** @param {{ settle: number, busy: number }} order */
       async kill({ settle, busy }) {
         await sleep(settle);
-        const child = spawn(process.execPath, [main], { stdio: ['ignore', 'pipe', 'inherit'] });
+        /** @type {'pipe'[]} */
+        const more = apart ? ['pipe', 'pipe'] : [];
+        const child = spawn(process.execPath, [main], {
+          stdio: ['ignore', 'pipe', 'inherit', ...more],
+          detached: apart,
+        });
         const ended = once(child, 'exit');
-        await once(child.stdout, 'data');
+        await once(/** @type {import('node:stream').Readable} */ (child.stdout), 'data');
         await sleep(busy);
         const began = performance.now();
         child.kill('SIGKILL');
