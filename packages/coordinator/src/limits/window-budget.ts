@@ -59,7 +59,6 @@ export class WindowBudget {
 
   close(streams: number): void {
     this.#open -= streams;
-    if (this.#open === 0) this.batches.trim();
   }
 
   /** Returns a window for one more stream, with at most so many bytes. */

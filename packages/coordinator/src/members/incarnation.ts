@@ -69,6 +69,9 @@ export interface IncarnationOptions {
 /** Maximum number of nodes in an error message. */
 const maxNamed = 10;
 
+/** Memory for batches that nobody has needed for so long is given back, in ms. */
+const trimMs = 5_000;
+
 /** A running request. */
 export interface OpenRequest {
   readonly priority: number;
@@ -121,6 +124,7 @@ export class Incarnation {
   readonly #standstill: Standstill;
   readonly #idleness: Idleness | undefined;
   #lastRequest = 0;
+  #isTrimming = false;
   /** Whether it has the nodes with which it begins. */
   #isSetUp = false;
 
@@ -237,6 +241,19 @@ export class Incarnation {
     this.#perform(this.#admissionFor(request).remove(request, this.clock.now()));
     state.decided?.();
     state.release();
+    this.#trimLater();
+  }
+
+  /** Gives the memory for batches back when no stream needs it any more. */
+  #trimLater(): void {
+    const { batches } = this.windows;
+    if (this.#isTrimming || !batches.hasUnused) return;
+    this.#isTrimming = true;
+    this.clock.after(trimMs, () => {
+      this.#isTrimming = false;
+      batches.trim();
+      this.#trimLater();
+    });
   }
 
   /** What the oldest requests under way have done so far. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { constants } from '../constants.ts';
+import { FrameMemory } from './frame-memory.ts';
 import { readFrame } from './frame.ts';
 import { Outbox } from './outbox.ts';
 
@@ -45,5 +46,36 @@ describe('Borrowed messages', () => {
     const again = Buffer.concat(contents(outbox));
     expect(again.length).toBeGreaterThan(100 * KiB);
     expect(Buffer.concat(messages).subarray(-again.length).equals(again)).toBe(true);
+  });
+});
+
+describe('Memory for frames', () => {
+  const batch = Buffer.alloc(60_000);
+
+  /** Holds so many batches at the same time, and returns their memory. */
+  function use(memory: FrameMemory, count: number): Set<ArrayBufferLike> {
+    const copies = Array.from({ length: count }, () => memory.copy([batch], batch.length));
+    for (const copy of copies) memory.release(copy);
+    return new Set(copies.map(({ buffer }) => buffer));
+  }
+
+  const known = (some: Set<unknown>, all: Set<unknown>): number => [...some].filter((one) => all.has(one)).length;
+
+  it('serves the widest window again without allocating', () => {
+    const memory = new FrameMemory();
+    const first = use(memory, 140);
+    expect(known(use(memory, 140), first)).toBe(140);
+  });
+
+  it('keeps only as much as was needed since the last look', () => {
+    const memory = new FrameMemory();
+    const first = use(memory, 100);
+    memory.trim();
+    use(memory, 3);
+    memory.trim();
+    expect(known(use(memory, 100), first)).toBe(3);
+    memory.trim();
+    memory.trim();
+    expect(memory.hasUnused).toBe(false);
   });
 });

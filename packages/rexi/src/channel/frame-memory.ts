@@ -4,8 +4,8 @@ import { defaults } from '../constants.ts';
 /** Smaller messages would waste most of a buffer. */
 const minReused = defaults.frame / 2;
 
-/** Number of buffers that wait for other messages: as much as may be in flight. */
-const maxUnused: number = defaults.inFlightMax / defaults.frame;
+/** Number of buffers that wait for other messages: as much as the widest window and what is in flight take. */
+const maxUnused: number = (defaults.windowBudget / 8 + defaults.inFlightMax) / defaults.frame;
 
 /**
  * Memory for messages that fill a frame, which is used again as soon as the peer has read them. Fresh memory for each one would soon
@@ -13,14 +13,20 @@ const maxUnused: number = defaults.inFlightMax / defaults.frame;
  * wrong ack can show it what was meant for another.
  */
 export class FrameMemory {
-  #unused: Buffer[] = [];
-  #isUsed = false;
+  readonly #unused: Buffer[] = [];
+  /** So many of them were not needed since the last `trim`. */
+  #surplus = 0;
+
+  /** Whether it keeps memory that `trim` could give back. */
+  get hasUnused(): boolean {
+    return this.#unused.length > 0;
+  }
 
   /** Copies the parts into one piece. */
   copy(parts: readonly Uint8Array[], size: number): Buffer {
-    this.#isUsed = true;
     const isReused = size >= minReused && size <= defaults.frame;
     const memory = isReused ? (this.#unused.pop() ?? Buffer.allocUnsafeSlow(defaults.frame)) : Buffer.allocUnsafe(size);
+    this.#surplus = Math.min(this.#surplus, this.#unused.length);
     let at = 0;
     for (const part of parts) {
       memory.set(part, at);
@@ -39,7 +45,7 @@ export class FrameMemory {
 
   /** Called from time to time. What nobody has used since the last call is given back. */
   trim(): void {
-    if (!this.#isUsed) this.#unused = [];
-    this.#isUsed = false;
+    this.#unused.splice(0, this.#surplus);
+    this.#surplus = this.#unused.length;
   }
 }
