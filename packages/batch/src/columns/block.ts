@@ -77,7 +77,13 @@ function blockOf(columns: Columns, forms: readonly ColumnForm[], start: number, 
   bytes.writeUInt32LE(header.length, 4);
   bytes.fill(0, 8, fixed);
   bytes.set(header, fixed);
-  for (const { at, part } of parts) bytes.set(part, fixed + room + at);
+  // The gaps would otherwise carry old memory of this process into a storage.
+  let filled = fixed + header.length;
+  for (const { at, part } of parts) {
+    bytes.fill(0, filled, fixed + room + at).set(part, fixed + room + at);
+    filled = fixed + room + at + part.length;
+  }
+  bytes.fill(0, filled);
   return { columns: forms.map(({ name }) => name), start, count: end - start, bytes };
 }
 
