@@ -20,9 +20,9 @@ const bothLinksClosed = closedGrace + kill;
 const leaseRunsOut = lease + kill;
 /**
  * When a coordinator reports a silent node as lost, and the error codes for its callers. This also applies to a killed node,
- * because its proxy keeps listening.
+ * because its proxy keeps listening. A request then waits for the node to return, as long as for a connection.
  */
-const surelyDown = 1.1 * lease + kill + 2 * heartbeat;
+const surelyDown = 1.1 * lease + kill + 2 * heartbeat + connect;
 const guardianIsBack = 2_000;
 const vouchedFor = vouch + 2 * heartbeat + kill;
 
