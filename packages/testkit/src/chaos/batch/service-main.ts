@@ -11,11 +11,12 @@ import type { ServiceOrder } from './service.ts';
 type Unstamped<Each> = Each extends Note ? Omit<Each, 'at'> : never;
 
 process.on('disconnect', () => process.exit(0));
+const state = { isStopped: false };
+// Listens before the order is awaited, since the order and the stop may arrive in one read.
+process.on('message', (message) => (state.isStopped ||= message === 'stop'));
 const [order] = (await once(process, 'message')) as [ServiceOrder];
 const random = new Random(order.seed);
 const file = openSync(order.notes, 'a');
-const state = { isStopped: false };
-process.on('message', () => (state.isStopped = true));
 
 /** What is written stays, also if this process is killed in the next moment. */
 const note = (what: Unstamped<Note>): void => void writeSync(file, `${JSON.stringify({ ...what, at: Date.now() })}\n`);
