@@ -5,19 +5,24 @@ import { readMemory } from '../read-memory.ts';
 /** All sockets read into this memory, since each chunk is handled before the next one is read. */
 const memory = readMemory(262_144);
 
+/** Receives data in memory that is used again after the call. */
+type Take = (chunk: Buffer) => void;
+
 /**
  * Reads a socket that this process has opened. Node would allocate 64 KiB for each read, and the garbage collections for that cost as much
  * as handling what was read. At first the data goes through the stream, for the handshake.
  */
 export class SocketReads {
   #socket: Socket | undefined;
-  #take: ((chunk: Buffer) => void) | undefined;
+  #begin: (() => Take | undefined) | undefined;
+  #take: Take | undefined;
 
   /** The option with which the socket has to be opened. */
   readonly onread: OnReadOpts = {
     buffer: memory,
     callback: (size) => {
       const chunk = memory.subarray(0, size);
+      if (this.#take === undefined && this.#socket?.readableLength === 0) this.#take = this.#begin?.();
       if (this.#take === undefined) return this.push(chunk);
       this.#take(chunk);
       spoil(chunk);
@@ -30,9 +35,9 @@ export class SocketReads {
     return (this.#socket = socket);
   }
 
-  /** From now on, `take` gets all data, in memory that is used again after the call. Nothing changes if the stream holds data that comes before. */
-  divert(take: (chunk: Buffer) => void): void {
-    if (this.#socket?.readableLength === 0) this.#take = take;
+  /** `begin` is asked before each read that finds the stream empty. Once it returns a function, that gets all data. */
+  divert(begin: () => Take | undefined): void {
+    this.#begin = begin;
   }
 
   /** Passes data on to the readers of the stream. Returns whether they want more. */

@@ -161,12 +161,12 @@ export class UnixLink implements Link {
   #begin(borrows: boolean): void {
     const head = this.#head;
     this.#head = Buffer.alloc(0);
-    if (this.#socket.readableLength > 0) return this.#socket.unshift(head);
-    if (head.length > 0) queueMicrotask(() => this.#reader?.read(head));
+    if (this.#socket.readableLength > 0) this.#socket.unshift(head);
+    else if (head.length > 0) queueMicrotask(() => this.#reader?.read(head));
     if (!borrows) return;
-    this.#reads?.divert((chunk) => {
+    this.#reads?.divert(() => {
       this.#isBorrowed = true;
-      this.#read(chunk);
+      return (chunk) => this.#read(chunk);
     });
   }
 

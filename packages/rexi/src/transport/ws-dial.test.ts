@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { dialling, failure, listen } from '../testing/link-bench.ts';
+import { bytes, deaf, dialling, failure, listen, onlyOne } from '../testing/link-bench.ts';
 import { upgrade, wsBench } from '../testing/ws-bench.ts';
 
 describe('A dial over sockets', () => {
@@ -108,6 +108,52 @@ describe('A dial over sockets', () => {
   it('needs one connection, or two if the listener closes the first', async () => {
     expect([await connectionsOf(false), await connectionsOf(true)]).toEqual([1, 2]);
   });
+
+  it.each([0, 1, 3, 7, 9])(
+    'lends its frames also if %i bytes of the first ones arrive with the handshake',
+    async (early) => {
+      const bench = wsBench();
+      let port = 0;
+      let sendRest = (): unknown => undefined;
+      const relay = createTcpServer((near) => {
+        const far = connect(port, '127.0.0.1').on('error', () => undefined);
+        near.on('error', () => undefined).on('close', () => far.destroy());
+        near.pipe(far);
+        let held = '';
+        far.on('data', (data) => {
+          const text = data.toString('latin1');
+          if (held === '' && !text.startsWith('HTTP/1.1 101')) return void near.write(data);
+          held += text;
+          if (!held.endsWith('second')) return;
+          const cut = held.indexOf('\r\n\r\n') + 4 + early;
+          const rest = held.slice(cut);
+          near.write(held.slice(0, cut), 'latin1');
+          sendRest = () => near.write(rest, 'latin1');
+          held = '';
+        });
+      });
+      const address = await at(relay);
+      const { listener, accepted } = await listen(bench, { advertise: [address.slice('ws://'.length)] });
+      port = Number(new URL(listener.address).port);
+      const dialled = bench.transport.dial(address, dialling(bench));
+      await bench.until(() => accepted.length > 0);
+      for (const text of ['first', 'second']) onlyOne(accepted).link.send([bytes(text)]);
+      const link = await dialled;
+      const heard: [string, boolean][] = [];
+      link.handle({
+        ...deaf,
+        borrows: true,
+        frame: (frame, isBorrowed = false) => heard.push([Buffer.from(frame).toString(), isBorrowed]),
+      });
+      sendRest();
+      await bench.until(() => heard.length === 2);
+      onlyOne(accepted).link.send([bytes('third')]);
+      await bench.until(() => heard.length === 3);
+      expect(heard.map(([text]) => text)).toEqual(['first', 'second', 'third']);
+      expect(heard[2]).toEqual(['third', true]);
+      link.abort('seen');
+    },
+  );
 
   it('rejects an invalid address', async () => {
     const bench = wsBench();

@@ -164,18 +164,26 @@ export class WsLink implements Link {
     else this.#ws.resume();
   }
 
-  /** Reads the frames here from now on, unless some have arrived with the handshake. */
+  /** Takes over from `ws`, which reads what has arrived with the handshake, as soon as that has no incomplete frame. */
   #divert(): void {
     const reads = this.#reads;
     if (reads === undefined) return;
+    const largest = this.#largest;
+    const beside = new WsReader({ largest, frame: () => undefined, other: () => undefined });
+    const follow = (chunk: Buffer): void => beside.read(chunk);
     const reader = new WsReader({
-      largest: this.#largest,
+      largest,
       frame: (bytes) => {
         if (this.#end === undefined) this.#handler?.frame(bytes, true);
       },
       other: (bytes) => void reads.push(bytes),
     });
-    reads.divert((chunk) => this.#turn.handle(chunk.length, () => reader.read(chunk)));
+    this.#socket.on('data', follow);
+    reads.divert(() => {
+      if (!beside.isBetweenFrames) return undefined;
+      this.#socket.off('data', follow);
+      return (chunk) => this.#turn.handle(chunk.length, () => reader.read(chunk));
+    });
   }
 
   #message(data: Buffer, isBinary: boolean): void {

@@ -39,6 +39,11 @@ export class WsReader {
     this.#options = options;
   }
 
+  /** Whether the next byte begins a frame. */
+  get isBetweenFrames(): boolean {
+    return this.#head === undefined && this.#frame === undefined && this.#others === 0;
+  }
+
   read(chunk: Buffer): void {
     const bytes = this.#head === undefined ? chunk : Buffer.concat([this.#head, chunk]);
     this.#head = undefined;
