@@ -1,8 +1,15 @@
+import { isAscii } from 'node:buffer';
 import type { ValueLimits } from './limits.ts';
-import { Ext, HEADER } from './wire.ts';
+import { Ext, HEADER, HEAVY, MAX_RECORDS } from './wire.ts';
 
 /** Maximum size in bytes. For larger values, guard and decoder cost little in comparison. */
 const maxBytes = 256;
+
+/** The decoder compiles code for the records of each batch, which pays only for more rows, or more items, than these. */
+const [maxRows, maxItems] = [32, 1_024];
+
+/** Texts up to this length are checked byte by byte. */
+const shortText = 64;
 
 /** Returned for values that this class does not support. */
 export const elsewhere: unique symbol = Symbol('elsewhere');
@@ -16,41 +23,56 @@ interface Definition {
   readonly keys: readonly string[];
 }
 
+const nothing = Buffer.alloc(0);
 const float = new DataView(new ArrayBuffer(8));
 
 /**
- * Reads small plain values in one pass: numbers, ASCII strings, lists and objects. Most arguments and results are like
- * this. It accepts only what the guard would accept, and leaves everything else to guard and decoder, which also report
- * errors.
+ * Reads plain values of few items in one pass: numbers, ASCII strings, binaries, lists and objects. Most arguments and
+ * results are like this, and so are batches of large rows. It accepts only what the guard would accept, and leaves
+ * everything else to guard and decoder, which also report errors.
  */
 export class SmallValues {
   readonly #limits: ValueLimits;
+  readonly #maxItems: number;
   readonly #known: (Definition | undefined)[] = Array.from({ length: cacheSize });
-  #bytes: Buffer = Buffer.alloc(0);
+  #bytes: Buffer = nothing;
   /** Infinity after an unsupported value, so that nothing more is read. */
   #at = 0;
   #items = 0;
-  /** Number of records so far. */
+  /** Number of records so far, and their keys by id. */
   #records = 0;
+  readonly #keys: (readonly string[])[] = [];
 
   constructor(limits: ValueLimits) {
     this.#limits = limits;
+    this.#maxItems = Math.min(maxItems, limits.items);
   }
 
   /** Returns the value, or `elsewhere`. */
   read(bytes: Uint8Array): unknown {
-    if (bytes.length > Math.min(maxBytes, this.#limits.bytes) || bytes[0] !== HEADER || !Buffer.isBuffer(bytes))
-      return elsewhere;
+    return bytes.length <= maxBytes ? this.#read(bytes, 0) : elsewhere;
+  }
+
+  /** Returns the rows of a batch that has exactly so many, or `elsewhere`. */
+  readRows(bytes: Uint8Array, count: number): unknown[] | typeof elsewhere {
+    const rows = count <= maxRows ? this.#read(bytes, -1) : elsewhere;
+    return Array.isArray(rows) && rows.length === count ? rows : elsewhere;
+  }
+
+  #read(bytes: Uint8Array, depth: number): unknown {
+    if (bytes.length > this.#limits.bytes || bytes[0] !== HEADER || !Buffer.isBuffer(bytes)) return elsewhere;
     this.#bytes = bytes;
     this.#at = this.#items = 1;
     this.#records = 0;
-    const value = this.#value(0);
+    const value = this.#value(depth);
+    this.#bytes = nothing; // It may be large.
     return this.#at === bytes.length ? value : elsewhere;
   }
 
   #value(depth: number): unknown {
     const token = this.#byte();
     if (token < 0x40) return token;
+    if (token < 0x40 + this.#records) return this.#record(this.#keys[token - 0x40]!, depth);
     if (token >= 0xe0) return token - 0x100;
     if (token >= 0xa0 && token < 0xc0) return this.#text(token & 0x1f);
     if (token >= 0x90 && token < 0xa0) return this.#list(token & 0x0f, depth);
@@ -61,16 +83,24 @@ export class SmallValues {
         return false;
       case 0xc3:
         return true;
+      case 0xc4:
+      case 0xc5:
+      case 0xc6:
+        return this.#binary(this.#uint(1 << (token - 0xc4)));
       case 0xcb:
         return this.#float();
       case 0xcc:
-        return this.#byte();
       case 0xcd:
-        return this.#byte() * 0x100 + this.#byte();
+      case 0xce:
+        return this.#uint(1 << (token - 0xcc));
       case 0xd4:
         return this.#extension(depth);
       case 0xd9:
-        return this.#text(this.#byte());
+      case 0xda:
+      case 0xdb:
+        return this.#text(this.#uint(1 << (token - 0xd9)));
+      case 0xdc:
+        return this.#list(this.#uint(2), depth);
       default:
         return this.#giveUp();
     }
@@ -84,6 +114,12 @@ export class SmallValues {
     return this.#bytes[this.#at++] ?? 0;
   }
 
+  #uint(size: number): number {
+    let value = 0;
+    for (let left = size; left > 0; left -= 1) value = value * 0x100 + this.#byte();
+    return value;
+  }
+
   #float(): number {
     for (let i = 0; i < 8; i += 1) float.setUint8(i, this.#byte());
     return float.getFloat64(0);
@@ -92,15 +128,27 @@ export class SmallValues {
   #text(length: number): string | undefined {
     const start = this.#at;
     const end = start + length;
-    for (let i = start; i < end; i += 1) if (!(this.#bytes[i]! < 0x80)) return this.#giveUp();
+    if (end > this.#bytes.length || !isAsciiBetween(this.#bytes, start, end)) return this.#giveUp();
     this.#at = end;
     return this.#bytes.toString('latin1', start, end);
+  }
+
+  /** A copy, whose memory is not filled with zeros first. */
+  #binary(length: number): Buffer | undefined {
+    const start = this.#at;
+    const end = start + length;
+    this.#items += HEAVY - 1;
+    if (end > this.#bytes.length || this.#items > this.#maxItems) return this.#giveUp();
+    this.#at = end;
+    const copy = Buffer.allocUnsafeSlow(length);
+    this.#bytes.copy(copy, 0, start, end);
+    return copy;
   }
 
   /** Whether a container with this many values is allowed here. */
   #enters(count: number, depth: number): boolean {
     this.#items += count;
-    return depth < this.#limits.depth && this.#items <= this.#limits.items;
+    return depth < this.#limits.depth && this.#items <= this.#maxItems;
   }
 
   #list(count: number, depth: number): unknown[] | undefined {
@@ -114,10 +162,11 @@ export class SmallValues {
     const type = this.#byte();
     const next = this.#byte();
     if (type === Ext.undefined && next === 0) return undefined;
-    if (type !== Ext.record || next !== 0x40 + this.#records) return this.#giveUp();
-    this.#records += 1;
+    if (type !== Ext.record || next !== 0x40 + this.#records || this.#records === MAX_RECORDS) return this.#giveUp();
     const keys = this.#definition();
-    return keys === undefined ? this.#giveUp() : this.#record(keys, depth);
+    if (keys === undefined) return this.#giveUp();
+    this.#keys[this.#records++] = keys;
+    return this.#record(keys, depth);
   }
 
   #record(keys: readonly string[], depth: number): Record<string, unknown> | undefined {
@@ -156,6 +205,12 @@ export class SmallValues {
     for (let i = 0; i < bytes.length; i += 1) if (bytes[i] !== this.#bytes[start + i]) return false;
     return true;
   }
+}
+
+function isAsciiBetween(bytes: Buffer, start: number, end: number): boolean {
+  if (end - start > shortText) return isAscii(bytes.subarray(start, end));
+  for (let at = start; at < end; at += 1) if (bytes[at]! >= 0x80) return false;
+  return true;
 }
 
 /** Returns the keys of a definition. Undefined: they are invalid. */

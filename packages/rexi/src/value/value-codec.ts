@@ -112,6 +112,8 @@ export class ValueCodec {
    * @throws ProtocolError `badValue`
    */
   unpackRows(bytes: Uint8Array, count: number): unknown[] {
+    const few = this.#small.readRows(bytes, count);
+    if (few !== elsewhere) return few;
     guard(bytes, this.limits, count);
     return this.#decode(bytes) as unknown[];
   }
