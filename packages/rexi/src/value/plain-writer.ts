@@ -10,9 +10,6 @@ const emptyBinary = 2;
 /** The lowest id of a record. */
 const firstRecord = 0x40;
 
-/** Unlike `Object.hasOwn`, it costs nothing in a loop over the keys of the same object. */
-const { hasOwnProperty } = Object.prototype;
-
 /** The keys of a record. */
 interface Layout {
   readonly keys: readonly string[];
@@ -103,7 +100,7 @@ export abstract class PlainWriter extends ScalarWriter {
     let at = 0;
     // V8 finds the fields of this loop without a look-up. A getter may have changed them.
     for (const key in value) {
-      if (!hasOwnProperty.call(value, key)) continue;
+      if (!Object.prototype.hasOwnProperty.call(value, key)) continue;
       if (key !== keys[at] || !this.#value(value[key], depth, inner, at++)) return false;
     }
     return at === keys.length;
@@ -139,7 +136,7 @@ export abstract class PlainWriter extends ScalarWriter {
 
 function hasKeys(value: object, keys: readonly string[]): boolean {
   let at = 0;
-  for (const key in value) if (hasOwnProperty.call(value, key) && key !== keys[at++]) return false;
+  for (const key in value) if (Object.prototype.hasOwnProperty.call(value, key) && key !== keys[at++]) return false;
   return at === keys.length;
 }
 

@@ -64,12 +64,12 @@ export class Flow {
   /** Whether another row may be computed because it will probably fit. */
   get room(): boolean {
     if (this.unacked + this.held === 0) return true;
-    return this.held < batchRows && this.held < this.#rowsLeft && this.#expected < this.#credit;
+    return this.held < batchRows && this.held < this.#rowsLeft && this.#expected() < this.#credit;
   }
 
   /** Whether the waiting rows fill a batch. */
   get full(): boolean {
-    return this.held >= batchRows || this.#expected >= batchBytes;
+    return this.held >= batchRows || this.#expected() >= batchBytes;
   }
 
   /** Number of waiting rows for the next batch. 0: there is no credit. */
@@ -113,7 +113,7 @@ export class Flow {
   }
 
   /** Estimated size of the waiting rows in bytes. The very first one is sent alone, however small it is. */
-  get #expected(): number {
+  #expected(): number {
     if (this.held === 0) return 0;
     const isKnown = this.#isExact && this.#rowBytes < Infinity;
     return isKnown ? this.#minBytes : Math.max(this.#minBytes, this.held * this.#rowBytes);

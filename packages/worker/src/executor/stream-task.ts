@@ -66,7 +66,7 @@ export class StreamTask extends RunningTask {
 
   /** @throws RangeError for rows that were never sent. */
   credit(acked: Totals): void {
-    const isStuck = !this.#mayPull;
+    const isStuck = !this.#mayPull();
     this.#flow.credit(acked);
     if (this.#generator === undefined || this.state !== 'open') return;
     // Waiting rows keep waiting, unless the job waits too.
@@ -106,10 +106,13 @@ export class StreamTask extends RunningTask {
   /** Requests the next row if there is room. Otherwise sends what it can, and parks. */
   #pull(): void {
     if (this.#pending || this.state !== 'open') return;
-    if (!this.#mayPull) this.#flush();
-    if (this.state !== 'open' || this.#concluded) return;
-    if (!this.#mayPull) return this.#park();
-    if (this.host.congested(this.#continuePulling)) return;
+    if (!this.#mayPull()) {
+      this.#flush();
+      if (this.state !== 'open' || this.#concluded) return;
+      if (!this.#mayPull()) return this.#park();
+    }
+    // A batch that has begun is filled. Its first row may be the one that had no room in the last.
+    if (this.#flow.held <= 1 && this.host.congested(this.#continuePulling)) return;
     this.#pending = true;
     (this.#generator as AsyncGenerator).next().then(this.#onRow, this.#onError);
   }
@@ -126,7 +129,7 @@ export class StreamTask extends RunningTask {
     this.host.turn.next(this.#continuePulling);
   };
 
-  get #mayPull(): boolean {
+  #mayPull(): boolean {
     return this.#end === undefined && this.#flow.room;
   }
 
