@@ -17,13 +17,14 @@ const SET = 2;
 /**
  * Checks a packed value before it is decoded: nesting, weight, lengths, keys, record definitions and extensions. An
  * accepted value can be decoded without errors, in bounded time and memory. With `rows`, it must be a batch with
- * exactly that many rows.
+ * exactly that many rows. Returns the size of its binaries in bytes.
  * @throws ProtocolError `badValue`
  */
-export function guard(bytes: Uint8Array, limits: ValueLimits, rows?: number): void {
+export function guard(bytes: Uint8Array, limits: ValueLimits, rows?: number): number {
   if (bytes.length > limits.bytes) refuse(`more than ${limits.bytes} bytes`);
   if ((bytes[0]! & ~MARKED) !== HEADER) refuse('an unknown header');
   if (scan.run(bytes, limits, rows) !== bytes.length) refuse('trailing bytes');
+  return scan.binaryBytes;
 }
 
 /** Returns the first rows of a checked batch as a new batch, without decoding them. */
@@ -43,6 +44,8 @@ const firstRecord = 0x40;
 
 /** Checks one value after the other. It has its own stack, so that deep values cannot overflow the call stack. */
 class Scan {
+  /** Of the last value. */
+  binaryBytes = 0;
   #bytes: Buffer = nothing;
   #limits: ValueLimits = valueLimits;
   #depth = 0;
@@ -67,7 +70,7 @@ class Scan {
     this.#depth = rows === undefined ? limits.depth : limits.depth + 1;
     this.#position = this.#items = this.#left = 1;
     this.#within = LIST;
-    this.#entries = 0;
+    this.#entries = this.binaryBytes = 0;
     this.#records.fill(-1);
     if (this.#above.length > 0) this.#above.length = 0; // The previous value was rejected.
     try {
@@ -159,7 +162,9 @@ class Scan {
   #bin(token: number): void {
     if (token === 0xc1) refuse('the byte 0xc1');
     this.#weigh(HEAVY - 1);
-    this.#skip(this.#uint(1 << (token - 0xc4)));
+    const length = this.#uint(1 << (token - 0xc4));
+    this.binaryBytes += length;
+    this.#skip(length);
   }
 
   #ext(length: number, token: number): void {

@@ -70,3 +70,31 @@ test.each<[string, Record<string, string>]>([
   expect(stderr).toBe('');
   expect(stdout).toBe('all well\n');
 });
+
+const binaries = (size: number): string => `
+  import { constants, PerformanceObserver } from 'node:perf_hooks';
+  import { setImmediate as turn } from 'node:timers/promises';
+  import { ValueCodec } from './value/index.js';
+  const codec = new ValueCodec();
+  const rows = Array.from({ length: 60_000 / ${size} }, (_, id) => codec.snapshot({ id, data: Buffer.alloc(${size}) }));
+  const batch = Buffer.from(codec.packRows(rows));
+  globalThis.service = Array.from({ length: 200_000 }, (_, id) => ({ id }));
+  gc();
+  gc();
+  let full = 0;
+  new PerformanceObserver((list) => {
+    full += list.getEntries().filter(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR).length;
+  }).observe({ entryTypes: ['gc'] });
+  for (let bytes = 0; bytes < 1e9; bytes += batch.length) {
+    codec.unpackRows(batch, rows.length);
+    await turn();
+  }
+  console.log(full);
+`;
+
+test.each([1_500, 10_000])('frees a gigabyte of binaries of %i bytes in rows with few full collections', (size) => {
+  // As little room as in the heap of a service that has been idle. Without ballast, there are 20 to 40.
+  const flags = ['--expose-gc', '--heap-growing-percent=10', '--max-semi-space-size=8', '--input-type=module'];
+  const { stdout } = spawnSync(process.execPath, [...flags, '-e', binaries(size)], { cwd: folder, encoding: 'utf8' });
+  expect(Number.parseInt(stdout, 10)).toBeLessThan(10);
+});

@@ -1,4 +1,5 @@
 import { isAscii } from 'node:buffer';
+import { addBallast } from './ballast.ts';
 import type { ValueLimits } from './limits.ts';
 import { Ext, HEADER, HEAVY, MAX_RECORDS } from './wire.ts';
 
@@ -140,6 +141,7 @@ export class SmallValues {
     this.#items += HEAVY - 1;
     if (end > this.#bytes.length || this.#items > this.#maxItems) return this.#giveUp();
     this.#at = end;
+    addBallast(length);
     const copy = Buffer.allocUnsafeSlow(length);
     this.#bytes.copy(copy, 0, start, end);
     return copy;

@@ -40,7 +40,7 @@ function same(actual: unknown, expected: unknown): void {
 
 function bothAgree(bytes: Uint8Array, limits: ValueLimits): 'in' | 'refused' {
   const parsed = outcome(() => naiveParse(bytes, limits));
-  const guarded = outcome(() => guard(bytes, limits));
+  const guarded = outcome(() => void guard(bytes, limits));
   assert.equal(guarded, parsed === 'refused' ? 'refused' : undefined, Buffer.from(bytes).toString('hex'));
   if (parsed === 'refused') {
     assert.equal(

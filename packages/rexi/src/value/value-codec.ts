@@ -2,6 +2,7 @@
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
 import { ClusterError, ProtocolError } from '../errors.ts';
+import { addBallast } from './ballast.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
@@ -114,7 +115,7 @@ export class ValueCodec {
   unpackRows(bytes: Uint8Array, count: number): unknown[] {
     const few = this.#small.readRows(bytes, count);
     if (few !== elsewhere) return few;
-    guard(bytes, this.limits, count);
+    addBallast(guard(bytes, this.limits, count));
     return this.#decode(bytes) as unknown[];
   }
 

@@ -290,7 +290,7 @@ class Workload {
     const most = random.chance(0.01) ? largest : 60_000;
     const sizes = Array.from({ length: 1 + random.int(6) }, () => random.pick([0, 0, 1, 40, 300, 2_000, most]));
     // A full batch, whose ack may wait, before a row that needs the whole window.
-    const rows = sizes.length === 6 ? { batch: 2, sizes: [20_000, 20_000, 1_040_000, 0] } : { batch: 1, sizes };
+    const rows = sizes.length >= 5 ? { batch: 2, sizes: [20_000, 20_000, 1_040_000, 0] } : { batch: 1, sizes };
     const args = { count: random.pick([2, 5, 12]), gap: random.pick([0, 0, 5]), ...rows };
     const isAlone = random.chance(0.6);
     const fails = isAlone && random.chance(0.3);
