@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startChild } from '../harness/child.mjs';
-import { isMeasured } from '../harness/compare.mjs';
+import { compare, isMeasured } from '../harness/compare.mjs';
 import { summary } from '../harness/figures.mjs';
 import { commandOf, familyOf, isAlive, statOf } from '../harness/processes.mjs';
 import { progress } from '../harness/report.mjs';
@@ -23,10 +23,7 @@ const patience = 20_000;
 export async function run({ rounds }) {
   const scene = await startScene();
   const results = [
-    ...(await timed(scene, 'kill/sigkill-64-spinning', rounds, async (victim) => {
-      const gone = await spinning(scene, victim);
-      return measure(gone, () => victim.kill());
-    })),
+    ...(await besideBare(scene, 'kill/sigkill-64-spinning', rounds)),
     ...(await timed(scene, 'kill/sigkill-512-streaming', rounds, async (victim) => {
       await victim.ask('stream', { count: 512 });
       return measure(
@@ -81,24 +78,52 @@ async function startScene() {
 }
 
 /**
- * Each time with a coordinator of its own, after nothing is left of the last one.
+ * Beside the time that the kernel alone needs, when nobody has to notice a death and pass it on.
  * @param {Scene} scene
  * @param {string} name
  * @param {number} rounds
- * @param {(victim: import('../harness/child.mjs').Child) => Promise<number>} once
  */
+async function besideBare(scene, name, rounds) {
+  const bare = await startChild(new URL('../yardsticks/bare-process.mjs', import.meta.url).href, 'pool', {});
+  const ours = async () => ({
+    dead: await withVictim(scene, async (victim) => measure(await spinning(scene, victim), () => victim.kill())),
+  });
+  const theirs = () => bare.ask('killMany', { count: 64, busy: 2_000 });
+  const results = await compare({
+    label: name,
+    sides: [
+      [{ name: 'Muster', measure: ours }, {}],
+      [{ name: '64 bare processes that get their signal directly', measure: theirs }, {}],
+    ],
+    wanted: [{ name, figure: 'dead', unit: 'ms', better: 'lower' }],
+    rounds,
+    warmUp: 0,
+  });
+  await bare.close();
+  return results;
+}
+
+/** Milliseconds that it has taken. @typedef {(victim: import('../harness/child.mjs').Child) => Promise<number>} Once */
+
+/** @param {Scene} scene @param {string} name @param {number} rounds @param {Once} once */
 async function timed(scene, name, rounds, once) {
   if (!isMeasured(name)) return [];
   const times = [];
   for (let round = 1; round <= rounds; round += 1) {
     progress(`${name}: round ${round} of ${rounds}`);
-    const victim = await scene.startVictim();
-    const guardian = guardianOf(victim.pid);
-    times.push(await once(victim));
-    await scene.proxy.ask('release');
-    await until(async () => statOf(guardian) === undefined && (await scene.observer.ask('jobs')) === 0);
+    times.push(await withVictim(scene, once));
   }
   return [{ name, unit: 'ms', ...summary(times) }];
+}
+
+/** With a coordinator of its own, of which nothing is left afterwards. @param {Scene} scene @param {Once} once */
+async function withVictim(scene, once) {
+  const victim = await scene.startVictim();
+  const guardian = guardianOf(victim.pid);
+  const time = await once(victim);
+  await scene.proxy.ask('release');
+  await until(async () => statOf(guardian) === undefined && (await scene.observer.ask('jobs')) === 0);
+  return time;
 }
 
 /** 64 jobs that compute without end, on all nodes; whether none does any more. @param {Scene} scene @param {import('../harness/child.mjs').Child} victim */

@@ -23,6 +23,9 @@ import { progress } from './report.mjs';
  * }} Result
  */
 
+/** @typedef {import('./side.mjs').Side} Side */
+/** @typedef {Pick<Side, 'name' | 'measure'> & Partial<Pick<Side, 'profile'>>} Measured */
+
 let part = '';
 
 /** Measures only what has this text in its label; a benchmark's sides are started all the same. @param {string} text */
@@ -40,7 +43,7 @@ export function isMeasured(label) {
  * is the yardstick, and the others are told beside it.
  * @param {object} options
  * @param {string} options.label
- * @param {readonly (readonly [import('./side.mjs').Side, object])[]} options.sides each with what it is asked for
+ * @param {readonly (readonly [Measured, object])[]} options.sides each with what it is asked for
  * @param {readonly Wanted[]} options.wanted
  * @param {number} options.rounds
  * @param {number} [options.time] milliseconds: there are more rounds for as long as this is not over; by default none
@@ -59,7 +62,7 @@ export async function compare({ label, sides, wanted, rounds, time = 0, warmUp =
     for (const [i, [side, order]] of sides.entries()) table[i]?.push(await side.measure(order));
   }
   const [ours] = sides;
-  if (profiling() && ours !== undefined) await ours[0].profile(label, ours[1]);
+  if (profiling() && ours !== undefined) await ours[0].profile?.(label, ours[1]);
   const names = sides.map(([{ name }]) => name);
   return wanted.map((one) => result(one, names, table));
 }

@@ -32,6 +32,24 @@ export function pool({ apart = false }) {
         await ended;
         return { dead: performance.now() - began };
       },
+
+      /** All compute, and get their signal at the same moment. @param {{ count: number, busy: number }} order */
+      async killMany({ count, busy }) {
+        const children = Array.from({ length: count }, () =>
+          spawn(process.execPath, [main, 'waits'], { stdio: ['ignore', 'pipe', 'inherit'] }),
+        );
+        const killAll = () => children.forEach((child) => child.kill('SIGKILL'));
+        process.once('exit', killAll);
+        const ended = Promise.all(children.map((child) => once(child, 'exit')));
+        await Promise.all(children.map(({ stdout }) => once(stdout, 'data')));
+        for (const child of children) child.kill('SIGUSR2');
+        await sleep(busy);
+        const began = performance.now();
+        killAll();
+        await ended;
+        process.off('exit', killAll);
+        return { dead: performance.now() - began };
+      },
     },
   };
 }
