@@ -10,7 +10,7 @@ const maxBytes = 256;
 const [maxRows, maxItems] = [32, 1_024];
 
 /** Texts up to this length are checked byte by byte. */
-const shortText = 64;
+const shortText = 256;
 
 /** Returned for values that this class does not support. */
 export const elsewhere: unique symbol = Symbol('elsewhere');
