@@ -53,6 +53,10 @@ function summary() {
 | --- | --- | --- | --- |
 ${lines.join('\n')}
 
+A job runs in a process of its own, so that it can be killed. What is "from a process behind" pays for that third process too, and has
+no credit, checks or resume: it shows what is possible at best. Ending a process is mostly the kernel freeing its memory, which the bare
+processes show.
+
 [All figures](all-figures.md) have the date and machine of each benchmark.
 `;
 }
