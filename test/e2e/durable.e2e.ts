@@ -153,4 +153,27 @@ describe.each([
     expect(await there.add()).toBe(5);
     expect(await here.add()).toBe(6);
   });
+
+  it.skipIf(skips)(
+    'never gives an answer twice, or keeps a refused change, while two copies take its log from each other',
+    async () => {
+      const nodes = await lab.nodes(['e', 'f'], { jobs, args });
+      const sides = await Promise.all(nodes.map(({ address }) => lab.cluster([address])));
+      // A copy cannot start if the other one trims the log while it is read.
+      const refused = (error: { code: string }) =>
+        ['maintenance', 'unavailable'].includes(error.code) ? [] : Promise.reject(error);
+      const duel = async (key: string): Promise<void> => {
+        const sums: unknown[] = [];
+        const addMany = async (cluster: Cluster): Promise<void> => {
+          const account = accountIn(cluster, key);
+          for (let n = 0; n < 40; n += 1) sums.push(await account.add().catch(refused));
+        };
+        await Promise.all([...sides, ...sides].map(addMany));
+        const given = (sums.flat() as number[]).toSorted((x, y) => x - y);
+        expect(given.length).toBeGreaterThan(0);
+        expect(given).toEqual(given.map((_, n) => n + 1));
+      };
+      await Promise.all(Array.from({ length: 12 }, (_, n) => duel(`duel-${n}`)));
+    },
+  );
 });

@@ -1,5 +1,5 @@
 import { memoryLogs } from '@muster/log';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Replay } from '../executor/replay.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
@@ -12,7 +12,8 @@ function lives() {
   const store = memoryLogs();
   return async (node: string) => {
     const losses: JournalLoss[] = [];
-    const journal = new Journal({ log: store.open('a/k'), node, lost: (loss) => void losses.push(loss) });
+    const log = store.open('a/k');
+    const journal = new Journal({ log, node, lost: (loss) => void losses.push(loss) });
     await journal.begin();
     /** What a state would be made of: `init` or a snapshot, and the events behind it. */
     const replayed = async (): Promise<string[]> => {
@@ -29,7 +30,7 @@ function lives() {
       return replay.state as string[];
     };
     const saved = (): Promise<void> => new Promise((resolve) => journal.whenSaved(resolve));
-    return { journal, losses, replayed, saved };
+    return { journal, log, losses, replayed, saved };
   };
 }
 
@@ -69,6 +70,24 @@ describe('the log of a durable actor', () => {
     two.journal.record(bytes('y'), ignored);
     await two.saved();
     expect(await (await begin('c')).replayed()).toEqual(['init', 'y']);
+  });
+
+  it('takes nothing from the life before while that looks for the next one, also where the position would fit', async () => {
+    const begin = lives();
+    const one = await begin('a');
+    await begin('b');
+    const read = one.log.read.bind(one.log);
+    const kept: string[] = [];
+    vi.spyOn(one.log, 'read').mockImplementationOnce(async function* (options) {
+      // The refused entry would have ended where that of the next life does.
+      one.journal.record(bytes('late'), () => kept.push('late'));
+      yield* read(options);
+    });
+    one.journal.record(bytes('stale'), () => kept.push('stale'));
+    await one.saved();
+    await one.journal.close();
+    expect([kept, one.losses]).toEqual([[], [{ cause: 'it was restarted on b', isTaken: true, owner: 'b' }]]);
+    expect(await (await begin('c')).replayed()).toEqual(['init']);
   });
 
   it('begins with the newest whole snapshot, and has the events that came while that was written', async () => {

@@ -45,6 +45,9 @@ export class Journal {
   #last = 0;
   #saved = 0;
   #waitingBytes = 0;
+  /** Whether an append has failed. A later one could succeed, since another run may have written as many entries. */
+  #hasFailed = false;
+  /** Whether the loss was reported. */
   #isLost = false;
   readonly #held: { readonly after: number; readonly run: () => void }[] = [];
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
@@ -129,6 +132,7 @@ export class Journal {
     if (this.#isLost) return;
     const after = this.#last;
     this.#last += entries.length;
+    if (this.#hasFailed) return;
     this.#options.log.append(entries, { after }).then(
       (last) => {
         if (this.#isLost) return;
@@ -141,7 +145,8 @@ export class Journal {
   }
 
   async #failed(error: unknown): Promise<void> {
-    if (this.#isLost) return;
+    if (this.#isLost || this.#hasFailed) return;
+    this.#hasFailed = true;
     const isTaken = error instanceof LogError && error.code === 'conflict';
     const owner = isTaken ? await this.#findOwner().catch(() => undefined) : undefined;
     const cause = isTaken ? `it was restarted on ${owner ?? 'another node'}` : `its log failed: ${String(error)}`;
