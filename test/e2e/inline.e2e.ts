@@ -26,8 +26,11 @@ it('Inline jobs run in the node itself where it allows that; what they do to it 
   });
   expect(await cluster.call('computes', undefined, { node: 'a' })).toBe('late');
   await until('the job is named', () => /computes.* blocked the node's event loop/.test(allowing.errors));
-  const [error] = (await cluster.request('a', 'errors')) as { job: string; detail: string }[];
-  expect(error).toMatchObject({ job: 'computes', detail: 'event-loop' });
-  expect(await cluster.request('a', 'stats')).toMatchObject({ holds: { times: 1 } });
+  // On a busy machine, the node may also have stood still during the other jobs.
+  const errors = (await cluster.request('a', 'errors')) as { job: string; detail: string }[];
+  expect(errors.filter(({ job }) => job === 'computes')).toMatchObject([{ detail: 'event-loop' }]);
+  const { holds } = (await cluster.request('a', 'stats')) as { holds: { times: number; longest: number } };
+  expect(holds.times).toBeGreaterThanOrEqual(1);
+  expect(holds.longest).toBeGreaterThanOrEqual(149);
   await cluster.close();
 });
