@@ -2,6 +2,7 @@ import type { Cluster } from '@muster/coordinator';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { jobsFile } from './executor-rig.ts';
 import { beating, deathsAfter, tell } from './harness/evidence.ts';
 import { Lab } from './harness/lab.ts';
 import { childrenOf, isAlive, isStopped } from './harness/machine.ts';
@@ -87,6 +88,26 @@ describe('A node whose agent and reaper are killed', () => {
     expect(others.every(isAlive)).toBe(true);
     expect(scratchOf(again)).toHaveLength(1);
     await scene.cluster.close();
+  });
+
+  it('together with its executors, leaves what their jobs have started to the next node on its directory', async () => {
+    const node = await lab.node('a4', { jobs: jobsFile('misbehaving.mjs') });
+    const cluster = await lab.cluster([node.address]);
+    // One child stays in the group of its executor, and one has its own.
+    const left: number[] = [];
+    const onProgress = (value: unknown): void => void left.push(value as number);
+    for (const job of ['grandchild', 'daemon']) void failureOf(cluster.call(job, undefined, { onProgress }));
+    await until('both have started a process', () => left.length === 2);
+    const own = [node.pid, ...childrenOf(node.pid).map(({ pid }) => pid)];
+    for (const pid of own) process.kill(pid, 'SIGSTOP');
+    await until('none of them can act', () => own.every(isStopped));
+    for (const pid of own) process.kill(pid, 'SIGKILL');
+    await until('they are dead', () => !own.some(isAlive));
+    expect(left.filter(isAlive)).toEqual(left);
+    const again = await lab.node('a4');
+    expect(left.filter(isAlive)).toEqual([]);
+    expect(scratchOf(again)).toHaveLength(1);
+    await cluster.close();
   });
 });
 

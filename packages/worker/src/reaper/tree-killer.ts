@@ -5,7 +5,10 @@ import { isEmpty, killMembers, membersOf } from './groups.ts';
 import { childrenOf, descendantsOf, environmentOf, resetPriority, isAlive, renice, statOf } from './processes.ts';
 import type { ProcessStat } from './processes.ts';
 
-/** A process that leads its own process group, with the marks that identify its descendants. */
+/**
+ * A process with the marks that identify its descendants. Executors lead their own process group; what a previous node has left
+ * may not.
+ */
 export interface ProcessTree extends ExecutorGroups {
   readonly pid: number;
   /** Start time from /proc, see `ProcessStat`. */
@@ -258,14 +261,15 @@ function isKnown({ pid, group, start }: ProcessStat, { tree, known }: Kill): boo
 }
 
 /**
- * Whether the process has no running descendants, and never had a child that could have left some. Its cgroup takes
- * longer to read, and is only checked after its death. After its end this is not known, because its children then have
- * another parent.
+ * Whether the process leads a group, has no running descendants, and never had a child that could have left some. Its
+ * cgroup takes longer to read, and is only checked after its death. After its end this is not known, because its
+ * children then have another parent.
  */
 function isAlone({ pid, start }: ProcessTree): boolean {
   const children = childrenOf(pid);
   const leader = statOf(pid);
-  return leader?.start === start && isAlive(leader) && !leader.hasWaited && children.length === 0;
+  const isLeader = leader?.start === start && leader.group === pid && isAlive(leader);
+  return isLeader && !leader.hasWaited && children.length === 0;
 }
 
 /** Whether any of its threads is still running. The first one may end long before the last. */
@@ -287,7 +291,7 @@ function leadsGroup({ pid, start }: ProcessTree): boolean {
 function killTree(pending: Kill, left: readonly ProcessStat[]): void {
   const { tree } = pending;
   const leading = leadsGroup(tree);
-  for (const { pid, group } of left) if (pid !== tree.pid && !(leading && group === tree.pid)) kill(pid);
+  for (const { pid, group } of left) if (!(leading && group === tree.pid)) kill(pid);
   if (leading) kill(-tree.pid);
   if (leading && !pending.isKilled) renice(tree.pid, 0); // Dying needs processor time too, so its priority is restored.
   pending.isKilled = true;
