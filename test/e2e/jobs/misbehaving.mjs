@@ -61,8 +61,9 @@ export async function stranger(_, { progress }) {
 }
 
 /** Leaves a process that has neither its group nor its parent. */
-function daemonise(script = 'setsid sleep 1000 & echo $!') {
-  const child = spawn('sh', ['-c', script], { stdio: ['ignore', 'pipe', 'ignore'], detached: true });
+function daemonise(script = 'setsid sleep 1000 & echo $!', env = process.env) {
+  const stdio = ['ignore', 'pipe', 'ignore'];
+  const child = spawn('sh', ['-c', script], { stdio, detached: true, env });
   return new Promise((resolve) => {
     child.stdout.once('data', (text) => {
       child.stdout.destroy();
@@ -80,6 +81,23 @@ export async function daemon(_, { progress }) {
 export async function emigrant({ to }, { progress }) {
   progress(await daemonise(`setsid sleep 1000 & echo $! > ${to}/cgroup.procs; echo $!`));
   await forever();
+}
+
+/** Leaves a process of each kind that can be found without a cgroup, writes their ids into a file, and spins. */
+export async function leavesAllKinds({ file }) {
+  const inGroup = execFileSync('sh', ['-c', 'env -i sleep 1000 >/dev/null 2>&1 & echo $!']);
+  const long = { FIRST: 'x'.repeat(100_000), ...process.env };
+  const left = {
+    'in its group only': Number(inGroup),
+    'its child only': spawn('sleep', ['1000'], { stdio: 'ignore', env: {}, detached: true }).pid,
+    'marked only': await daemonise(),
+    'marked at the end of a long environment': await daemonise(undefined, long),
+    'with an odd name': await daemonise('ln -s /bin/sh ") Z 1 ("; setsid "./) Z 1 (" -c "sleep 1000; :" & echo $!'),
+  };
+  // The watchdog has its own copy.
+  process.env.MUSTER_EXECUTOR = 'changed';
+  writeFileSync(file, JSON.stringify({ executor: process.pid, ...left }));
+  for (;;);
 }
 
 export async function daemonLeft() {

@@ -1,16 +1,16 @@
 /**
- * An executor: the process in which jobs run. It speaks with its agent over fd 3. The thread of its watchdog starts first, while this
- * one loads what else there is: they take about as long.
+ * An executor: the process in which jobs run. It speaks with its agent over fd 3. Its watchdog comes first: if that is a worker
+ * thread, it starts while this one loads what else there is.
  */
 import { keptRoot } from '../imprint/own-build.ts';
 import { ignoreSignals } from './ignore-signals.ts';
-import { startWatchdog } from './watchdog.ts';
+import { startWatchdog } from '../watchdog/watchdog.ts';
 
 ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
-const [scratch] = process.argv.splice(2);
+const [scratch, addon] = process.argv.splice(2);
 if (scratch !== undefined) process.chdir(scratch);
-const watchdog = startWatchdog();
+const watchdog = startWatchdog(addon);
 const { serve } = await import('./serve.ts');
 // Behind all modules of ours: each that is loaded later costs two threads some time.
 if (keptRoot !== undefined) (await import('../imprint/follow-build.ts')).followBuild();

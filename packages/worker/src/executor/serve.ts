@@ -19,7 +19,7 @@ import { Runtime } from './runtime.ts';
 import { Surroundings } from './surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { Turn } from './turn.ts';
-import type { Watchdog } from './watchdog.ts';
+import type { Watchdog } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init } from '../wire/messages.ts';
 import { announced } from '../wire/capabilities.ts';
 import { codecsFor } from '../wire/message-codec.ts';

@@ -4,7 +4,7 @@
  *
  *     init PROGRAM [ARGUMENT …]
  *
- * It uses the kernel alone, without a C library, so it runs in every image. scripts/init.mjs compiles it into programs.ts.
+ * It uses the kernel alone, without a C library, so it runs in every image. scripts/native.mjs compiles it into programs.ts.
  */
 #include <asm/unistd.h>
 #include <linux/prctl.h>

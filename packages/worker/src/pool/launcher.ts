@@ -8,6 +8,7 @@ import { renice } from '../reaper/processes.ts';
 import { findDescendants, TreeKiller } from '../reaper/tree-killer.ts';
 import type { Reaper } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
+import { writeAddon } from '../watchdog/write-addon.ts';
 import type { Make } from '../executor/executor.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
@@ -51,6 +52,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   readonly #reaper: Reaper;
   readonly #groups: Groups;
   readonly #modules: OwnModules;
+  readonly #addon: string | undefined;
   readonly #pairs: SocketPairs = new SocketPairs();
   /** Directories of the imprints: that of each executor, and the one for new executors. */
   readonly #imprints: Map<number, string> = new Map();
@@ -64,6 +66,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     this.#life = life;
     this.#groups = Groups.open(life.scratch);
     this.#modules = new OwnModules(life.scratch, around.clock);
+    this.#addon = writeAddon(life.scratch);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
     this.#reaper = startReaper({ ...around, lease: options.lease ?? 5_000, ...life, pathOf });
   }
@@ -91,6 +94,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       main,
       mark,
       cwd,
+      addon: this.#addon,
       env: { names, secrets },
       execArgv,
       make,

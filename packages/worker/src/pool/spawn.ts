@@ -19,6 +19,8 @@ export interface SpawnOptions {
   readonly mark: string;
   /** Its scratch directory, in which its jobs run. */
   readonly cwd: string;
+  /** The path of its watchdog, see `writeAddon`. */
+  readonly addon: string | undefined;
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];
   readonly make: Make;
@@ -54,10 +56,10 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  * over the wire is guarded by the codec instead.
  * @throws the system's error where no process can be had.
  */
-export function spawnExecutor({ pair, main, mark, cwd, env, execArgv, make }: SpawnOptions): Promise<Spawned> {
+export function spawnExecutor({ pair, main, mark, cwd, addon, env, execArgv, make }: SpawnOptions): Promise<Spawned> {
   const directory = startDirectory(cwd);
   const options = [...heapReport(cwd), ...resolving, ...withAbsolutePaths(execArgv, directory)];
-  const [command, ...args] = commandOf([...options, main, cwd], make);
+  const [command, ...args] = commandOf([...options, main, cwd, ...(addon === undefined ? [] : [addon])], make);
   const child = spawn(command, args, {
     cwd: directory,
     env: { ...environmentOfJobs(process.env, directory, env), [markerName]: mark },

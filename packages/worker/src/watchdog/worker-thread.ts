@@ -1,6 +1,6 @@
 /**
- * The watchdog thread of an executor, which runs even if the main thread is blocked. It reads a pipe that carries no
- * data and whose other end only the agent holds.
+ * The watchdog of an executor that cannot load the addon. It reads a pipe that carries no data and whose other end only
+ * the agent holds.
  */
 import { Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';

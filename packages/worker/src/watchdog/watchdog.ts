@@ -11,25 +11,40 @@ export interface Watchdog {
   readonly killProcess: () => void;
 }
 
-const thread = new URL('./watchdog-thread.js', import.meta.url);
+const workerThread = new URL('./worker-thread.js', import.meta.url);
 
 /** The thread needs little memory, but a smaller heap would cause repeated garbage collections at its start. */
 const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 8, stackSizeMb: 1 };
 
 /**
  * Starts the thread that ends this process when its agent has ended, even if the main thread is blocked and the reaper
- * has died too.
+ * has died too. That is the thread of the addon at this path, or else a worker thread, which takes 8 MiB more.
  */
-export function startWatchdog(): Watchdog {
+export function startWatchdog(addon: string | undefined): Watchdog {
   const { pid } = process;
   const marker = `${markerName}=${process.env[markerName] ?? ''}`;
   const tree: ProcessTree = { pid, start: startOf(pid), marker };
   const killProcess = (): void => killOwnTree(tree);
+  const watching = addon !== undefined && tryToLoad(addon) ? Promise.resolve() : startWorker(tree, killProcess);
+  return { watching, killProcess };
+}
+
+/** Fails on a file system that is mounted with `noexec`, and under `--no-addons`. */
+function tryToLoad(addon: string): boolean {
+  try {
+    process.dlopen({ exports: {} }, addon);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function startWorker(tree: ProcessTree, killProcess: () => void): Promise<void> {
   // The thread gets neither the options nor the environment of this process.
-  const worker = new Worker(thread, { workerData: tree, execArgv: [], env: {}, resourceLimits });
+  const worker = new Worker(workerThread, { workerData: tree, execArgv: [], env: {}, resourceLimits });
   const watching = new Promise<void>((resolve) => void worker.once('message', () => resolve()));
   worker.on('error', killProcess).on('exit', killProcess);
   // It does not count as a leftover of a job, and does not keep the process alive.
   worker.unref();
-  return { watching, killProcess };
+  return watching;
 }

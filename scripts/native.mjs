@@ -1,0 +1,42 @@
+// Compiles the C sources of worker nodes for the processors that Node runs on under Linux, each into a module beside it.
+// Needs gcc, and for the other processor Debian's package gcc-aarch64-linux-gnu. Run it after a change of one of them.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+const src = join(import.meta.dirname, '../packages/worker/src');
+const compilers = { x64: ['gcc', '-fcf-protection=none'], arm64: ['aarch64-linux-gnu-gcc'] };
+const common = [
+  ...['-Os', '-Wall', '-Wextra', '-Werror', '-ffreestanding', '-fno-stack-protector'],
+  ...['-fno-asynchronous-unwind-tables', '-nostdlib', '-s', '-Wl,--build-id=none,-z,noseparate-code,-z,noexecstack'],
+];
+const sources = [
+  { folder: 'init', file: 'init.c', name: 'programs', flags: ['-fno-pie', '-static', '-no-pie', '-n'] },
+  {
+    folder: 'watchdog',
+    file: 'addon.c',
+    name: 'addons',
+    // Only functions that every C library has. With `now`, a missing one fails the loading, and not the first call.
+    flags: ['-std=gnu11', '-U_FORTIFY_SOURCE', '-fPIC', '-shared', '-Wl,-z,now,-z,norelro'],
+  },
+];
+
+const built = mkdtempSync(join(tmpdir(), 'muster-native-'));
+for (const { folder, file, name, flags } of sources) {
+  const lines = Object.entries(compilers).map(([processor, [compiler, ...own]]) => {
+    const output = join(built, processor);
+    execFileSync(compiler, [...own, ...common, ...flags, '-o', output, join(src, folder, file)], { stdio: 'inherit' });
+    return `  ${processor}: '${readFileSync(output, 'base64')}',`;
+  });
+  const text = [
+    `/** What scripts/native.mjs has compiled from ${file}: files in base64, by Node's names of processors. */`,
+    '// prettier-ignore',
+    `export const ${name}: Readonly<Record<string, string>> = {`,
+    ...lines,
+    '};',
+    '',
+  ];
+  writeFileSync(join(src, folder, `${name}.ts`), text.join('\n'));
+}
+rmSync(built, { recursive: true });
