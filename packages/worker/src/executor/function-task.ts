@@ -1,3 +1,4 @@
+import { checkValue } from '../job/rows.ts';
 import { thrown } from './failure.ts';
 import { RunningTask } from './running-task.ts';
 
@@ -17,6 +18,15 @@ export class FunctionTask extends RunningTask {
   /** A function only gets the signal. It ends when its promise settles. */
   protected unwind(): void {}
 
-  readonly #done = (value: unknown): void => this.conclude('reply', value);
+  /** An async function around the job that checked its value would cost two more promises. */
+  readonly #done = (value: unknown): void => {
+    try {
+      if (this.actor === undefined) checkValue(this.job.name, value);
+    } catch (error) {
+      return this.#threw(error);
+    }
+    this.conclude('reply', value);
+  };
+
   readonly #threw = (error: unknown): void => this.fail(thrown(error, this.host.codec));
 }

@@ -57,6 +57,7 @@ class Scene extends JobsBench {
             }),
           ),
       ),
+      hidesRows: inline(async () => (async function* () {})()),
       deaf: inline(never),
       computes: inline(async () => this.clock.advance(400)),
       leaks: inline(async () => {
@@ -73,7 +74,7 @@ class Scene extends JobsBench {
   }
 }
 
-const names = ['answers', 'throws', 'throwsAtOnce', 'heeds', 'deaf', 'computes', 'leaks', 'rows'] as const;
+const names = ['answers', 'throws', 'throwsAtOnce', 'heeds', 'hidesRows', 'deaf', 'computes', 'leaks', 'rows'] as const;
 
 /** Executors that are created after the node. */
 function later(all: () => WithInline): WithInline {
@@ -98,6 +99,12 @@ describe('An inline job', () => {
     ]);
     expect(s.said(4)).toEqual(['stream-init', 'rows 1', 'rows 2,3', 'last after 3']);
     expect([s.others.executors.length, s.jobs.all]).toEqual([0, []]);
+  });
+
+  it('fails if it returns rows without declaring it, so that its caller can ask for those', async () => {
+    const s = new Scene();
+    await s.cast('hidesRows', 1);
+    expect(s.ends(1)).toEqual(['exit job_failed TypeError']);
   });
 
   it('is aborted by a kill, without effect on others', async () => {

@@ -9,7 +9,7 @@ import type { Job, RefArgs } from './job.ts';
 import { jobMark } from './job.ts';
 import type { JobLimits } from './limits.ts';
 import { checkLimits, ofProcesses } from './limits.ts';
-import { kindOf, runForRows, runForValue } from './rows.ts';
+import { kindOf, runForRows } from './rows.ts';
 import type { StandardSchema } from './standard-schema.ts';
 
 /** A runnable job: its table entry and its code. */
@@ -207,8 +207,7 @@ function streamOf(
     throw bad(`The job "${name}" is an async generator and cannot have stream: false.`);
   const isStream = stream ?? (kind === 'rows' || (kind === 'either' && resumable === true));
   const own = run as LoadedJob['run'];
-  if (kind === 'rows') return [true, own];
-  return [isStream, isStream ? runForRows(name, own) : runForValue(name, own)];
+  return [isStream, isStream && kind !== 'rows' ? runForRows(name, own) : own];
 }
 
 function isActor(value: unknown): value is Actor {

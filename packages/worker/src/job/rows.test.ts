@@ -4,6 +4,7 @@ import type { JobContext } from './context.ts';
 import { job } from './job.ts';
 import type { LoadedJob } from './load.ts';
 import { loadJobs } from './load.ts';
+import { checkValue } from './rows.ts';
 
 async function* count({ most }: { most: number }): AsyncGenerator<number, string> {
   for (let n = 0; n < most; n++) yield n;
@@ -62,7 +63,8 @@ describe('a job that yields rows', () => {
       ['count[]', true],
     ]);
     expect(await rowsOf(table.get('count[]'), { most: 2 })).toEqual([0, 1]);
-    await expect(table.get('count')?.run({ most: 2 }, {} as JobContext)).rejects.toThrow(/job\(\{ stream: true/);
+    const made = table.get('count')?.run({ most: 2 }, {} as JobContext);
+    expect(() => checkValue('count', made)).toThrow(/job\(\{ stream: true/);
   });
 
   it('can be a function that declares it, however it returns its rows', async () => {
@@ -77,7 +79,8 @@ describe('a job that yields rows', () => {
 
   it('is named in the error if an async function returns its rows without declaring it', async () => {
     const table = loadJobs({ later: async (args: { most: number }) => count(args) });
-    await expect(table.get('later')?.run({ most: 2 }, {} as JobContext)).rejects.toThrow(/job\(\{ stream: true/);
+    const made = await table.get('later')?.run({ most: 2 }, {} as JobContext);
+    expect(() => checkValue('later', made)).toThrow(/"later" returned rows.*job\(\{ stream: true/);
   });
 
   it('needs no other declaration if it is resumable', () => {

@@ -41,13 +41,9 @@ async function* rowsOf(name: string, made: unknown): AsyncGenerator<unknown, unk
   return yield* rows as AsyncIterable<unknown>;
 }
 
-/** The value of a job that may also return rows. */
-export function runForValue(name: string, run: Run): Run {
-  return async (args, ctx) => {
-    const made = await run(args, ctx);
-    if (isRows(made)) throw Object.assign(new TypeError(hidden(name)), { code: valueExpected });
-    return made;
-  };
+/** Checks what a job has returned that should return a value. @throws TypeError for rows, which makes its caller ask for those. */
+export function checkValue(name: string, made: unknown): void {
+  if (isRows(made)) throw Object.assign(new TypeError(hidden(name)), { code: valueExpected });
 }
 
 function hidden(name: string): string {

@@ -164,9 +164,10 @@ export class JobEvents implements ExecutorEvents {
 }
 
 /** Checks whether the job may end in this state, with this value. @throws BadWord; ProtocolError `badValue` */
-function checkEnd({ state }: Job, value: Uint8Array, ...states: readonly JobState[]): void {
+function checkEnd({ state, executor }: Job, value: Uint8Array, ...states: readonly JobState[]): void {
   if (!states.includes(state)) throw new InvalidMessage(`a value of a job that is ${state}`);
-  guard(value, valueLimits);
+  // Inline jobs have no socket to write to: the agent itself has packed their values.
+  if (executor?.isolation !== 'inline') guard(value, valueLimits);
 }
 
 function isOlder(seen: Totals, acked: Totals): boolean {

@@ -205,11 +205,10 @@ export class Jobs {
   }
 
   cast(session: Session, cast: Cast): void {
-    const { counters } = this.#tables.of(session);
     const late: Cast['parts'][number][] = [];
-    const arrival = this.#arrival();
+    const arrival = this.#arrival(session, cast);
     for (const part of cast.parts) {
-      const verdict = counters.cast(part.counter);
+      const verdict = arrival.table.counters.cast(part.counter);
       if (verdict === 'duplicate') continue;
       if (verdict === 'killed')
         this.#refuse(
@@ -229,13 +228,16 @@ export class Jobs {
 
   /** The arguments of an earlier cast have arrived. */
   castArgs(session: Session, { counter, args }: CastArgs): void {
-    const arrival = this.#arrival();
-    const cast = this.#late.complete(session, counter, args, arrival.now);
-    for (const part of cast?.parts ?? []) this.#begin(session, cast as Cast, part, arrival);
+    const cast = this.#late.complete(session, counter, args, this.clock.now());
+    if (cast === undefined) return;
+    const arrival = this.#arrival(session, cast);
+    for (const part of cast.parts) this.#begin(session, cast, part, arrival);
   }
 
-  #arrival(): Arrival {
-    return { now: this.clock.now(), shortage: this.#room() };
+  #arrival(session: Session, { job }: Cast): Arrival {
+    const entry = this.executors.jobs.get(job) ?? this.actors.orderEntry(job);
+    const down = entry && this.#lanes.watch?.trouble(entry.lane);
+    return { now: this.clock.now(), table: this.#tables.of(session), entry, down, shortage: this.#room() };
   }
 
   start(session: Session, { counter, rows, bytes }: StreamStart): void {
@@ -470,7 +472,7 @@ export class Jobs {
   }
 
   #begin(session: Session, cast: Cast, { counter, shard }: Cast['parts'][number], arrival: Arrival): void {
-    const entry = this.executors.jobs.get(cast.job) ?? this.actors.orderEntry(cast.job);
+    const { entry, down } = arrival;
     // A draining node still handles requests to move an actor.
     if (this.#draining && entry?.actor?.order === undefined)
       return this.#refuse(session, cast, counter, 'maintenance', 'The node is draining.');
@@ -479,9 +481,8 @@ export class Jobs {
     const poison = this.limiter.refusal({ job: cast.job, args: cast.args, shard });
     if (poison !== undefined) return this.#refuse(session, cast, counter, 'poisoned', poison);
     // This check comes before any allocation, because one message may contain thousands of casts.
-    const down = this.#lanes.watch?.trouble(entry.lane);
     if (down !== undefined) return this.#refuse(session, cast, counter, 'unavailable', down, 'lane');
-    const { jobs } = this.#tables.of(session);
+    const { jobs } = arrival.table;
     const full = this.#refusalFor(session, jobs.size, entry, arrival);
     if (full !== undefined) return this.#refuse(session, cast, counter, 'overloaded', full);
     const ref = formatRef({ incarnation: session.incarnation, counter });
@@ -604,9 +605,15 @@ export class Jobs {
   }
 }
 
-/** What holds for all parts of a cast. `shortage`: why the node accepts no jobs now. */
+/** What holds for all parts of a cast. */
 interface Arrival {
   readonly now: number;
+  readonly table: Table;
+  /** Undefined: the node has no such job. */
+  readonly entry: JobEntry | undefined;
+  /** Why its lane is down. */
+  readonly down: string | undefined;
+  /** Why the node accepts no jobs now. */
   readonly shortage: string | undefined;
 }
 

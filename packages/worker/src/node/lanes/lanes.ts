@@ -32,10 +32,18 @@ export interface QueueKey {
   readonly priority: number;
 }
 
+interface UsedLane {
+  readonly name: string;
+  readonly queue: number;
+  readonly slots: Lane;
+}
+
 /** Limits the running and waiting jobs of each lane. */
 export class Lanes {
   readonly #options: ReadonlyMap<string, LaneOptions>;
-  readonly #lanes: Map<string, Lane> = new Map();
+  readonly #lanes: Map<string, UsedLane> = new Map();
+  /** Each job asks for its lane three times. */
+  #latest: UsedLane | undefined;
   /** Knows which lanes are down. Default: none is. */
   watch: LaneWatch | undefined;
 
@@ -50,19 +58,19 @@ export class Lanes {
   enter({ lane, client, priority }: QueueKey, left: () => AbortSignal): Slot | Promise<Slot> {
     const full = this.full(lane, client);
     if (full !== undefined) throw new ClusterError('overloaded', full);
-    return this.#lane(lane).enter(client, priority, left);
+    return this.#lane(lane).slots.enter(client, priority, left);
   }
 
   /** The error if the client already has too many waiting jobs. Undefined: one more may wait. */
   full(lane: string, client: string): string | undefined {
-    const most = this.#options.get(lane)?.queue ?? defaults.queue;
-    if (this.#lane(lane).waitingOf(client) < most) return undefined;
+    const { queue: most, slots } = this.#lane(lane);
+    if (slots.waitingOf(client) < most) return undefined;
     return `${most} jobs of this client already wait in the lane "${lane}", which is the limit.`;
   }
 
   /** Returns a slot for a parked job, before all new jobs. */
   reenter({ lane, client }: Omit<QueueKey, 'priority'>, left: () => AbortSignal): Slot | Promise<Slot> {
-    return this.#lane(lane).enter(client, resumePriority, left);
+    return this.#lane(lane).slots.enter(client, resumePriority, left);
   }
 
   /** The settings of these lanes and of all configured ones, including defaults. */
@@ -73,13 +81,26 @@ export class Lanes {
 
   /** Number of running and waiting jobs per lane. */
   get load(): Record<string, { readonly running: number; readonly waiting: number }> {
-    return Object.fromEntries([...this.#lanes].map(([name, { running, waiting }]) => [name, { running, waiting }]));
+    return Object.fromEntries(
+      [...this.#lanes].map(
+        ([
+          name,
+          {
+            slots: { running, waiting },
+          },
+        ]) => [name, { running, waiting }],
+      ),
+    );
   }
 
-  #lane(name: string): Lane {
-    const known = this.#lanes.get(name);
-    if (known !== undefined) return known;
-    const lane = new Lane(this.#options.get(name)?.concurrency ?? defaults.concurrency);
+  #lane(name: string): UsedLane {
+    if (this.#latest?.name === name) return this.#latest;
+    return (this.#latest = this.#lanes.get(name) ?? this.#open(name));
+  }
+
+  #open(name: string): UsedLane {
+    const { concurrency = defaults.concurrency, queue = defaults.queue } = this.#options.get(name) ?? {};
+    const lane = { name, queue, slots: new Lane(concurrency) };
     this.#lanes.set(name, lane);
     return lane;
   }
