@@ -50,6 +50,7 @@ const unmeasured = [
   'object-server',
   'operate',
   'owners',
+  'polling',
   'released-data',
   'reload',
   'replaced-build',

@@ -19,7 +19,7 @@ export function nodeOptions(options: WorkerOptions): NodeOptions {
     objects,
     tls,
   } = options;
-  const { executors, spares, inline, env, execArgv, loadTimeout, constants } = options;
+  const { executors, spares, inline, polling, env, execArgv, loadTimeout, constants } = options;
   return {
     id,
     listen,
@@ -29,6 +29,7 @@ export function nodeOptions(options: WorkerOptions): NodeOptions {
     limits,
     labels,
     inline,
+    polling,
     plaintext,
     constants,
     secret: '',

@@ -41,6 +41,7 @@ export const usage = `muster-worker: runs a worker node of Muster.
                        and processes allow that the node may use, at most 64)
   --spares N           idle executors that are kept ready (default 2)
   --inline             runs inline jobs in the node's own process, where nothing can end them (default: in executors)
+  --no-polling         always sleeps between messages (default: polls for up to 0.3 ms while short jobs follow one another)
   --env NAME,…|none    variables of the node's environment that jobs see (default: all but those with Muster's secrets)
   --env-file FILE      adds the variables of a file to the node's environment, as Node does; may be repeated
   --node-options OPTS  options of Node for executors: "--enable-source-maps --import ./tracer.mjs"; may be repeated
@@ -77,6 +78,7 @@ export interface WorkerOptions {
   readonly executors: number | undefined;
   readonly spares: number | undefined;
   readonly inline: boolean;
+  readonly polling: boolean;
   /** Names of variables. Undefined: all. */
   readonly env: readonly string[] | undefined;
   readonly envFiles: readonly string[];
@@ -125,6 +127,7 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
     executors: values.executors === undefined ? undefined : count('executors', values.executors, 1),
     spares: values.spares === undefined ? undefined : count('spares', values.spares, 0),
     inline: values.inline ?? false,
+    polling: values['no-polling'] !== true,
     env: values.env === undefined ? undefined : variables(values.env),
     envFiles: values['env-file'] ?? [],
     execArgv: (values['node-options'] ?? []).flatMap(splitOptions),
@@ -166,6 +169,7 @@ function parse(argv: readonly string[]) {
         executors: text,
         spares: text,
         inline: flag,
+        'no-polling': flag,
         env: text,
         'env-file': many,
         'node-options': many,

@@ -22,6 +22,7 @@ import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
+import type { Polling } from './jobs/polling.ts';
 import { Jobs, mostWaiting } from './jobs/jobs.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
@@ -49,6 +50,8 @@ export interface AgentOptions {
   readonly limits?: Limits;
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
+  /** Default: the agent never polls. */
+  readonly polling?: Polling | undefined;
   readonly objects: Objects;
   /** The store for actors' snapshots. Default: memory. */
   readonly snapshots?: Snapshots;
@@ -180,6 +183,7 @@ export class Agent {
       port: this.#port(note !== undefined),
       log,
       metrics: new JobMetrics(clock, metrics),
+      polling: options.polling,
     });
     this.jobs.metrics.know(executors.jobs.values());
     this.#drain = new Drain({

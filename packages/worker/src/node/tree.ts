@@ -13,6 +13,7 @@ import {
 import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import { observeProcess, serveMetrics } from '@muster/metrics/server';
 import type { Executors } from '../executor/executor.ts';
+import { capacity } from '../pool/capacity.ts';
 import { poolSettings, startPool, toErrorStream } from '../pool/pool.ts';
 import type { OpenInlineOptions } from '../inline/open-inline.ts';
 import { openInline } from '../inline/open-inline.ts';
@@ -42,6 +43,7 @@ import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
 import { Limits, unenforced } from './jobs/limits.ts';
+import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './refusals.ts';
@@ -307,6 +309,7 @@ export class NodeTree {
       lanes: this.#lanes,
       limits: this.#limits,
       room: () => descriptors.full,
+      polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
       snapshots,
       logs,
       objects,
@@ -399,6 +402,11 @@ function failureOf(end: SupervisorEnd): ClusterError | undefined {
   return cause instanceof ClusterError ? cause : errorOf(end);
 }
 
+/** On a single processor, polling would only delay whom it waits for. A virtual clock stands still meanwhile. */
+function mayPoll({ polling = true, seams }: NodeOptions): boolean {
+  return polling && capacity.shared > 1 && seams?.clock === undefined;
+}
+
 /** The options of the node without secrets. */
 function configOf(
   {
@@ -411,6 +419,7 @@ function configOf(
     labels = {},
     limits: most = {},
     inline = false,
+    polling = true,
   }: NodeOptions,
   listen: string,
 ): object {
@@ -426,6 +435,7 @@ function configOf(
     ...limits,
     spares,
     inline,
+    polling,
     loadTimeout,
     limits: most,
   };

@@ -27,6 +27,7 @@ import { Limits } from './limits.ts';
 import { Outlets } from './outlets.ts';
 import { recordLines } from '../record.ts';
 import { Parents } from './parents.ts';
+import type { Polling } from './polling.ts';
 import { Placing } from './placing.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { StopOptions } from './stopping.ts';
@@ -50,6 +51,8 @@ export interface JobsOptions {
   readonly log?: Log;
   /** Default: its own. */
   readonly metrics?: JobMetrics;
+  /** Default: the agent never polls. */
+  readonly polling?: Polling | undefined;
 }
 
 const codec = new ValueCodec();
@@ -97,6 +100,7 @@ export class Jobs {
   readonly #tables: JobTables = new JobTables();
   readonly #exits: Exits;
   readonly #placing: Placing;
+  readonly #polling: Polling | undefined;
   readonly #late: LateCasts = new LateCasts();
   readonly #idle: (() => void)[] = [];
   /** Rows of all jobs since the start of the node. */
@@ -117,6 +121,7 @@ export class Jobs {
     this.#lanes = lanes;
     this.#limits = limits;
     this.#room = room;
+    this.#polling = options.polling;
     this.#exits = new Exits(clock, port);
     this.failures = this.#exits.failures;
     this.history = new History(clock);
@@ -166,6 +171,7 @@ export class Jobs {
         this.history.started(job);
         this.limiter.began(job, executor);
         this.metrics.began(job);
+        this.#polling?.began();
       },
     });
   }
@@ -461,6 +467,7 @@ export class Jobs {
     this.history.ended(job);
     this.outlets.forget(job);
     this.metrics.over(job);
+    if (job.began !== undefined) this.#polling?.ended();
     this.parents.over(job);
     this.#placing.leave(job);
     this.stopping.over(job);

@@ -1,0 +1,86 @@
+import type { Clock } from '@muster/rexi';
+
+/** The longest time for which the agent polls after a job has begun or ended, in ms. */
+const maxPollMs = 0.3;
+
+/** Each gap that was shorter earns a point, and each other one costs several. So about four of five have to be short. */
+const points = { needed: 16, most: 32, lost: 4 };
+
+/** A round has so many gaps. The first two of each cycle are trials. */
+const gapsPerRound = 64;
+const roundsPerCycle = 16;
+
+/** Polling has to shorten the gaps to this share. */
+const worthwhile = 0.9;
+
+/**
+ * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. To fall asleep and be woken twice
+ * takes a third of such a call, and about as much processor time as to poll. With several jobs at once there is always something
+ * to do, or they need the processors.
+ */
+export class Polling {
+  readonly #clock: Pick<Clock, 'now' | 'soon'>;
+  readonly #trials: Trials = new Trials();
+  #jobs = 0;
+  #points = 0;
+  /** When the last job began or ended, if it was the only one. */
+  #since = -Infinity;
+  #isScheduled = false;
+
+  constructor(clock: Pick<Clock, 'now' | 'soon'>) {
+    this.#clock = clock;
+  }
+
+  began(): void {
+    this.#jobs += 1;
+    this.#endGap();
+  }
+
+  ended(): void {
+    this.#endGap();
+    this.#jobs -= 1;
+  }
+
+  #endGap(): void {
+    const now = this.#jobs === 1 ? this.#clock.now() : -Infinity;
+    const gap = this.#jobs === 1 ? now - this.#since : Infinity;
+    this.#since = now;
+    // A single long pause must not decide a trial.
+    if (this.#points >= points.needed) this.#trials.add(Math.min(gap, 2 * maxPollMs));
+    this.#points = gap <= maxPollMs ? Math.min(points.most, this.#points + 1) : Math.max(0, this.#points - points.lost);
+    if (!this.#isScheduled) this.#poll();
+  }
+
+  /** An event loop that has something to do soon looks at its sockets without waiting. */
+  readonly #poll = (): void => {
+    const isWanted = this.#points >= points.needed && this.#trials.polls;
+    this.#isScheduled = isWanted && this.#clock.now() < this.#since + maxPollMs;
+    if (this.#isScheduled) this.#clock.soon(this.#poll);
+  };
+}
+
+/**
+ * Finds out again and again whether polling helps: it does harm if those whom the agent waits for need its processor. One round sleeps,
+ * the next one polls, and the rest of the cycle does what was faster.
+ */
+class Trials {
+  /** Whether the agent polls in this round. */
+  polls = false;
+  #gaps = 0;
+  #sleptMs = 0;
+  #polledMs = 0;
+
+  add(gapMs: number): void {
+    if (this.#gaps < gapsPerRound) this.#sleptMs += gapMs;
+    else if (this.#gaps < 2 * gapsPerRound) this.#polledMs += gapMs;
+    this.#gaps += 1;
+    if (this.#gaps === gapsPerRound) this.polls = true;
+    else if (this.#gaps === 2 * gapsPerRound) this.polls = this.#polledMs < worthwhile * this.#sleptMs;
+    else if (this.#gaps === roundsPerCycle * gapsPerRound) this.#beginCycle();
+  }
+
+  #beginCycle(): void {
+    this.polls = false;
+    this.#gaps = this.#sleptMs = this.#polledMs = 0;
+  }
+}
