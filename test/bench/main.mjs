@@ -27,7 +27,7 @@ const names = [
   'metrics',
 ];
 
-const usage = `npm run bench -- NAME [--json] [--quick] [--only TEXT] [--profile DIR]
+const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEXT] [--profile DIR]
 
   rows      rows from nodes to a for await, beside a bare ws loop and grpc-js
   call      one value there and back, beside a bare ws echo and moleculer
@@ -50,6 +50,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--only TEXT] [--profile
 
   --json         one JSON object on standard output, and nothing else there
   --quick        two rounds instead of five
+  --rounds N     so many rounds; on a shared machine, the median of five varies by a tenth
   --only TEXT    only the measurements with this text in their names, such as server/get
   --profile DIR  measures once more under the profiler: profiles into DIR, self times on standard error`;
 
@@ -63,7 +64,7 @@ function readArguments() {
   try {
     const flag = /** @type {const} */ ({ type: 'boolean', default: false });
     const text = /** @type {const} */ ({ type: 'string' });
-    const options = { json: flag, quick: flag, help: flag, only: text, profile: text };
+    const options = { json: flag, quick: flag, help: flag, rounds: text, only: text, profile: text };
     return parseArgs({ allowPositionals: true, options });
   } catch (error) {
     return refuse(`${error instanceof Error ? error.message : String(error)}\n\n${usage}`);
@@ -77,6 +78,8 @@ async function main() {
   if (name === undefined) return refuse(`Say which benchmark: ${names.join(', ')}.`);
   if (!names.includes(name)) return refuse(`There is no benchmark "${name}"; there are ${names.join(', ')}.`);
   if (more.length > 0) return refuse(`One benchmark at a time, please; "${more.join(' ')}" is one too many.`);
+  const rounds = Number(values.rounds ?? (values.quick ? 2 : 5));
+  if (!Number.isInteger(rounds) || rounds < 1) return refuse(`--rounds must be 1 or more; got "${values.rounds}".`);
   for (const signal of /** @type {const} */ (['SIGINT', 'SIGTERM'])) process.once(signal, () => void end(130));
   install();
   // Nobody beyond this machine is asked from now on, and to read these takes a process longer than all else at its start.
@@ -85,7 +88,7 @@ async function main() {
   if (values.profile !== undefined) profileInto(values.profile);
   const { run } = await import(`./benches/${name}.mjs`);
   /** @type {import('./harness/compare.mjs').Result[]} */
-  const results = await run({ rounds: values.quick ? 2 : 5, quick: values.quick });
+  const results = await run({ rounds, quick: values.quick });
   if (values.json) return console.log(asJson(name, results));
   console.log(`\n${asTable(results)}\n\n${asChart(results)}`);
 }

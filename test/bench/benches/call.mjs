@@ -15,6 +15,7 @@ const warmUp = 5;
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
   const muster = await startMuster({ bench: 'call', servers: 1 });
+  const sleeping = { ...(await startMuster({ bench: 'call', servers: 1, polling: false })), name: 'with --no-polling' };
   const echo = await startSide({ name: 'ws echo', module: yardstick('ws-echo.mjs'), servers: 1 });
   const behind = await startSide({
     name: 'ws echo from a process behind',
@@ -27,8 +28,8 @@ export async function run({ rounds }) {
   const results = [];
   for (const job of ['inline', 'shared', 'exclusive']) {
     const order = { job, ms, inFlight: 1, args };
-    const wanted = ['p50', 'p99'].map((figure) => ({
-      name: `call/${job}/${figure}`,
+    const wanted = ['p50', 'p99', 'cpu'].map((figure) => ({
+      name: `call/${job}/${figure === 'cpu' ? 'processor' : figure}`,
       figure,
       unit: 'ms',
       better: /** @type {const} */ ('lower'),
@@ -42,6 +43,7 @@ export async function run({ rounds }) {
           [behind, order],
           [moleculer, order],
           [alike, order],
+          [sleeping, order],
         ],
         wanted,
         rounds,
@@ -67,7 +69,7 @@ export async function run({ rounds }) {
       warmUp,
     })),
   );
-  for (const side of [muster, echo, behind, moleculer, alike]) await side.close();
+  for (const side of [muster, sleeping, echo, behind, moleculer, alike]) await side.close();
   return results;
 }
 

@@ -64,8 +64,10 @@ async function kills(dir, rounds) {
   const muster = await startMuster(dir, { executors: 8, spares: 3 });
   const warm = [
     muster,
-    await startPoolSide('a bare process', '../yardsticks/bare-process.mjs', {}),
-    await startPoolSide('the same with three sockets and a session', '../yardsticks/bare-process.mjs', { apart: true }),
+    await startPoolSide('a bare process with a worker thread', '../yardsticks/bare-process.mjs', {}),
+    await startPoolSide('one with three sockets and a session instead', '../yardsticks/bare-process.mjs', {
+      apart: true,
+    }),
     await startWorkers('piscina', 'piscina', 3),
     await startWorkers('tinypool processes', 'processes', 3),
   ];

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 const main = fileURLToPath(new URL('bare-process-main.mjs', import.meta.url));
 
 /**
- * `apart`: like an executor, it has three sockets and a session of its own.
+ * `apart`: like an executor, it has three sockets and a session of its own. Otherwise it has a worker thread.
  * @param {{ apart?: boolean }} options
  * @returns {import('../harness/child.mjs').Role}
  */
@@ -20,7 +20,7 @@ export function pool({ apart = false }) {
         await sleep(settle);
         /** @type {'pipe'[]} */
         const more = apart ? ['pipe', 'pipe'] : [];
-        const child = spawn(process.execPath, [main], {
+        const child = spawn(process.execPath, apart ? [main] : [main, 'thread'], {
           stdio: ['ignore', 'pipe', 'inherit', ...more],
           detached: apart,
         });
