@@ -82,10 +82,21 @@ export class TreeKiller {
     return new Promise((done) => {
       const pending = newKill(tree, done);
       this.#pendingKills.add(pending);
-      // Before anything else, since a busy process takes processor time from all that follows.
-      if (killMembers(tree.group)) this.#dying.push(pending);
+      if (tree.group !== undefined) this.#killCgroup(pending);
       this.#schedule();
     });
+  }
+
+  /**
+   * At once, since a busy process takes processor time from all that follows. Only a single kill first looks whether there are
+   * descendants. Afterwards it is mostly too late for that, and a search of all processes would delay the next job.
+   */
+  #killCgroup(pending: Kill): void {
+    let wasAlone = false;
+    if (this.#pendingKills.size === 1) attempt(() => void (wasAlone = isAlone(pending.tree)));
+    if (!killMembers(pending.tree.group)) return;
+    pending.hadNoDescendants = wasAlone;
+    this.#dying.push(pending);
   }
 
   /** A leader has died, so the next search can start now. */
@@ -143,7 +154,7 @@ export class TreeKiller {
     for (const { tree } of killed) if (leadsGroup(tree)) kill(-tree.pid);
     for (const pending of killed) {
       pending.isKilled = true;
-      pending.hadNoDescendants = isAlone(pending.tree);
+      pending.hadNoDescendants ||= isAlone(pending.tree);
       if (pending.hadNoDescendants) pending.searchedAt = this.#clock.now();
     }
     return killed;
