@@ -16,6 +16,7 @@ function bench(): {
   said: Message[];
   heard: string[];
   clock: VirtualClock;
+  memory: WindowBudget;
   rows(first: number, ...values: unknown[]): number;
 } {
   const said: Message[] = [];
@@ -50,7 +51,7 @@ function bench(): {
     batch.fill(0xdb); // A link uses the memory of a frame again after the call.
     return batch.length;
   };
-  return { attempt, said, heard, clock, rows };
+  return { attempt, said, heard, clock, memory: options.memory, rows };
 }
 
 const violation = expect.objectContaining({ closeCode: CloseCode.badState }) as Error;
@@ -71,6 +72,22 @@ describe('An attempt', () => {
       undefined,
     ]);
     expect(heard).toEqual(['ready', 'changed', 'changed', 'changed']);
+  });
+
+  it('keeps large rows whole and counts their bytes, whether it decodes them at once or later', () => {
+    const { attempt, rows, memory } = bench();
+    attempt.init();
+    attempt.start({ rows: 100, bytes: 2 ** 20 });
+    // A Map is no plain value, and the last batches find too many waiting.
+    const batches = Array.from({ length: 9 }, (_, n) => [Buffer.alloc(40_000, n), n % 3 === 1 ? new Map([[n, n]]) : n]);
+    const sizes = batches.map((batch, n) => rows(2 * n, ...batch));
+    expect(memory.held).toBe(sizes.reduce((sum, size) => sum + size));
+    for (const batch of batches.slice(0, 2)) expect(attempt.read()).toEqual(batch);
+    expect(memory.held).toBe(sizes.slice(2).reduce((sum, size) => sum + size));
+    for (const batch of batches.slice(2)) expect(attempt.read()).toEqual(batch);
+    rows(18, Buffer.alloc(40_000));
+    attempt.discard();
+    expect(memory.held).toBe(0);
   });
 
   it.each([

@@ -12,17 +12,25 @@ import type { NoticeSource } from '../api/request.ts';
 
 /** A batch of rows that waits to be read. */
 interface Batch {
+  /** Empty if it has `rows`. */
   readonly bytes: Uint8Array;
+  /** Its rows, if they were decoded when it arrived. */
+  readonly rows: unknown[] | undefined;
+  readonly size: number;
   readonly count: number;
   /** It is the value of a function, not a batch of rows. */
   readonly single: boolean;
 }
+
+/** A reader keeps up as long as fewer batches wait for it. So many arrive at once. */
+const mostAtOnce = 5;
 
 /** Returns a wider window if there is room. `needed`: the one without which the node would wait for acks. */
 type Wider = (needed: Window | undefined) => Window | undefined;
 
 const nothing = { count: 0, size: 0 };
 const none: Batch[] = [];
+const noBytes = new Uint8Array(0);
 const closed: Window = { rows: 0, bytes: 0 };
 const noWider: Wider = () => undefined;
 
@@ -125,16 +133,18 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     return this.#batches.length > 0;
   }
 
-  /** Decodes the next batch. Rows that nobody reads are never decoded. */
+  /** The rows of the next batch. Most are decoded only now, since nobody may ever read them. */
   read(): unknown[] | undefined {
     const batch = this.#batches.shift();
     if (batch === undefined) return undefined;
     const { codec, memory } = this.#options;
-    memory.left(batch.bytes.length);
-    const rows = batch.single ? [codec.unpack(batch.bytes)] : codec.unpackRows(batch.bytes, batch.count);
+    memory.left(batch.size);
+    const rows = batch.single
+      ? [codec.unpack(batch.bytes)]
+      : (batch.rows ?? codec.unpackRows(batch.bytes, batch.count));
     this.#readRows += batch.count;
-    this.#readBytes += batch.bytes.length;
-    if (!batch.single) this.#lastRead = { count: batch.count, size: batch.bytes.length };
+    this.#readBytes += batch.size;
+    if (!batch.single) this.#lastRead = { count: batch.count, size: batch.size };
     if (this.keeps) this.lastBatch = batch;
     else if (!batch.single) this.#options.batches.release(batch.bytes);
     return rows;
@@ -176,8 +186,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   discard(): void {
     this.state = 'over';
     const { batches, memory } = this.#options;
-    for (const { bytes, single } of this.#batches.splice(0)) {
-      memory.left(bytes.length);
+    for (const { bytes, size, single } of this.#batches.splice(0)) {
+      memory.left(size);
       if (!single) batches.release(bytes);
     }
   }
@@ -198,7 +208,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#demand?.arrived(this.heard);
     this.received += count;
     this.#receivedBytes += batch.length;
-    this.#keep(this.#options.batches.copy([batch], batch.length), count, false);
+    this.#keep(this.#own(batch, count));
     failpoint('mid-stream');
     this.#options.events.changed(this);
   }
@@ -206,7 +216,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   value(value: Uint8Array): void {
     this.#hear();
     this.received = 1;
-    this.#keep(value, 1, true);
+    this.#keep({ bytes: value, rows: undefined, size: value.length, count: 1, single: true });
     this.#options.events.ready(this);
     this.#complete();
   }
@@ -240,11 +250,20 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#options.events.log(this, this.#options.codec.unpack(value));
   }
 
-  #keep(bytes: Uint8Array, count: number, single: boolean): void {
+  /** The link uses the memory of a batch again. Large rows are copied out of it as values, which saves a second copy. */
+  #own(borrowed: Uint8Array, count: number): Batch {
+    const { codec, batches, constants } = this.#options;
+    const size = borrowed.length;
+    const isReadSoon = !this.keeps && this.#batches.length < mostAtOnce;
+    const rows = isReadSoon && 2 * size >= constants.frame ? codec.unpackFewRows(borrowed, count) : undefined;
+    return { bytes: rows === undefined ? batches.copy([borrowed], size) : noBytes, rows, size, count, single: false };
+  }
+
+  #keep(batch: Batch): void {
     // Most attempts have one batch. A growing list would reserve room for many.
-    if (this.#batches.length === 0) this.#batches = [{ bytes, count, single }];
-    else this.#batches.push({ bytes, count, single });
-    this.#options.memory.arrived(bytes.length);
+    if (this.#batches.length === 0) this.#batches = [batch];
+    else this.#batches.push(batch);
+    this.#options.memory.arrived(batch.size);
   }
 
   #complete(): void {

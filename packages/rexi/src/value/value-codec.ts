@@ -113,10 +113,19 @@ export class ValueCodec {
    * @throws ProtocolError `badValue`
    */
   unpackRows(bytes: Uint8Array, count: number): unknown[] {
-    const few = this.#small.readRows(bytes, count);
-    if (few !== elsewhere) return few;
+    const few = this.unpackFewRows(bytes, count);
+    if (few !== undefined) return few;
     addBallast(guard(bytes, this.limits, count));
     return this.#decode(bytes) as unknown[];
+  }
+
+  /**
+   * The same for a batch of few plain values, which take about as much memory as their bytes, and name no objects. Undefined: it is
+   * another kind of batch, or an invalid one.
+   */
+  unpackFewRows(bytes: Uint8Array, count: number): unknown[] | undefined {
+    const few = this.#small.readRows(bytes, count);
+    return few === elsewhere ? undefined : few;
   }
 
   #batch(snapshots: readonly Snapshot[]): Packable {
