@@ -33,6 +33,7 @@ const mayImport = {
     operator: ['api', 'members', 'session'],
   },
   worker: {
+    addon: [],
     init: [],
     imprint: [],
     log: [],
@@ -43,8 +44,8 @@ const mayImport = {
     watchdog: ['reaper'],
     actor: ['log', 'supervisor', 'wire'],
     job: ['actor'],
-    executor: ['actor', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
-    pool: ['executor', 'imprint', 'job', 'log', 'reaper', 'watchdog', 'wire'],
+    executor: ['actor', 'addon', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
+    pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
     inline: ['executor', 'job', 'pool', 'wire'],
     node: ['actor', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
     bin: ['init', 'job', 'log', 'node', 'pool'],

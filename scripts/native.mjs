@@ -12,10 +12,10 @@ const common = [
   ...['-fno-asynchronous-unwind-tables', '-nostdlib', '-s', '-Wl,--build-id=none,-z,noseparate-code,-z,noexecstack'],
 ];
 const sources = [
-  { folder: 'init', file: 'init.c', name: 'programs', flags: ['-fno-pie', '-static', '-no-pie', '-n'] },
+  { folder: 'init', files: ['init.c'], name: 'programs', flags: ['-fno-pie', '-static', '-no-pie', '-n'] },
   {
-    folder: 'watchdog',
-    file: 'addon.c',
+    folder: 'addon',
+    files: ['addon.c', 'watchdog.c'],
     name: 'addons',
     // Only functions that every C library has. With `now`, a missing one fails the loading, and not the first call.
     flags: ['-std=gnu11', '-U_FORTIFY_SOURCE', '-fPIC', '-shared', '-Wl,-z,now,-z,norelro'],
@@ -23,14 +23,15 @@ const sources = [
 ];
 
 const built = mkdtempSync(join(tmpdir(), 'muster-native-'));
-for (const { folder, file, name, flags } of sources) {
+for (const { folder, files, name, flags } of sources) {
   const lines = Object.entries(compilers).map(([processor, [compiler, ...own]]) => {
     const output = join(built, processor);
-    execFileSync(compiler, [...own, ...common, ...flags, '-o', output, join(src, folder, file)], { stdio: 'inherit' });
+    const paths = files.map((file) => join(src, folder, file));
+    execFileSync(compiler, [...own, ...common, ...flags, '-o', output, ...paths], { stdio: 'inherit' });
     return `  ${processor}: '${readFileSync(output, 'base64')}',`;
   });
   const text = [
-    `/** What scripts/native.mjs has compiled from ${file}: files in base64, by Node's names of processors. */`,
+    `/** What scripts/native.mjs has compiled from ${files.join(' and ')}: files in base64, by Node's names of processors. */`,
     '// prettier-ignore',
     `export const ${name}: Readonly<Record<string, string>> = {`,
     ...lines,

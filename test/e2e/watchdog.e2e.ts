@@ -15,7 +15,7 @@ let nodes = 0;
 
 /** The path of the addon that an executor has loaded. */
 function addonOf(pid: number): string | undefined {
-  return /\/\S+\/watchdog\.node/.exec(readFileSync(`/proc/${pid}/maps`, 'utf8'))?.[0];
+  return /\/\S+\/executor\.node/.exec(readFileSync(`/proc/${pid}/maps`, 'utf8'))?.[0];
 }
 
 function markOf(pid: number): string {

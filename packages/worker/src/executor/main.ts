@@ -2,6 +2,7 @@
  * An executor: the process in which jobs run. It speaks with its agent over fd 3. Its watchdog comes first: if that is a worker
  * thread, it starts while this one loads what else there is.
  */
+import { loadAddon } from '../addon/load-addon.ts';
 import { keptRoot } from '../imprint/own-build.ts';
 import { ignoreSignals } from './ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';
@@ -10,7 +11,7 @@ ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
 const [scratch, addon] = process.argv.splice(2);
 if (scratch !== undefined) process.chdir(scratch);
-const watchdog = startWatchdog(addon);
+const watchdog = startWatchdog({ hasAddon: addon !== undefined && loadAddon(addon) });
 const { serve } = await import('./serve.ts');
 // Behind all modules of ours: each that is loaded later costs two threads some time.
 if (keptRoot !== undefined) (await import('../imprint/follow-build.ts')).followBuild();

@@ -8,7 +8,7 @@ import { renice } from '../reaper/processes.ts';
 import { findDescendants, TreeKiller } from '../reaper/tree-killer.ts';
 import type { Reaper } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
-import { writeAddon } from '../watchdog/write-addon.ts';
+import { writeAddon } from '../addon/write-addon.ts';
 import type { Make } from '../executor/executor.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';

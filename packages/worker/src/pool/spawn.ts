@@ -19,7 +19,7 @@ export interface SpawnOptions {
   readonly mark: string;
   /** Its scratch directory, in which its jobs run. */
   readonly cwd: string;
-  /** The path of its watchdog, see `writeAddon`. */
+  /** The path of its addon, see `writeAddon`. */
   readonly addon: string | undefined;
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];

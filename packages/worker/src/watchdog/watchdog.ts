@@ -18,25 +18,15 @@ const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 8
 
 /**
  * Starts the thread that ends this process when its agent has ended, even if the main thread is blocked and the reaper
- * has died too. That is the thread of the addon at this path, or else a worker thread, which takes 8 MiB more.
+ * has died too. The addon has such a thread. Without it, this is a worker thread, which takes 8 MiB more.
  */
-export function startWatchdog(addon: string | undefined): Watchdog {
+export function startWatchdog({ hasAddon }: { readonly hasAddon: boolean }): Watchdog {
   const { pid } = process;
   const marker = `${markerName}=${process.env[markerName] ?? ''}`;
   const tree: ProcessTree = { pid, start: startOf(pid), marker };
   const killProcess = (): void => killOwnTree(tree);
-  const watching = addon !== undefined && tryToLoad(addon) ? Promise.resolve() : startWorker(tree, killProcess);
+  const watching = hasAddon ? Promise.resolve() : startWorker(tree, killProcess);
   return { watching, killProcess };
-}
-
-/** Fails on a file system that is mounted with `noexec`, and under `--no-addons`. */
-function tryToLoad(addon: string): boolean {
-  try {
-    process.dlopen({ exports: {} }, addon);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function startWorker(tree: ProcessTree, killProcess: () => void): Promise<void> {

@@ -1,9 +1,6 @@
 /*
- * The watchdog of an executor as an addon of Node. Loading it starts a thread that waits for the end of the agent's pipe, and then
- * does what `killOwnTree` does. Such a thread takes a few pages of memory; one that runs JavaScript takes 8 MiB.
- *
- * It is linked with no library, and finds its functions in the process that loads it. So one file serves glibc, musl and every version
- * of Node. scripts/native.mjs compiles it into addons.ts.
+ * The watchdog of an executor: a thread that waits for the end of the agent's pipe, and then does what `killOwnTree` does. It takes a
+ * few pages of memory; one that runs JavaScript takes 8 MiB.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -16,9 +13,6 @@
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-/* Of Node-API. */
-int napi_throw_error(void *node, const char *code, const char *message);
 
 enum {
   /* It carries no data, and only the agent holds its other end. */
@@ -131,7 +125,7 @@ static bool start_thread(void) {
   return is_started;
 }
 
-static bool start(void) {
+bool start_watchdog(void) {
   const char *mark = getenv(MARKER_NAME);
   if (mark == NULL || snprintf(marker, sizeof marker, MARKER_NAME "=%s", mark) >= (int)sizeof marker) return false;
   events = epoll_create1(EPOLL_CLOEXEC);
@@ -140,9 +134,4 @@ static bool start(void) {
   if (epoll_ctl(events, EPOLL_CTL_ADD, agent_pipe, &end) == 0 && start_thread()) return true;
   close(events);
   return false;
-}
-
-void *napi_register_module_v1(void *node, void *exports) {
-  if (!start()) napi_throw_error(node, NULL, "The thread of the watchdog cannot be started.");
-  return exports;
 }
