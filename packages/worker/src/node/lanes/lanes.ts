@@ -81,15 +81,9 @@ export class Lanes {
 
   /** Number of running and waiting jobs per lane. */
   get load(): Record<string, { readonly running: number; readonly waiting: number }> {
+    const lanes = [...this.#lanes.values()];
     return Object.fromEntries(
-      [...this.#lanes].map(
-        ([
-          name,
-          {
-            slots: { running, waiting },
-          },
-        ]) => [name, { running, waiting }],
-      ),
+      lanes.map(({ name, slots }) => [name, { running: slots.running, waiting: slots.waiting }]),
     );
   }
 
