@@ -91,6 +91,25 @@ describe('A batch writer', () => {
     expect(arrived(writer)).toEqual(rows.slice(0, -1));
   });
 
+  it('takes every row of a run of equal ones in which some lack a field, have another one, or another order', () => {
+    const keys = fc.oneof({ arbitrary: fc.constant(['a', 'b']), weight: 6 }, fc.shuffledSubarray(['a', 'b', 'c']));
+    const row = fc.tuple(keys, keys).map(([outer, inner]) => {
+      const record = Object.fromEntries(inner.map((key, at) => [key, at]));
+      return Object.fromEntries(outer.map((key) => [key, key === 'a' ? [record, record] : key]));
+    });
+    const writer = new BatchWriter(valueLimits);
+    const property = fc.property(fc.array(row, { maxLength: 30, size: 'max' }), (rows) => {
+      expect(rows.filter((one) => !writer.add(one, most))).toEqual([]);
+      expect(JSON.stringify(arrived(writer))).toBe(JSON.stringify(rows));
+    });
+    fc.assert(property, { numRuns: 500 });
+  });
+
+  it('leaves an object to the codec that only inherits from a plain one', () => {
+    const heir: unknown = Object.assign(Object.create({ inherited: 1 }), { own: 2 });
+    expect(new BatchWriter(valueLimits).add(heir, most)).toBe(false);
+  });
+
   it('sends no field that all objects inherit', () => {
     const writer = new BatchWriter(valueLimits);
     writer.add({ own: 1, inherited: 2 }, most);
@@ -101,7 +120,7 @@ describe('A batch writer', () => {
     expect(arrived(writer)).toEqual([{ own: 1, inherited: 2 }, { own: 1 }]);
   });
 
-  it('leaves a row to the codec whose getter removes another field', () => {
+  it('writes the fields that are left if a getter removes one', () => {
     const row: { first: number; second?: number } = {
       get first() {
         delete row.second;
@@ -110,6 +129,7 @@ describe('A batch writer', () => {
       second: 2,
     };
     const writer = new BatchWriter(valueLimits);
-    expect([writer.add(row, most), writer.count]).toEqual([false, 0]);
+    writer.add(row, most);
+    expect(arrived(writer)).toEqual([{ first: 1 }]);
   });
 });

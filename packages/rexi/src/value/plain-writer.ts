@@ -37,6 +37,8 @@ export abstract class PlainWriter extends ScalarWriter {
   #message = 1;
   /** Records that the message defines. */
   #records = 0;
+  /** Whether each record of the message had the keys of the last one at its position. The next one is then written without a look ahead. */
+  #isUniform = true;
 
   constructor(limits: ValueLimits) {
     super();
@@ -48,6 +50,7 @@ export abstract class PlainWriter extends ScalarWriter {
     this.at = at;
     this.#message++;
     this.#records = 0;
+    this.#isUniform = true;
     // Values with ever new keys would otherwise find no room for theirs.
     if (this.#layouts.length === MAX_RECORDS) this.#layouts = [];
   }
@@ -55,9 +58,15 @@ export abstract class PlainWriter extends ScalarWriter {
   /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
   protected write(value: unknown, most: number): boolean {
     if ((most / emptyBinary) * HEAVY > this.#limits.items) return false;
+    this.limitTo(most);
+    const wasUniform = this.#isUniform;
+    return this.#whole(value) || (wasUniform && !this.#isUniform && this.#whole(value));
+  }
+
+  /** Writes all of the value, or nothing. */
+  #whole(value: unknown): boolean {
     const { at } = this;
     const records = this.#records;
-    this.limitTo(most);
     if (this.#value(value, 0, this.#usual, 0)) return true;
     this.at = at;
     if (this.#records === records) return false;
@@ -80,6 +89,9 @@ export abstract class PlainWriter extends ScalarWriter {
 
   #object(value: object, depth: number, last: Layouts, place: number): boolean {
     if (depth > this.#limits.depth) return false;
+    // Once it has read a field, V8 knows the prototype of a usual shape. Otherwise it has to call its runtime.
+    if (value.constructor === Object && Object.getPrototypeOf(value) === Object.prototype)
+      return this.#record(value as Record<string, unknown>, depth, last, place);
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (prototype === Object.prototype || prototype === null)
       return this.#record(value as Record<string, unknown>, depth, last, place);
@@ -90,7 +102,10 @@ export abstract class PlainWriter extends ScalarWriter {
 
   #record(value: Readonly<Record<string, unknown>>, depth: number, last: Layouts, place: number): boolean {
     let layout = last[place];
-    if (layout === undefined || !hasKeys(value, layout.keys)) {
+    if (
+      layout === undefined ||
+      !((this.#isUniform && layout.message === this.#message) || hasKeys(value, layout.keys))
+    ) {
       layout = this.#layoutOf(Object.keys(value));
       if (layout === undefined) return false;
       last[place] = layout;
@@ -98,12 +113,18 @@ export abstract class PlainWriter extends ScalarWriter {
     if (!(layout.message === this.#message ? this.token(layout.id) : this.#define(layout))) return false;
     const { keys, inner } = layout;
     let at = 0;
-    // V8 finds the fields of this loop without a look-up. A getter may have changed them.
+    // V8 finds the fields of this loop without a look-up. They may be other ones than expected, or a getter has changed them.
     for (const key in value) {
       if (!Object.prototype.hasOwnProperty.call(value, key)) continue;
-      if (key !== keys[at] || !this.#value(value[key], depth, inner, at++)) return false;
+      if (key !== keys[at]) return this.#differs();
+      if (!this.#value(value[key], depth, inner, at++)) return false;
     }
-    return at === keys.length;
+    return at === keys.length || this.#differs();
+  }
+
+  #differs(): false {
+    this.#isUniform = false;
+    return false;
   }
 
   #define(layout: Layout): boolean {
