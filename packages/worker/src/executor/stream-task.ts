@@ -124,7 +124,7 @@ export class StreamTask extends RunningTask {
     if (done === true) this.#end = { result: value };
     else if (!this.#addRow(value)) return;
     if (this.#flow.full) this.#flushFull();
-    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.over) return this.#pull();
+    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.isOverAfterStep()) return this.#pull();
     this.#fullBatches = 0;
     this.host.turn.next(this.#continuePulling);
   };

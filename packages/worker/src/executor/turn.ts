@@ -3,6 +3,10 @@ import type { Clock } from '@muster/rexi';
 /** Code that runs without pauses must yield after this time in ms, so that aborts and credit are read. */
 const maxTurnMs = 2;
 
+/** A turn with so many steps has quick ones, and the clock would be a fifteenth of each. It is then read at every fourth step. */
+const quickSteps = 32;
+const stepsPerReading = 4;
+
 /**
  * A turn of the event loop, shared by all tasks of an executor: first the streams flush their rows, then everything is
  * written to the socket at once, then paused tasks continue in the next turn.
@@ -10,6 +14,7 @@ const maxTurnMs = 2;
 export class Turn {
   readonly #clock: Clock;
   #began = 0;
+  #steps = 0;
   #isScheduled = false;
   /** Whether its end is being handled. */
   #ending = false;
@@ -26,9 +31,11 @@ export class Turn {
     return this.#isScheduled && !this.#ending;
   }
 
-  /** Whether this turn has lasted long enough. */
-  get over(): boolean {
+  /** Counts a step, such as a row. Returns whether this turn has lasted long enough. After many quick steps, that may be three steps late. */
+  isOverAfterStep(): boolean {
     this.#schedule();
+    this.#steps += 1;
+    if (this.#steps > quickSteps && this.#steps % stepsPerReading !== 0) return false;
     return this.#clock.now() - this.#began > maxTurnMs;
   }
 
@@ -54,6 +61,7 @@ export class Turn {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#began = this.#clock.now();
+    this.#steps = 0;
     this.#clock.soon(() => this.#end());
   }
 
