@@ -8,6 +8,8 @@ const ofNode = { memory: 128 * mebi, pids: 64 };
 /** An executor whose job needs nothing worth mentioning. */
 const ofExecutor = { memory: 64 * mebi, pids: 16 };
 const maxExecutors = 64;
+/** Node's default. */
+const maxHelpers = 4;
 
 /** How many processes for jobs a node can have. */
 export interface Capacity {
@@ -17,6 +19,8 @@ export interface Capacity {
   readonly shared: number;
   /** Executors that start at the same time. More would only delay the first of them, since each needs a processor for a while. */
   readonly starts: number;
+  /** Threads with which an executor's V8 collects garbage and compiles. Its main thread would wait for those without a processor. */
+  readonly helpers: number;
 }
 
 /** Derives the defaults of a node from what its processes may use together. */
@@ -24,7 +28,8 @@ export function capacityOf({ cpus, memory, pids }: Resources): Capacity {
   const processors = Math.max(1, Math.ceil(cpus));
   const fitting = Math.min((memory - ofNode.memory) / ofExecutor.memory, (pids - ofNode.pids) / ofExecutor.pids);
   const executors = Math.max(1, Math.min(maxExecutors, Math.floor(fitting)));
-  return { executors, shared: processors, starts: Math.max(2, processors) };
+  const helpers = Math.max(1, Math.min(maxHelpers, processors - 1));
+  return { executors, shared: processors, starts: Math.max(2, processors), helpers };
 }
 
 export const capacity: Capacity = capacityOf(resources());

@@ -51,5 +51,10 @@ it.each([
   ['1,024 pids', { cpus: 4, memory: 8 * gibi, pids: 1_024 }, { executors: 60, shared: 4, starts: 4 }],
   ['almost nothing', { cpus: 0.1, memory: 64 * mebi, pids: 20 }, { executors: 1, shared: 1, starts: 2 }],
 ])('A node with %s has as many executors as fit', (_, given, capacity) => {
-  expect(capacityOf(given)).toEqual(capacity);
+  expect(capacityOf(given)).toMatchObject(capacity);
+});
+
+it('An executor has a helper thread for each further processor, at least one and at most four', () => {
+  const helpersWith = (cpus: number): number => capacityOf({ cpus, memory: 8 * gibi, pids: Infinity }).helpers;
+  expect([0.5, 1, 2, 2.5, 4, 5, 64].map(helpersWith)).toEqual([1, 1, 1, 2, 3, 4, 4]);
 });

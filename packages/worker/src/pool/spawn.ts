@@ -7,6 +7,7 @@ import type { ProcessTree } from '../reaper/tree-killer.ts';
 import type { Make } from '../executor/executor.ts';
 import { heapReport } from '../executor/heap-report.ts';
 import { markerName } from '../reaper/markers.ts';
+import { capacity } from './capacity.ts';
 import type { EnvironmentRules } from './environment.ts';
 import { environmentOfJobs, withAbsolutePaths } from './environment.ts';
 import { startOf } from '../reaper/processes.ts';
@@ -46,6 +47,8 @@ const resolving = ['--experimental-import-meta-resolve'].filter((flag) =>
   process.allowedNodeEnvironmentFlags.has(flag),
 );
 
+const helpers = `--v8-pool-size=${capacity.helpers}`;
+
 /** The URL of what an executor runs. */
 export const executorModule: string = new URL('../executor/main.js', import.meta.url).href;
 
@@ -58,7 +61,7 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  */
 export function spawnExecutor({ pair, main, mark, cwd, addon, env, execArgv, make }: SpawnOptions): Promise<Spawned> {
   const directory = startDirectory(cwd);
-  const options = [...heapReport(cwd), ...resolving, ...withAbsolutePaths(execArgv, directory)];
+  const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
   const [command, ...args] = commandOf([...options, main, cwd, ...(addon === undefined ? [] : [addon])], make);
   const child = spawn(command, args, {
     cwd: directory,
