@@ -2,7 +2,7 @@ import type { Message } from '@muster/rexi';
 import { CloseCode, ClusterError, constants, FrameMemory, ValueCodec } from '@muster/rexi';
 import type { VirtualClock } from '@muster/rexi/testing';
 import { virtualClock } from '@muster/rexi/testing';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WindowBudget } from '../limits/window-budget.ts';
 import type { Part, PartAttempt } from './part.ts';
 import type { ClusterNode } from '../session/node.ts';
@@ -168,6 +168,23 @@ describe('An attempt', () => {
     ]);
     rows(1, 'x'.repeat(500));
     rows(2, 'x'.repeat(500));
+  });
+
+  it.each([
+    [5, []],
+    [9, [{ rows: 100, bytes: 2 ** 21 }]],
+  ])('decodes %i of 9 large batches on arrival if its window has grown to %j', (decoded, wider) => {
+    const { attempt, rows } = bench();
+    attempt.start({ rows: 100, bytes: 2 ** 20 }, () => wider.pop());
+    rows(0, 'first');
+    attempt.read();
+    attempt.consumed(false);
+    const decode = vi.spyOn(codec, 'unpackFewRows');
+    onTestFinished(() => decode.mockRestore());
+    const values = Array.from({ length: 9 }, (_, n) => Buffer.alloc(40_000, n));
+    for (const [n, value] of values.entries()) rows(1 + n, value);
+    expect(decode).toHaveBeenCalledTimes(decoded);
+    for (const value of values) expect(attempt.read()).toEqual([value]);
   });
 
   describe('whose reader has taken everything', () => {

@@ -103,6 +103,8 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #delayed: { totals: Window; readonly timer: Timer } | undefined;
   #window: Window = closed;
   #demand: WindowDemand | undefined;
+  /** Whether its reader has outgrown a window. Many batches then wait only while it pauses for the event loop. */
+  #isQuick = false;
   #wider: Wider = noWider;
 
   /** `now`: when it leaves. */
@@ -254,7 +256,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #own(borrowed: Uint8Array, count: number): Batch {
     const { codec, batches, constants } = this.#options;
     const size = borrowed.length;
-    const isReadSoon = !this.keeps && this.#batches.length < mostAtOnce;
+    const isReadSoon = !this.keeps && (this.#isQuick || this.#batches.length < mostAtOnce);
     const rows = isReadSoon && 2 * size >= constants.frame ? codec.unpackFewRows(borrowed, count) : undefined;
     return { bytes: rows === undefined ? batches.copy([borrowed], size) : noBytes, rows, size, count, single: false };
   }
@@ -301,6 +303,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     const wider = this.#wider(this.#demand?.after(read, this.#window, this.#options.clock.now()));
     if (wider === undefined || (wider.rows <= rows && wider.bytes <= bytes)) return;
     this.#window = wider;
+    this.#isQuick = true;
     this.node.send({ type: 'stream-start', counter: this.counter, ...wider });
   }
 
