@@ -1,8 +1,11 @@
-/** An array of this length takes 64 KiB, and is still allocated among the young objects. */
-const slots = 8_192;
+/**
+ * An array of this length takes almost 128 KiB, and is still allocated among the young objects. Only one fits into each of their pages of
+ * 256 KiB, so it uses up twice what it writes.
+ */
+const slots = 16_376;
 
-/** Bytes of binaries for each such array. With 64 KiB, full collections came back in one process of four. */
-const bytesPerArray = 40_960;
+/** Bytes of binaries for each such array. With more, full collections come back in small heaps. */
+const bytesPerArray = 163_840;
 
 /** More at once causes a full collection anyway. */
 const maxBytes = 8 * 1024 * 1024;
