@@ -119,6 +119,7 @@ export { checkRole, decodeMessage, encodeMessage, trafficOf as laneOf, readMessa
 export { Channel } from './channel/channel.ts';
 export type { ChannelHandler, ChannelOptions } from './channel/channel.ts';
 export { FrameMemory } from './channel/frame-memory.ts';
+export { LendingReads } from './channel/lending-reads.ts';
 export { Liveness } from './channel/liveness.ts';
 export { resume } from './channel/resume.ts';
 export type { ResumeAnswer, ResumeOptions } from './channel/resume.ts';

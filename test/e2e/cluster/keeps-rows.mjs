@@ -1,4 +1,4 @@
-// `keeps-rows.mjs DIR`: reads streams and calls of mixed sizes over a link that is cut, keeps everything, and compares it at the end.
+// `keeps-rows.mjs DIR [inline]`: reads streams and calls of mixed sizes over a link that is cut, keeps everything, and compares it at the end.
 // Prints what it has done.
 import { connect } from '@muster/coordinator';
 import { spoil } from '@muster/rexi';
@@ -23,7 +23,7 @@ const node = await startNode({
   secret: Buffer.from(secret),
   jobs: fileURLToPath(new URL('../jobs/mixed-rows.mjs', import.meta.url)),
   dataDir: process.argv[2],
-  inline: true,
+  inline: process.argv[3] === 'inline',
   note: (event) => void (done.resumed += Number(event === 'session-resumed')),
 });
 proxy.target = Number(new URL(node.address).port);
@@ -32,6 +32,7 @@ const cluster = await connect({ nodes: [proxy.address], secret });
 const run = fc.oneof(
   fc.tuple(fc.nat(3_000), fc.nat(120)),
   fc.tuple(fc.nat(200), fc.integer({ min: 400, max: 20_000 })),
+  fc.tuple(fc.constant(400), fc.integer({ min: 4_000, max: 12_000 })),
   fc.tuple(fc.nat(8), fc.integer({ min: 30_000, max: 70_000 })),
   fc.tuple(fc.nat(1), fc.integer({ min: 900_000, max: 1_300_000 })),
 );

@@ -368,6 +368,31 @@ describe('rule 14: the queues for a peer that does not read are limited', () => 
     expect(link.said).toEqual([]);
   });
 
+  describe('where a link counts a write until its last byte has left', () => {
+    /** Sends 60 KiB at a time, which the peer acks while the link counts all of them. Returns how the link was ended. */
+    function afterAcks(frames: number) {
+      const table = { controlQueue: 10_000, inFlightMax: 256 * KiB };
+      const { clock, link, channel } = talk({ build: firstBuild, table });
+      clock.runSoon();
+      for (let first = 0; first < frames; first++) {
+        channel.send(rows(60 * KiB, first));
+        clock.runSoon();
+        link.queued = (first + 1) * 60 * KiB;
+        link.says(ack(link.sent.length));
+      }
+      channel.send(kill(1));
+      return link.said;
+    }
+
+    it('without counting the acked part of that write', () => {
+      expect(afterAcks(4)).toEqual([]);
+    });
+
+    it('also if the peer acks more than one write can have', () => {
+      expect(afterAcks(5)).toMatchObject([{ code: CloseCode.overflow }, { how: 'abort' }]);
+    });
+  });
+
   it('and a message that is too large is rejected before it is sent', () => {
     const { link, channel } = talk({ table: { message: 1_000 } });
     expect(() => channel.send(rows(1_000))).toThrow(expect.objectContaining({ code: 'not_serializable' }));

@@ -83,6 +83,8 @@ export class Channel {
   #readAt: number;
   /** Total bytes that were sent over the link. */
   #handedOver = 0;
+  /** Acked body bytes that the link still counts as queued, since a socket counts a write until its last byte has left. */
+  #ackedInLink = 0;
   #tick: Timer | undefined;
   /** When the last heartbeat was due. */
   #beatAt: number;
@@ -131,7 +133,7 @@ export class Channel {
     this.leave('another link replaces it');
     this.#attach(link);
     if (this.#paused) link.pause();
-    this.#handedOver = 0;
+    this.#handedOver = this.#ackedInLink = 0;
     this.#readAt = this.#clock.now();
     this.#liveness.moved(this.#clock.now());
     this.#inbox.acked(); // Both sides have just exchanged their positions.
@@ -162,7 +164,7 @@ export class Channel {
     link.handle({
       borrows: true,
       frame: (bytes, isBorrowed = false) => isMine() && this.#frame(bytes, isBorrowed),
-      drained: () => isMine() && this.#flushRest(),
+      drained: () => isMine() && this.#linkDrained(),
       ended: (end) => isMine() && this.#over(end),
     });
   }
@@ -202,8 +204,8 @@ export class Channel {
   }
 
   /**
-   * Sends a message. It is delivered unless the end of the channel is reported. Rows are copied, so that their memory can
-   * be used again at once. `atHandOver` is asked for the message again when its first byte is sent: the same one, or one of the same size.
+   * Sends a message. It is delivered unless the end of the channel is reported. Rows are copied or taken on loan, so that their
+   * memory can be used again at once. `atHandOver` is asked for the message again when its first byte is sent: the same one, or one of the same size.
    * Fields and optional messages that the peer does not support are left out. `sent` is called when the last byte was
    * handed over.
    * @throws ClusterError `not_serializable` for a message that exceeds the peer's limit; `version_mismatch` for a
@@ -246,7 +248,17 @@ export class Channel {
 
   /** Number of waiting control bytes, including those in the link. */
   get #controlWaiting(): number {
-    return this.#outbox.waiting('control') + Math.max(0, (this.#link?.queued ?? 0) - this.#outbox.inFlight);
+    return this.#outbox.waiting('control') + Math.max(0, this.#beyondInFlight - this.#ackedInLink);
+  }
+
+  /** Bytes that the link has queued besides unacked body frames. */
+  get #beyondInFlight(): number {
+    return Math.max(0, (this.#link?.queued ?? 0) - this.#outbox.inFlight);
+  }
+
+  #linkDrained(): void {
+    this.#ackedInLink = 0;
+    this.#flushRest();
   }
 
   /** Resolves when everything was handed to the link, or the channel has ended. */
@@ -316,8 +328,10 @@ export class Channel {
     checkRole(this.peer.role, message.type);
     if (message.type === 'session-ack') {
       const before = this.#outbox.inFlight;
-      this.#outbox.ack(message.frame, this.#clock.now(), message.at);
-      if (this.#outbox.inFlight < before) this.#readAt = this.#clock.now();
+      this.#outbox.ack(message.frame, this.#clock.now(), message.at, this.#link?.queued);
+      const acked = before - this.#outbox.inFlight;
+      if (acked > 0) this.#readAt = this.#clock.now();
+      this.#ackedInLink = Math.min(this.#ackedInLink + acked, this.#beyondInFlight, this.#constants.inFlightMax);
       if (this.#liveness.reaches(this.#clock.now())) this.#handler.suspect?.(false);
       this.#flushRest();
       return;

@@ -6,7 +6,8 @@ import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';
 import { InFlightLimit } from './in-flight.ts';
-import { cut, sizeOf, type Pending } from './pending.ts';
+import { Block, loanOf } from './lending-reads.ts';
+import { cut, sizeOf, type Kept, type Pending } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
 
@@ -15,6 +16,9 @@ export const smallestFrame: number = frameHead + pieceHead + 1;
 
 /** Smaller frames would consist mostly of headers. */
 const leastFrame = 1_400;
+
+/** More are left to the garbage collector. */
+const maxWaitingBlocks = 128;
 
 /** A frame that was sent and not acked. */
 interface Sent {
@@ -25,7 +29,7 @@ interface Sent {
   /** Undefined if frames are never sent again. */
   readonly parts: readonly Uint8Array[] | undefined;
   /** The memory of the messages that end in it. */
-  readonly memory: readonly Buffer[];
+  readonly memory: readonly Kept[];
 }
 
 /** A frame without its number. */
@@ -33,7 +37,7 @@ interface Content extends Pick<Sent, 'traffic' | 'lane' | 'size' | 'memory'> {
   readonly pieces: readonly Uint8Array[];
 }
 
-const nothing: readonly Buffer[] = [];
+const nothing: readonly Kept[] = [];
 
 /** The order of frames that are sent again. It is in one object so that test builds can break it. */
 export const resending = {
@@ -48,7 +52,7 @@ export interface PushOptions {
   readonly atHandOver?: (() => readonly Uint8Array[]) | undefined;
   /** Called when its last byte is sent. */
   readonly sent?: (() => void) | undefined;
-  /** Its memory is used for something else after this call, so it is copied. */
+  /** Its memory is used for something else after this call, so it is copied, unless it can be had on loan. */
   readonly isBorrowed?: boolean;
   /** Body messages of the same flow stay in order. Default: 0. */
   readonly flow?: number;
@@ -80,6 +84,8 @@ export class Outbox {
   readonly #frame: number;
   readonly #message: number;
   readonly #memory: FrameMemory = new FrameMemory();
+  /** Blocks serve all peers. They wait here until the link has written what was acked, or a false ack could show a peer the rows of another. */
+  readonly #blocks: Block[] = [];
   /** Unacked frames, oldest first. Control frames are included only if frames are kept. */
   readonly #unacked: Queue<Sent> = new Queue();
   /** Frames from a broken link that must be sent again, and their bytes. */
@@ -148,10 +154,11 @@ export class Outbox {
         },
       );
     }
-    const memory = isBorrowed ? this.#memory.copy(parts, size) : undefined;
+    const loan = isBorrowed ? loanOf(parts) : undefined;
+    const copy = isBorrowed && loan === undefined ? this.#memory.copy(parts, size) : undefined;
     const message: Pending = {
-      parts: memory === undefined ? parts : [memory],
-      memory,
+      parts: copy === undefined ? (loan?.parts ?? parts) : [copy],
+      memory: copy ?? loan?.block,
       size,
       sent: 0,
       atHandOver,
@@ -169,7 +176,7 @@ export class Outbox {
   drop(flow: number): void {
     for (const { size, atHandOver, memory } of this.#body.remove(flow, ({ sent }) => sent === 0)) {
       this.#waiting.body -= size;
-      if (memory !== undefined) this.#memory.release(memory);
+      if (memory !== undefined) this.#release(memory);
       atHandOver?.();
     }
   }
@@ -200,11 +207,12 @@ export class Outbox {
     return Math.min(this.#frame, Math.max(leastFrame, Math.floor(this.#limit.bytes / 8)));
   }
 
-  /** The peer has read all frames up to this one; `read`: when, on its clock. */
-  ack(frame: number, now: number, read?: number): void {
+  /** The peer has read all frames up to this one; `read`: when, on its clock. `queued`: bytes that the link has not written yet. */
+  ack(frame: number, now: number, read?: number, queued = 0): void {
     if (frame < this.#linkStart) return; // An ack for the broken link. The peer repeats its position.
     this.#checkAck(frame);
     this.#forget(frame);
+    if (queued <= this.#inFlight) for (const block of this.#blocks.splice(0)) block.release();
     this.#limit.acked(frame, now, read);
   }
 
@@ -242,10 +250,15 @@ export class Outbox {
     for (let next = this.#unacked.peek(); next !== undefined && next.number <= frame; next = this.#unacked.peek()) {
       if (next.traffic === 'body') bytes += next.size;
       else this.#controlFrames -= 1;
-      for (const memory of next.memory) this.#memory.release(memory);
+      for (const memory of next.memory) this.#release(memory);
       this.#unacked.drop();
     }
     this.#inFlight -= bytes;
+  }
+
+  #release(memory: Kept): void {
+    if (!(memory instanceof Block)) this.#memory.release(memory);
+    else if (this.#blocks.length < maxWaitingBlocks) this.#blocks.push(memory);
   }
 
   #hasRoomForRepeated(): boolean {

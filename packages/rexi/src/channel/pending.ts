@@ -1,12 +1,16 @@
 import type { Entry } from './fair-queue.ts';
 import { firstPiece, lastPiece } from './frame.ts';
+import type { Block } from './lending-reads.ts';
 import type { PieceWriter } from './piece-writer.ts';
+
+/** A copy of a message, or the block into which it was read. */
+export type Kept = Buffer | Block;
 
 /** A message that is being split into frames. */
 export interface Pending extends Entry<Pending> {
   parts: readonly Uint8Array[];
-  /** A copy of its own, if it was borrowed. */
-  readonly memory: Buffer | undefined;
+  /** Where it is kept, if it was borrowed. */
+  readonly memory: Kept | undefined;
   sent: number;
   readonly atHandOver: (() => readonly Uint8Array[]) | undefined;
   readonly whenSent: (() => void) | undefined;

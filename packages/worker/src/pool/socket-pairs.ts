@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
-import { readMemory, spoil, systemEntropy } from '@muster/rexi';
+import { LendingReads, systemEntropy } from '@muster/rexi';
 
 /** Two connected sockets. */
 export interface SocketPair {
@@ -8,17 +8,23 @@ export interface SocketPair {
   readonly near: Socket;
   /** For the executor, which inherits it. */
   readonly far: Socket;
-  /** Gets what arrives at the near end, and must copy what it keeps. */
+  /** Gets what arrives at the near end, and must copy what it keeps. It must not throw. */
   take: (bytes: Buffer) => void;
 }
-
-/** All sockets read into this memory, since each chunk is handled before the next one is read. */
-const memory = readMemory(262_144);
 
 const tokenSize = 16;
 
 function newToken(): Buffer {
   return Buffer.from(systemEntropy.bytes(tokenSize));
+}
+
+/**
+ * If an uncaught error follows a read in the same tick, Node reads into the same memory again, although it was given another. So the
+ * memory only changes in a process that such an error would end.
+ */
+function endsAtUncaughtError(): boolean {
+  // oxlint-disable-next-line no-restricted-globals -- any code of the process may listen
+  return process.listenerCount('uncaughtException') === 0 && !process.hasUncaughtExceptionCaptureCallback();
 }
 
 /**
@@ -45,13 +51,8 @@ export class SocketPairs {
     await this.#listening;
     const token = newToken();
     const key = token.toString('hex');
-    const callback = (size: number): boolean => {
-      const chunk = memory.subarray(0, size);
-      pair?.take(chunk);
-      spoil(chunk);
-      return true;
-    };
-    const near = connect({ path: this.#path, onread: { buffer: memory, callback } });
+    const onread = new LendingReads((chunk) => pair?.take(chunk), endsAtUncaughtError);
+    const near = connect({ path: this.#path, onread });
     let pair: SocketPair | undefined;
     try {
       const far = await new Promise<Socket>((resolve, reject) => {

@@ -1,0 +1,130 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { constants } from '../constants.ts';
+import { readFrame } from './frame.ts';
+import { LendingReads } from './lending-reads.ts';
+import { Outbox } from './outbox.ts';
+
+const KiB = 1024;
+
+/** A socket whose reads consist of messages, each filled with its number, which are passed on to an outbox. */
+function socket(mayMove = () => true) {
+  let pass = (_chunk: Buffer): void => undefined;
+  const reads = new LendingReads((chunk) => pass(chunk), mayMove);
+  let number = 0;
+  return {
+    reads,
+    /** Returns copies of the messages. */
+    read(outbox: Outbox, sizes: readonly number[]): Buffer[] {
+      const messages = sizes.map((size) => Buffer.alloc(size, (number += 1) % 200));
+      pass = (chunk) => {
+        let at = 0;
+        for (const size of sizes)
+          outbox.push('body', [chunk.subarray(at, at + 1), chunk.subarray(at + 1, (at += size))], { isBorrowed: true });
+      };
+      reads.callback(Buffer.concat(messages).copy(reads.buffer()));
+      return messages;
+    },
+  };
+}
+
+const newOutbox = (): Outbox => new Outbox(constants({ inFlight: 4_096 * KiB }), { keep: true });
+
+function framesOf(outbox: Outbox): Uint8Array[][] {
+  const frames: Uint8Array[][] = [];
+  for (let frame = outbox.next(); frame !== undefined; frame = outbox.next()) frames.push(frame);
+  return frames;
+}
+
+function contentOf(frames: readonly Uint8Array[][]): Buffer {
+  return Buffer.concat(frames.flatMap((frame) => readFrame(Buffer.concat(frame)).pieces.map((p) => p.content.unread)));
+}
+
+const large = [60 * KiB, 60 * KiB, 60 * KiB];
+
+/** A socket in a series of large reads, and the memory and frames of its last one. */
+function afterLargeRead(mayMove?: () => boolean) {
+  const { reads, read } = socket(mayMove);
+  read(newOutbox(), large);
+  const outbox = newOutbox();
+  const memory = reads.buffer();
+  const messages = Buffer.concat(read(outbox, large));
+  return { reads, read, outbox, memory, messages, frames: framesOf(outbox) };
+}
+
+describe('Rows from large reads', () => {
+  it('are sent from where they were read, and that memory is read into again only after their ack', () => {
+    const { reads, read, outbox, memory, frames } = afterLargeRead();
+    expect(frames.map((frame) => frame.at(-1)?.buffer === memory.buffer)).toEqual([true, true, true]);
+    outbox.ack(2, 0);
+    read(newOutbox(), large);
+    expect(reads.buffer() === memory).toBe(false);
+    outbox.ack(3, 0);
+    read(newOutbox(), large);
+    expect(reads.buffer() === memory).toBe(true);
+  });
+
+  it('never show the rows of another peer to one that acks what was not written yet', () => {
+    const { reads, read, outbox, memory, messages, frames } = afterLargeRead();
+    outbox.ack(3, 0, 0, 10 * KiB);
+    for (let i = 0; i < 3; i++) read(newOutbox(), large);
+    expect(contentOf(frames).equals(messages)).toBe(true);
+    outbox.ack(3, 0, 0, 0);
+    read(newOutbox(), large);
+    expect(reads.buffer() === memory).toBe(true);
+  });
+
+  it('are copied where the next read has to go to the same memory', () => {
+    const answers = [true];
+    const { reads, read, memory, messages, frames } = afterLargeRead(() => answers.pop() ?? false);
+    for (const sizes of [large, [10], large]) {
+      read(newOutbox(), sizes);
+      expect(reads.buffer() === memory).toBe(true);
+    }
+    expect(contentOf(frames).equals(messages)).toBe(true);
+  });
+
+  it('arrive whole among reads of all sizes, from two sockets to two peers that ack late and resume', () => {
+    const size = fc.oneof(fc.integer({ min: 2, max: 500 }), fc.integer({ min: 30 * KiB, max: 63 * KiB }));
+    const step = fc.record({
+      from: fc.nat(1),
+      to: fc.nat(1),
+      sizes: fc.oneof(fc.constant(large), fc.array(size, { minLength: 1, maxLength: 4 })),
+      takes: fc.nat(5),
+      resumes: fc.boolean(),
+    });
+    const property = fc.property(fc.array(step, { minLength: 10, maxLength: 30 }), (steps) => {
+      const sockets = [socket(), socket()];
+      const peers = [0, 1].map((): Peer => ({ outbox: newOutbox(), underWay: [], acked: 0, sent: [], got: [] }));
+      for (const { from, to, sizes, takes, resumes } of steps) {
+        const peer = peers[to]!;
+        peer.sent.push(...sockets[from]!.read(peer.outbox, sizes));
+        take(peer, takes, resumes);
+      }
+      for (const peer of peers) {
+        for (let round = 0; round < 3; round++) take(peer, Infinity, false);
+        expect(Buffer.concat(peer.got).equals(Buffer.concat(peer.sent))).toBe(true);
+      }
+    });
+    fc.assert(property, { numRuns: 100 });
+  });
+});
+
+interface Peer {
+  readonly outbox: Outbox;
+  underWay: Uint8Array[][];
+  acked: number;
+  readonly sent: Buffer[];
+  readonly got: Buffer[];
+}
+
+/** The peer reads so many frames. It says so in an ack, or on a new link. */
+function take(peer: Peer, most: number, resumes: boolean): void {
+  peer.underWay.push(...framesOf(peer.outbox));
+  const frames = peer.underWay.splice(0, most);
+  peer.got.push(contentOf(frames));
+  peer.acked += frames.length;
+  if (!resumes) return peer.outbox.ack(peer.acked, 0);
+  peer.underWay = [];
+  peer.outbox.rewind(peer.acked);
+}
