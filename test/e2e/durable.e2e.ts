@@ -16,8 +16,8 @@ interface Account {
   readonly pid: number;
 }
 
-function accountIn(cluster: Cluster, key: string) {
-  const actor = cluster.actor('account', key);
+function accountIn(cluster: Cluster, key: string, kind = 'account') {
+  const actor = cluster.actor(kind, key);
   return {
     add: (by?: number, id?: string) => actor.call('add', { by, id }),
     read: async () => (await actor.call('read')) as Account,
@@ -140,15 +140,19 @@ describe.each([
   });
 
   it.skipIf(skips)('is stopped when another copy has begun, and its callers reach that one', async () => {
-    const [a, b] = await lab.nodes(['c', 'd'], { jobs, args });
-    // As in a partition: each coordinator sees a node of its own.
-    const [left, right] = [await lab.cluster([a?.address ?? '']), await lab.cluster([b?.address ?? ''])];
-    const both = await lab.cluster([a?.address ?? '', b?.address ?? '']);
-    const [here, there] = [accountIn(left, 'two'), accountIn(right, 'two')];
+    const nodes = await lab.nodes(['c', 'd'], { jobs, args });
+    // A snapshot would show the first copy too early that it has lost the log.
+    const accountAt = async (seen: typeof nodes) =>
+      accountIn(await lab.cluster(seen.map(({ address }) => address)), 'two', 'quietAccount');
+    const anywhere = await accountAt(nodes);
+    const { node: home } = await anywhere.read();
+    // As in a partition: each of these coordinators sees a node of its own.
+    const here = await accountAt(nodes.filter(({ id }) => id === home));
+    const there = await accountAt(nodes.filter(({ id }) => id !== home));
     expect(await here.add()).toBe(1);
     expect(await there.add()).toBe(2);
     // The first copy still believes that it is the actor, until it writes.
-    const last = await Promise.all([accountIn(both, 'two').add(), accountIn(both, 'two').add()]);
+    const last = await Promise.all([anywhere.add(), anywhere.add()]);
     expect(last.toSorted()).toEqual([3, 4]);
     expect(await there.add()).toBe(5);
     expect(await here.add()).toBe(6);

@@ -1,10 +1,9 @@
 import { actor } from '@muster/worker';
 
 /** Adds up what it is told, and says where it is. */
-export const account = actor({
+const adding = {
   durable: true,
   isolation: 'shared',
-  snapshotMs: 200,
   concurrent: ['read'],
   init: (key, ctx) => ({ key, node: ctx.node, sum: 0, ids: [] }),
   apply(state, { add, id }) {
@@ -30,4 +29,9 @@ export const account = actor({
   },
   snapshot: ({ sum, ids }) => ({ sum, ids }),
   restore: (key, snapshot, ctx) => ({ ...snapshot, key, node: ctx.node }),
-});
+};
+
+export const account = actor({ ...adding, snapshotMs: 200 });
+
+/** Writes only when it is told to: no snapshot is due during a test. */
+export const quietAccount = actor({ ...adding, snapshotMs: 3_600_000 });
