@@ -29,7 +29,7 @@ export class Intake<T> {
   received = 0;
   readonly #options: IntakeOptions<T>;
   readonly #heads: Heads<Part, unknown> | undefined;
-  /** The parts whose next row is in the heap. Undefined: rows are not merged. */
+  /** The parts whose next row is among the heads. Undefined: rows are not merged. */
   readonly #inHeads: Set<Part> | undefined;
   /** Streams whose rows were taken since the last `settle`. Undefined: there was none yet. */
   #read: Set<Part> | undefined;
@@ -49,7 +49,7 @@ export class Intake<T> {
   constructor(options: IntakeOptions<T>) {
     this.#options = options;
     this.#lastParts = options.parts;
-    this.#heads = options.merge && new Heads<Part, unknown>(options.merge.compare);
+    this.#heads = options.merge && new Heads<Part, unknown>(options.merge);
     this.#inHeads = options.merge && new Set();
   }
 
@@ -157,7 +157,7 @@ export class Intake<T> {
       rows.push(part.head as T);
       if (this.tracksOrigins) this.#origins.push(part);
       part.advance();
-      if (this.#follows(part, top.key)) heads.replaceTop(this.#keyOf(part));
+      if (this.#follows(part, top.key)) heads.replaceTop(part.key);
       else {
         heads.removeTop();
         this.#inHeads?.delete(part);
@@ -165,11 +165,6 @@ export class Intake<T> {
       }
     }
     return rows;
-  }
-
-  /** The key of the part's next row. */
-  #keyOf(part: Part): unknown {
-    return this.#options.merge?.key(part.head as T);
   }
 
   /**
@@ -182,20 +177,20 @@ export class Intake<T> {
     // lost.
     if (part.hasRows || (!this.tracksOrigins && this.#fill(part))) {
       // The next step throws it, after the rows before it were delivered.
-      part.breach = merge?.violation(this.#keyOf(part), key, part.spec.shard);
+      part.breach = merge?.violation(part.key, key, part.spec.shard);
       return part.breach === undefined;
     }
     if (!part.over) part.last = merge?.snapshot(key);
     return false;
   }
 
-  /** Whether the part's next row is in the heap, or no further row will come. */
+  /** Whether the part's next row is among the heads, or no further row will come. */
   #showHead(heads: Heads<Part, unknown>, part: Part): boolean {
     if (part.over || this.#inHeads?.has(part) === true) return true;
     if (!this.#fill(part)) return part.over;
-    part.breach ??= this.#options.merge?.violation(this.#keyOf(part), part.last, part.spec.shard);
+    part.breach ??= this.#options.merge?.violation(part.key, part.last, part.spec.shard);
     if (part.breach !== undefined) throw part.breach;
-    heads.add(part, part.rank, this.#keyOf(part));
+    heads.add(part, part.rank, part.key);
     this.#inHeads?.add(part);
     return true;
   }
@@ -213,6 +208,9 @@ export class Intake<T> {
     this.received += rows.length;
     if (attempt.state === 'started') (this.#read ??= new Set()).add(part); // Only a started attempt needs acks.
     part.hold(rows, attempt.lastBatch);
+    // Now the rows are in the processor's cache. By their turn, those of other parts have pushed them out.
+    const { merge } = this.#options;
+    if (merge !== undefined) part.keys = merge.keys(rows as T[]);
     return rows.length > 0;
   }
 }

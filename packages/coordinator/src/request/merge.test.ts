@@ -1,18 +1,25 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { KeyOrder } from './merge.ts';
 import { Heads } from './merge.ts';
+import type { MergeBy } from './row-order.ts';
 import { comparator, RowOrder } from './row-order.ts';
 
 const ascending = (a: number, b: number): number => a - b;
 
-/** Merges the lists with the heap. */
-function merged(
-  lists: readonly (readonly number[])[],
-  compare: (a: number, b: number) => number,
-): { row: number; from: number }[] {
-  const heads = new Heads<{ from: number; at: number }, number>(compare);
-  lists.forEach((list, from) => list.length > 0 && heads.add({ from, at: 0 }, from, list[0] as number));
-  const rows: { row: number; from: number }[] = [];
+/** Orders whose measure decides everything, something and nothing. */
+const orders = fc
+  .constantFrom<(key: number) => number>(
+    (key) => key,
+    (key) => (key > 15 ? Infinity : Math.floor(key / 4)),
+    () => 0,
+  )
+  .map((measure) => ({ measure, compare: ascending }));
+
+function merged<K>(lists: readonly (readonly K[])[], order: KeyOrder<K>): { row: K; from: number }[] {
+  const heads = new Heads<{ from: number; at: number }, K>(order);
+  lists.forEach((list, from) => list.length > 0 && heads.add({ from, at: 0 }, from, list[0] as K));
+  const rows: { row: K; from: number }[] = [];
   for (let top = heads.top(); top !== undefined; top = heads.top()) {
     const { source, key } = top;
     rows.push({ row: key, from: source.from });
@@ -24,34 +31,52 @@ function merged(
   return rows;
 }
 
-describe('The heap of a merge', () => {
+function expectSorted<K>(lists: readonly (readonly K[])[], order: KeyOrder<K>): void {
+  const sorted = lists.map((list) => list.toSorted(order.compare));
+  const obvious = sorted
+    .flatMap((list, from) => list.map((row) => ({ row, from })))
+    .sort((a, b) => order.compare(a.row, b.row) || a.from - b.from);
+  expect(merged(sorted, order)).toEqual(obvious);
+}
+
+describe('The tournament of a merge', () => {
   it('produces the same order as sorting everything, with equal rows ordered by part', () => {
+    fc.assert(fc.property(fc.array(fc.array(fc.nat(20)), { maxLength: 70 }), orders, expectSorted));
+  });
+
+  it('has the first row at its top while sources come and go in any order', () => {
+    const changes = fc.array(fc.tuple(fc.nat(40), fc.nat(20)), { maxLength: 200, size: 'max' });
     fc.assert(
-      fc.property(fc.array(fc.array(fc.nat(20))), (lists) => {
-        const sorted = lists.map((list) => [...list].sort(ascending));
-        const obvious = sorted
-          .flatMap((list, from) => list.map((row) => ({ row, from })))
-          .sort((a, b) => a.row - b.row || a.from - b.from);
-        expect(merged(sorted, ascending)).toEqual(obvious);
+      fc.property(changes, orders, (all, order) => {
+        const heads = new Heads<number, number>(order);
+        const keys = new Map<number, number>();
+        for (const [source, key] of all) {
+          heads.remove(source);
+          if (!keys.delete(source)) {
+            keys.set(source, key);
+            heads.add(source, source, key);
+          }
+          const [first] = [...keys].sort((a, b) => a[1] - b[1] || a[0] - b[0]);
+          expect(heads.top()?.source).toBe(first?.[0]);
+        }
       }),
     );
   });
 
-  it('stays in order when any source is removed', () => {
+  const huge = fc.bigInt(2n ** 60n, 2n ** 60n + 300n); // Many of them are the same as doubles.
+  it.each<[string, MergeBy<unknown>, fc.Arbitrary<unknown>]>([
+    ['numbers and bigints', {}, fc.oneof(fc.double({ noNaN: true }), fc.constantFrom(Infinity, -Infinity), huge)],
+    ['dates', {}, fc.date({ noInvalidDate: true })],
+    ['booleans', {}, fc.boolean()],
+    ['strings, also of digits', {}, fc.oneof(fc.string(), fc.nat(200).map(String))],
+    ['numeric strings', { compare: 'number' }, fc.oneof(fc.integer().map(String), fc.constant(Infinity))],
+    ['what a function orders', { compare: (a, b) => Number(b) - Number(a) }, fc.nat(50)],
+  ])('sorts %s in both directions', (_name, merge, key) => {
+    const directions = fc.constantFrom('asc', 'desc');
     fc.assert(
-      fc.property(fc.array(fc.nat(50), { minLength: 1 }), fc.nat(), (rows, which) => {
-        const heads = new Heads<number, number>(ascending);
-        rows.forEach((row, i) => heads.add(i, i, row));
-        const gone = which % rows.length;
-        heads.remove(gone);
-        heads.remove(rows.length + 5);
-        const left: number[] = [];
-        for (let top = heads.top(); top !== undefined; top = heads.top()) {
-          left.push(top.key);
-          heads.removeTop();
-        }
-        expect(left).toEqual(rows.filter((_, i) => i !== gone).sort(ascending));
-      }),
+      fc.property(fc.array(fc.array(key)), directions, (lists, direction) =>
+        expectSorted(lists, new RowOrder({ ...merge, direction }, 'job', structuredClone)),
+      ),
     );
   });
 });
@@ -93,6 +118,7 @@ describe('The order of a merge', () => {
 
   it('can be by a field', () => {
     const order = new RowOrder<{ n: number }>({ by: 'n' }, 'job', structuredClone);
-    expect(order.compare(order.key({ n: 2 }), order.key({ n: 1 }))).toBe(1);
+    const [two, one] = order.keys([{ n: 2 }, { n: 1 }]);
+    expect(order.compare(two, one)).toBe(1);
   });
 });

@@ -1,94 +1,117 @@
 /** Compares two rows, or their keys. Negative: `a` comes first. */
 export type Compare<T> = (a: T, b: T) => number;
 
+/** An order of keys. Most are decided by numbers, which are compared many times faster than dates, or by a function. */
+export interface KeyOrder<K> {
+  /** A key with a lower measure comes first. Never NaN. */
+  readonly measure: (key: K) => number;
+  /** Decides between keys with the same measure. */
+  readonly compare: Compare<K>;
+}
+
 interface Head<S, K> {
   readonly source: S;
   readonly rank: number;
   key: K;
 }
 
+/** In place of a seat: there is no source. */
+const nobody = -1;
+
 /**
- * A heap of sources, ordered by the keys of their first rows. For a k-way merge it can replace the top one in one step, which
- * general priority queues cannot.
+ * A tournament between the first rows of sources, for a k-way merge. The next row of the winner takes one comparison for each round, where
+ * a priority queue takes up to two.
  */
 export class Heads<S, K> {
-  readonly #heap: Head<S, K>[] = [];
-  readonly #compare: Compare<K>;
+  readonly #order: KeyOrder<K>;
+  /** By seat. Their number is a power of two. */
+  readonly #heads: (Head<S, K> | undefined)[] = [undefined];
+  readonly #free: number[] = [0];
+  /** The seat that has won each match. Match 1 is the final, 2n and 2n + 1 lead to match n, and the second half are the seats themselves. */
+  #winners: Int32Array = new Int32Array(2).fill(nobody);
+  /** The measure of each winner. */
+  #measures: Float64Array = new Float64Array(2).fill(Infinity);
 
-  constructor(compare: Compare<K>) {
-    this.#compare = compare;
-  }
-
-  get size(): number {
-    return this.#heap.length;
+  constructor(order: KeyOrder<K>) {
+    this.#order = order;
   }
 
   /** Adds a source. Equal keys are ordered by rank, so that the result is deterministic. */
   add(source: S, rank: number, key: K): void {
-    this.#put({ source, rank, key }, this.#heap.length, 0);
+    if (this.#free.length === 0) this.#grow();
+    const seat = this.#free.pop() as number;
+    this.#heads[seat] = { source, rank, key };
+    this.#play(seat, seat, this.#order.measure(key));
   }
 
   top(): { readonly source: S; readonly key: K } | undefined {
-    return this.#heap[0];
+    const seat = this.#winners[1] as number;
+    return seat === nobody ? undefined : this.#heads[seat];
   }
 
   /** The source at the top has a new first row. */
   replaceTop(key: K): void {
-    const top = this.#heap[0];
-    if (top === undefined) return;
-    top.key = key;
-    this.#sink(top, 0);
+    const seat = this.#winners[1] as number;
+    (this.#heads[seat] as Head<S, K>).key = key;
+    this.#play(seat, seat, this.#order.measure(key));
   }
 
   /** The source at the top has no row now. */
   removeTop(): void {
-    const last = this.#heap.pop();
-    if (last !== undefined && this.#heap.length > 0) this.#sink(last, 0);
+    this.#vacate(this.#winners[1] as number);
   }
 
   remove(source: S): void {
-    const at = this.#heap.findIndex((head) => head.source === source);
-    if (at < 0) return;
-    const last = this.#heap.pop();
-    if (last === undefined || at === this.#heap.length) return;
-    this.#sink(last, at);
-    this.#put(last, this.#heap.indexOf(last), 0);
+    this.#vacate(this.#heads.findIndex((head) => head?.source === source));
   }
 
-  #isBefore(a: Head<S, K>, b: Head<S, K>): boolean {
-    const order = this.#compare(a.key, b.key);
+  #vacate(seat: number): void {
+    if (seat === nobody) return;
+    this.#heads[seat] = undefined;
+    this.#free.push(seat);
+    this.#play(seat, nobody, Infinity);
+  }
+
+  /** Plays the matches from this seat to the final. */
+  #play(seat: number, entrant: number, entrantMeasure: number): void {
+    const winners = this.#winners;
+    const measures = this.#measures;
+    let winner = entrant;
+    let measure = entrantMeasure;
+    for (let match = this.#heads.length + seat; match > 1; match >>= 1) {
+      winners[match] = winner;
+      measures[match] = measure;
+      const other = measures[match ^ 1] as number;
+      if (other > measure || (other === measure && !this.#isBefore(winners[match ^ 1] as number, winner))) continue;
+      winner = winners[match ^ 1] as number;
+      measure = other;
+    }
+    winners[1] = winner;
+    measures[1] = measure;
+  }
+
+  #isBefore(seat: number, otherSeat: number): boolean {
+    if (seat === nobody || otherSeat === nobody) return seat !== nobody;
+    const a = this.#heads[seat] as Head<S, K>;
+    const b = this.#heads[otherSeat] as Head<S, K>;
+    const order = this.#order.compare(a.key, b.key);
     return order < 0 || (order === 0 && a.rank < b.rank);
   }
 
-  /** Puts the head at this place, or above it as far as it belongs there. */
-  #put(head: Head<S, K>, place: number, top: number): void {
-    let at = place;
-    while (at > top) {
-      const parent = (at - 1) >> 1;
-      const above = this.#heap[parent] as Head<S, K>;
-      if (!this.#isBefore(head, above)) break;
-      this.#heap[at] = above;
-      at = parent;
+  /** Doubles the seats. The tournament so far becomes the first half of the new one. */
+  #grow(): void {
+    const seats = this.#heads.length;
+    this.#winners = asFirstHalf(this.#winners, new Int32Array(4 * seats).fill(nobody));
+    this.#measures = asFirstHalf(this.#measures, new Float64Array(4 * seats).fill(Infinity));
+    for (let seat = 2 * seats - 1; seat >= seats; seat -= 1) {
+      this.#heads.push(undefined);
+      this.#free.push(seat);
     }
-    this.#heap[at] = head;
   }
+}
 
-  /**
-   * Puts the head at this place, or below it as far as it belongs there. Most belong at the bottom. So the way to it is cleared first, which
-   * takes one comparison for each level instead of two.
-   */
-  #sink(head: Head<S, K>, top: number): void {
-    const heap = this.#heap;
-    let at = top;
-    for (let child = 2 * at + 1; child < heap.length; child = 2 * at + 1) {
-      if (child + 1 < heap.length && this.#isBefore(heap[child + 1] as Head<S, K>, heap[child] as Head<S, K>))
-        child += 1;
-      const least = heap[child] as Head<S, K>;
-      // Where one source has many rows in a row, its next one stays at the top.
-      if (at === top && !this.#isBefore(least, head)) break;
-      heap[at] = least;
-      at = child;
-    }
-    this.#put(head, at, top);
-  }
+/** Copies each round of matches into a tournament of twice the size, whose final is played later. */
+function asFirstHalf<A extends Int32Array | Float64Array>(matches: A, larger: A): A {
+  for (let first = 1; first < matches.length; first *= 2) larger.set(matches.subarray(first, 2 * first), 2 * first);
+  return larger;
 }

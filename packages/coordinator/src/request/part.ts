@@ -61,6 +61,8 @@ export class Part {
   breach: ClusterError | undefined;
   /** The next part in its `PartLine`. */
   behind: Part | undefined;
+  /** The sort keys of the rows that it holds, if they are merged. */
+  keys: readonly unknown[] = none;
   #rows: unknown[] = noRows;
   #at = 0;
   /** Rows before this index were delivered before the last step. */
@@ -120,6 +122,11 @@ export class Part {
   /** The first row that waits. */
   get head(): unknown {
     return this.#rows[this.#at];
+  }
+
+  /** The sort key of that row. */
+  get key(): unknown {
+    return this.keys[this.#at];
   }
 
   hold(rows: unknown[], packed?: PackedRows): void {

@@ -1,6 +1,6 @@
 import { CallerContext, ClusterError, shown } from '@muster/rexi';
 import { types } from 'node:util';
-import type { Compare } from './merge.ts';
+import type { Compare, KeyOrder } from './merge.ts';
 
 /** How the keys of a merge are compared. */
 export type Collation = 'codepoint' | 'locale' | 'number';
@@ -34,7 +34,8 @@ export type MergeBy<T> = {
 );
 
 /** The order of a merge. Checks that each part keeps it, because the result would be wrong otherwise. */
-export class RowOrder<T> {
+export class RowOrder<T> implements KeyOrder<unknown> {
+  readonly measure: (key: unknown) => number;
   /** Compares the keys of two rows. */
   readonly compare: Compare<unknown>;
   readonly #merge: MergeBy<T>;
@@ -46,6 +47,7 @@ export class RowOrder<T> {
 
   /** `copy` returns a deep copy of a row. A custom comparison needs one. */
   constructor(merge: MergeBy<T>, job: string, copy: (row: T) => T) {
+    this.measure = measurer(merge);
     this.compare = comparator(merge);
     this.#merge = merge;
     this.#job = job;
@@ -58,19 +60,27 @@ export class RowOrder<T> {
     return this.#context === undefined ? compare() : this.#context.run(compare);
   }
 
-  /** What a row is ordered by: a field, or the row itself. */
-  key(row: T): unknown {
-    return keyOf(row, this.#merge.by);
+  /** What these rows are ordered by: a field of each, or the rows themselves. */
+  keys(rows: readonly T[]): readonly unknown[] {
+    const { by } = this.#merge;
+    return by === undefined ? rows : rows.map((row) => (row as T | null | undefined)?.[by]);
   }
 
   /** Returns an error if a row with `key` may not follow one with `before` in the same part. `before` is undefined for the first row. */
   violation(key: unknown, before: unknown, shard: number | string | undefined): ClusterError | undefined {
     const keyProblem = this.#keyProblem(key);
-    if (keyProblem === undefined && (before === undefined || this.compare(before, key) <= 0)) return undefined;
+    if (keyProblem === undefined && (before === undefined || this.#isInOrder(before, key))) return undefined;
+    return this.#disorder(keyProblem ?? `${shown(key)} came after ${shown(before)}`, shard);
+  }
+
+  #isInOrder(before: unknown, key: unknown): boolean {
+    return this.measure(before) < this.measure(key) || this.compare(before, key) <= 0;
+  }
+
+  #disorder(found: string, shard: number | string | undefined): ClusterError {
     const { by, direction } = this.#merge;
     const order = `in ${direction === 'desc' ? 'descending' : 'ascending'} order`;
     const wanted = `merge needs the rows of each part ${order}${by === undefined ? '' : ` of "${by}"`}`;
-    const found = keyProblem ?? `${shown(key)} came after ${shown(before)}`;
     return new ClusterError(
       'bad_options',
       `${wanted}, but ${found}. Sort them in the job, or merge by the field that they are sorted by.`,
@@ -109,6 +119,14 @@ export function comparator<T>(merge: MergeBy<T>): Compare<unknown> {
   return direction === 'asc' ? ascending : (a, b) => ascending(b, a);
 }
 
+/** Measures keys that are ordered by value. All others have the same measure. */
+function measurer<T>({ compare, direction }: MergeBy<T>): (key: unknown) => number {
+  const sign = direction === 'desc' ? -1 : 1;
+  if (compare === 'number') return (key) => sign * Number(key);
+  if (compare !== undefined) return () => 0;
+  return (key) => sign * (typeof key === 'number' ? key : typeof key === 'string' ? 0 : Number(key));
+}
+
 /** Rejects a comparison that returns a boolean, as `a > b` does. It would silently produce a wrong order. */
 function checked<T>(compare: Compare<T>): Compare<T> {
   return (a, b) => {
@@ -121,7 +139,7 @@ function checked<T>(compare: Compare<T>): Compare<T> {
 
 function keyOrder(compare: Collation | undefined, locale = 'en'): (a: unknown, b: unknown) => number {
   if (compare === undefined) return order;
-  if (compare === 'number') return (a, b) => Number(a) - Number(b);
+  if (compare === 'number') return (a, b) => order(Number(a), Number(b));
   if (compare === 'codepoint') return (a, b) => byCodePoint(String(a), String(b));
   const collator = new Intl.Collator(locale);
   return (a, b) => collator.compare(String(a), String(b));
@@ -147,10 +165,6 @@ function collatedKind(key: unknown, compare: Collation): string | undefined {
   if (compare !== 'number') return typeof key === 'string' ? 'string' : undefined;
   const isNumber = typeof key === 'number' || typeof key === 'bigint' || (typeof key === 'string' && key.trim() !== '');
   return isNumber && !Number.isNaN(Number(key)) ? 'number' : undefined;
-}
-
-function keyOf<T>(row: T, by: (keyof T & string) | undefined): unknown {
-  return by === undefined ? row : (row as T | null | undefined)?.[by];
 }
 
 /** The type of a key. Undefined: keys of this type have no order. */
