@@ -1,6 +1,7 @@
 import type { Clock, Constants, ErrorContext, Exit, FrameMemory, Rows, Timer, Trace, ValueCodec } from '@muster/rexi';
 import { CloseCode, ClusterError, ProtocolError, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
+import { listOf } from './list-of.ts';
 import { acking } from './acking.ts';
 import { exitError } from './exit-error.ts';
 import type { CastHandler } from '../session/casts.ts';
@@ -263,7 +264,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
 
   #keep(batch: Batch): void {
     // Most attempts have one batch. A growing list would reserve room for many.
-    if (this.#batches.length === 0) this.#batches = [batch];
+    if (this.#batches.length === 0) this.#batches = listOf(batch);
     else this.#batches.push(batch);
     this.#options.memory.arrived(batch.size);
   }

@@ -3,8 +3,7 @@ import { backoff, chance, ClusterError, traceOf } from '@muster/rexi';
 import { valueAfter, positionOf, rowAt } from './bookmark.ts';
 import { Reservation } from '../limits/reservation.ts';
 import type { Window } from '../limits/window-budget.ts';
-import type { PendingCast } from './pending-casts.ts';
-import { PendingCasts } from './pending-casts.ts';
+import { PendingCast, PendingCasts } from './pending-casts.ts';
 import type { Asked, PlanRecord } from '../explain/plan-record.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
 import type { RequestSpec, GatherStats } from './request-spec.ts';
@@ -217,7 +216,7 @@ export class Attempts {
   /** Casts of one turn share a message per node. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
     if (ordinal > 0) this.#options.stats.replaced += 1;
-    if (!this.#pendingCasts.want({ part, ordinal, node })) return;
+    if (!this.#pendingCasts.want(new PendingCast(part, ordinal, node))) return;
     void settled.then(() => this.#flush());
   }
 

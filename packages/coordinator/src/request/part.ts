@@ -3,6 +3,7 @@ import type { Reservation } from '../limits/reservation.ts';
 import type { RequestSpec, PartSpec } from './request-spec.ts';
 import { AttemptPlan } from './attempt-plan.ts';
 import type { Attempt } from './attempt.ts';
+import { listOf } from './list-of.ts';
 
 /** How the attempts of a part may run. */
 type PartManner = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry'>;
@@ -102,7 +103,7 @@ export class Part {
   }
 
   add(attempt: PartAttempt): void {
-    this.attempts = this.attempts.length === 0 ? [attempt] : [...this.attempts, attempt];
+    this.attempts = this.attempts.length === 0 ? listOf(attempt) : [...this.attempts, attempt];
   }
 
   remove(attempt: PartAttempt): void {

@@ -1,11 +1,17 @@
 import { mostListed } from '@muster/rexi';
 import type { Part } from './part.ts';
 
-/** An attempt that is about to leave. */
-export interface PendingCast {
+/** An attempt that is about to leave. A class, for the reason given at `listOf`. */
+export class PendingCast {
   readonly part: Part;
   readonly ordinal: number;
   readonly node: string;
+
+  constructor(part: Part, ordinal: number, node: string) {
+    this.part = part;
+    this.ordinal = ordinal;
+    this.node = node;
+  }
 }
 
 /** A cast waits until the guardian knows its reference. */
