@@ -1,4 +1,4 @@
-import { isAscii } from 'node:buffer';
+import { Buffer, isAscii } from 'node:buffer';
 import { addBallast } from './ballast.ts';
 import type { ValueLimits } from './limits.ts';
 import { Ext, HEADER, HEAVY, MAX_RECORDS } from './wire.ts';
@@ -131,7 +131,7 @@ export class SmallValues {
     const end = start + length;
     if (end > this.#bytes.length || !isAsciiBetween(this.#bytes, start, end)) return this.#giveUp();
     this.#at = end;
-    return this.#bytes.toString('latin1', start, end);
+    return asciiBetween(this.#bytes, start, end);
   }
 
   /** A copy, whose memory is not filled with zeros first. */
@@ -207,6 +207,16 @@ export class SmallValues {
     for (let i = 0; i < bytes.length; i += 1) if (bytes[i] !== this.#bytes[start + i]) return false;
     return true;
   }
+}
+
+/** A list for each length up to which JavaScript makes a text faster than a call into Node does. */
+const units = Array.from({ length: 21 }, (_, length) => Array.from({ length }, () => 0));
+
+function asciiBetween(bytes: Buffer, start: number, end: number): string {
+  const short = end - start < units.length ? units[end - start] : undefined;
+  if (short === undefined) return bytes.toString('latin1', start, end);
+  for (let at = 0; at < short.length; at += 1) short[at] = bytes[start + at]!;
+  return String.fromCharCode(...short);
 }
 
 function isAsciiBetween(bytes: Buffer, start: number, end: number): boolean {

@@ -108,6 +108,12 @@ export class ValueCodec {
     return this.#decode(bytes);
   }
 
+  /** Unpacks a small value that has nothing but plain data, and so no references. Undefined: it may be more than that. */
+  unpackPlain(bytes: Uint8Array): unknown {
+    const small = this.#small.read(bytes);
+    return small === elsewhere ? undefined : small;
+  }
+
   /**
    * Unpacks a batch with exactly `count` rows.
    * @throws ProtocolError `badValue`

@@ -21,6 +21,7 @@ import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
+import { PartArgs } from './part-args.ts';
 import { Counts } from './counts.ts';
 import type { LeftoverCheck } from './leftover-check.ts';
 import type { RunOptions } from './running-task.ts';
@@ -80,6 +81,7 @@ export class Runtime implements Host {
   readonly #agentRequests: AgentRequests = new AgentRequests();
   readonly #counts: Counts;
   readonly #heldObjects: HeldObjects = new HeldObjects();
+  readonly #args: PartArgs;
   readonly #tasks: SerialMap<RunningTask> = new SerialMap();
   /** Whether a job has ended that was not tracked all the time. */
   #hasUntracked = false;
@@ -132,6 +134,7 @@ export class Runtime implements Host {
         return storeCodec(refs, objectLimits);
       },
     });
+    this.#args = new PartArgs(this.codec);
   }
 
   handle(message: Exclude<ToExecutor, { readonly type: 'init' }>): void {
@@ -224,9 +227,7 @@ export class Runtime implements Host {
     let args: unknown;
     try {
       args =
-        message.args.length === 0
-          ? undefined
-          : this.#heldObjects.of(message.task, () => this.codec.unpack(message.args));
+        message.args.length === 0 ? undefined : this.#heldObjects.of(message.task, () => this.#args.of(message.args));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));

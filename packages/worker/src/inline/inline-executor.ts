@@ -136,13 +136,14 @@ export class InlineExecutor implements Executor {
   readonly #deliver = (): void => {
     const outgoing = this.#outgoing;
     this.#outgoing = [];
-    for (const message of outgoing) this.#handle(message);
+    const now = this.#options.clock.now();
+    for (const message of outgoing) this.#handle(message, now);
   };
 
-  #handle(message: FromExecutor): void {
+  #handle(message: FromExecutor, now: number): void {
     if (message.type === 'loaded' || message.type === 'broken' || message.type === 'fit' || message.type === 'counted')
       return;
-    const running = isEnd(message) ? this.#forget(message.task) : this.#running.get(message.task);
+    const running = isEnd(message) ? this.#forget(message.task, now) : this.#running.get(message.task);
     if (running === undefined) {
       if (message.type === 'request') this.answer(message.request, false, jobOver);
       return;
@@ -156,11 +157,11 @@ export class InlineExecutor implements Executor {
     }
   }
 
-  #forget(task: number): Running | undefined {
+  #forget(task: number, now?: number): Running | undefined {
     const running = this.#running.get(task);
     if (running === undefined) return undefined;
     this.#running.delete(task);
-    this.#watch.ended(running.task);
+    this.#watch.ended(running.task, now);
     return running;
   }
 }

@@ -55,8 +55,8 @@ export class LoopWatch {
     this.#held({ ms: to - from, tasks: [task] });
   }
 
-  ended(task: Task): void {
-    if (this.#options.clock.now() >= this.#due) this.#endedLate.push(task);
+  ended(task: Task, now: number = this.#options.clock.now()): void {
+    if (now >= this.#due) this.#endedLate.push(task);
   }
 
   stop(): void {
