@@ -55,6 +55,9 @@ async function merges(muster, rounds) {
       ],
       wanted: [{ name: 'gather/merge-64/1e6', figure: 'rows', unit: 'rows/s', better: 'higher' }],
       rounds,
+      // Thirteen processes share the processors, so that single rounds differ by more than the merge costs.
+      time: 60_000,
+      warmUp: 2,
     })),
   ];
 }
