@@ -63,6 +63,14 @@ describe('The tournament of a merge', () => {
     );
   });
 
+  it('compares each row about once where one part has many rows in a row', () => {
+    const lists = Array.from({ length: 64 }, (_, part) => Array.from({ length: 200 }, (_row, at) => 200 * part + at));
+    let comparisons = 0;
+    const rows = merged(lists, { measure: () => 0, compare: (a, b) => ((comparisons += 1), a - b) });
+    expect(rows.map(({ row }) => row)).toEqual(lists.flat());
+    expect(comparisons / rows.length).toBeLessThan(1.5);
+  });
+
   const huge = fc.bigInt(2n ** 60n, 2n ** 60n + 300n); // Many of them are the same as doubles.
   it.each<[string, MergeBy<unknown>, fc.Arbitrary<unknown>]>([
     ['numbers and bigints', {}, fc.oneof(fc.double({ noNaN: true }), fc.constantFrom(Infinity, -Infinity), huge)],

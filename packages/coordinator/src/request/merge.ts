@@ -31,6 +31,8 @@ export class Heads<S, K> {
   #winners: Int32Array = new Int32Array(2).fill(nobody);
   /** The measure of each winner. */
   #measures: Float64Array = new Float64Array(2).fill(Infinity);
+  /** The best of those that have the winner's measure. Known only while one source wins again and again. */
+  #second: number = nobody;
 
   constructor(order: KeyOrder<K>) {
     this.#order = order;
@@ -49,11 +51,15 @@ export class Heads<S, K> {
     return seat === nobody ? undefined : this.#heads[seat];
   }
 
-  /** The source at the top has a new first row. */
+  /** The source at the top has a new first row. Where it has many in a row, each takes one call of `compare`, which may be slow. */
   replaceTop(key: K): void {
     const seat = this.#winners[1] as number;
     (this.#heads[seat] as Head<S, K>).key = key;
-    this.#play(seat, seat, this.#order.measure(key));
+    const measure = this.#order.measure(key);
+    const isSame = measure === this.#measures[1];
+    if (isSame && this.#second !== nobody && this.#isBefore(seat, this.#second)) return;
+    this.#play(seat, seat, measure);
+    if (isSame && this.#winners[1] === seat) this.#findSecond(seat);
   }
 
   /** The source at the top has no row now. */
@@ -88,6 +94,16 @@ export class Heads<S, K> {
     }
     winners[1] = winner;
     measures[1] = measure;
+    this.#second = nobody;
+  }
+
+  /** The second is one of those that the winner has beaten. */
+  #findSecond(top: number): void {
+    for (let match = this.#heads.length + top; match > 1; match >>= 1) {
+      const beaten = this.#winners[match ^ 1] as number;
+      if (this.#measures[match ^ 1] === this.#measures[1] && this.#isBefore(beaten, this.#second))
+        this.#second = beaten;
+    }
   }
 
   #isBefore(seat: number, otherSeat: number): boolean {

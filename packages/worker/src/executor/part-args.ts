@@ -5,7 +5,7 @@ const maxKept = 256;
 
 /**
  * Decodes the arguments of jobs. In the agent, the parts of a scatter come one after the other with the very same bytes. Each needs arguments
- * of its own, and to copy a flat object takes a tenth of the time to decode it.
+ * of its own, and a flat object is copied faster than it is decoded.
  */
 export class PartArgs {
   readonly #codec: Pick<ValueCodec, 'unpack' | 'unpackPlain'>;
