@@ -101,6 +101,25 @@ describe('An ordered read', () => {
     expect([intake.take(2), intake.take(2), intake.take(2)]).toEqual([[1, 2], [3, 4], [5]]);
   });
 
+  it.each([
+    ['within a batch', [[1, 3, 2, 4]], '2 came after 3'],
+    [
+      'between sorted batches',
+      [
+        [1, 3],
+        [2, 4],
+      ],
+      '2 came after 3',
+    ],
+    ['in a batch after a sorted one', [[1], [3, 2]], '2 came after 3'],
+    ['that is not a number', [[1, 3, NaN, 4]], 'cannot be ordered'],
+    ['that is a text', [[1, 3, '4']], 'after keys of the type number'],
+  ])('delivers the rows before a wrong one %s, and then throws', (_where, batches, text) => {
+    const { intake } = bench([new Played(batches, true)], true);
+    expect(intake.take(9)).toEqual([1, 3]);
+    expect(() => intake.take(9)).toThrow(text);
+  });
+
   it('drops the waiting rows of a failed attempt, and reads the next attempt from its start', () => {
     const { intake, parts } = bench([new Played([[1, 4]]), new Played([[2]])], true);
     expect(intake.take(1)).toEqual([1]);

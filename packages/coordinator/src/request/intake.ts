@@ -172,6 +172,7 @@ export class Intake<T> {
    * caller may change it afterwards.
    */
   #follows(part: Part, key: unknown): boolean {
+    if (part.isSorted && part.hasRows) return true;
     const { merge } = this.#options;
     // A resumable part delivers rows of only one batch per step. Otherwise the position of the next batch would be
     // lost.
@@ -210,7 +211,10 @@ export class Intake<T> {
     part.hold(rows, attempt.lastBatch);
     // Now the rows are in the processor's cache. By their turn, those of other parts have pushed them out.
     const { merge } = this.#options;
-    if (merge !== undefined) part.keys = merge.keys(rows as T[]);
+    if (merge !== undefined) {
+      part.keys = merge.keys(rows as T[]);
+      part.isSorted = merge.areSortedNumbers(part.keys);
+    }
     return rows.length > 0;
   }
 }

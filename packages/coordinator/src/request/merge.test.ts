@@ -124,6 +124,14 @@ describe('The order of a merge', () => {
     );
   });
 
+  it('knows sorted numbers in either direction, but not under a comparison of the caller', () => {
+    const orders: MergeBy<number>[] = [{}, { direction: 'desc' }, { compare: (a, b) => b - a }, { compare: 'locale' }];
+    const answers = (keys: number[]): boolean[] =>
+      orders.map((merge) => new RowOrder(merge, 'job', structuredClone).areSortedNumbers(keys));
+    expect(answers([-Infinity, 2, 2, 10])).toEqual([true, false, false, false]);
+    expect(answers([Infinity, 2, 2, -1])).toEqual([false, true, false, false]);
+  });
+
   it('can be by a field', () => {
     const order = new RowOrder<{ n: number }>({ by: 'n' }, 'job', structuredClone);
     const [two, one] = order.keys([{ n: 2 }, { n: 1 }]);

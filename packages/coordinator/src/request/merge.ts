@@ -78,22 +78,20 @@ export class Heads<S, K> {
     this.#play(seat, nobody, Infinity);
   }
 
-  /** Plays the matches from this seat to the final. */
+  /** Plays the matches from this seat to the final. The winner is computed, since a processor would guess half of such branches wrong. */
   #play(seat: number, entrant: number, entrantMeasure: number): void {
     const winners = this.#winners;
     const measures = this.#measures;
-    let winner = entrant;
-    let measure = entrantMeasure;
-    for (let match = this.#heads.length + seat; match > 1; match >>= 1) {
-      winners[match] = winner;
-      measures[match] = measure;
+    let match = this.#heads.length + seat;
+    let winner = (winners[match] = entrant);
+    let measure = (measures[match] = entrantMeasure);
+    for (; match > 1; match >>= 1) {
       const other = measures[match ^ 1] as number;
-      if (other > measure || (other === measure && !this.#isBefore(winners[match ^ 1] as number, winner))) continue;
-      winner = winners[match ^ 1] as number;
-      measure = other;
+      let won = match ^ Number(other < measure);
+      if (other === measure && this.#isBefore(winners[match ^ 1] as number, winner)) won = match ^ 1;
+      winner = winners[match >> 1] = winners[won] as number;
+      measure = measures[match >> 1] = measures[won] as number;
     }
-    winners[1] = winner;
-    measures[1] = measure;
     this.#second = nobody;
   }
 

@@ -64,6 +64,8 @@ export class Part {
   behind: Part | undefined;
   /** The sort keys of the rows that it holds, if they are merged. */
   keys: readonly unknown[] = none;
+  /** Whether each of these keys is known to follow the one before it. */
+  isSorted = false;
   #rows: unknown[] = noRows;
   #at = 0;
   /** Rows before this index were delivered before the last step. */

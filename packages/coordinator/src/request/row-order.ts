@@ -66,6 +66,19 @@ export class RowOrder<T> implements KeyOrder<unknown> {
     return by === undefined ? rows : rows.map((row) => (row as T | null | undefined)?.[by]);
   }
 
+  /** Whether these keys are numbers that are in order by their value. Then only the first one may be a violation. */
+  areSortedNumbers(keys: readonly unknown[]): boolean {
+    const { compare, direction } = this.#merge;
+    if (compare !== undefined && compare !== 'number') return false;
+    const sign = direction === 'desc' ? -1 : 1;
+    let before = -Infinity;
+    for (const key of keys) {
+      if (typeof key !== 'number' || !(before <= sign * key)) return false;
+      before = sign * key;
+    }
+    return true;
+  }
+
   /** Returns an error if a row with `key` may not follow one with `before` in the same part. `before` is undefined for the first row. */
   violation(key: unknown, before: unknown, shard: number | string | undefined): ClusterError | undefined {
     const keyProblem = this.#keyProblem(key);
