@@ -32,6 +32,8 @@ type Layouts = (Layout | undefined)[];
  */
 export abstract class PlainWriter extends ScalarWriter {
   readonly #limits: ValueLimits;
+  /** No message of this size can have too many items, so they need not be counted. */
+  readonly #maxBytes: number;
   #layouts: Layout[] = [];
   readonly #usual: Layouts = [];
   #message = 1;
@@ -43,6 +45,7 @@ export abstract class PlainWriter extends ScalarWriter {
   constructor(limits: ValueLimits) {
     super();
     this.#limits = limits;
+    this.#maxBytes = Math.floor((limits.items * emptyBinary) / HEAVY);
   }
 
   /** Begins another message, which knows none of the records. */
@@ -57,7 +60,7 @@ export abstract class PlainWriter extends ScalarWriter {
 
   /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
   protected write(value: unknown, most: number): boolean {
-    if ((most / emptyBinary) * HEAVY > this.#limits.items) return false;
+    if (most > this.#maxBytes) return false;
     this.limitTo(most);
     const wasUniform = this.#isUniform;
     return this.#whole(value) || (wasUniform && !this.#isUniform && this.#whole(value));

@@ -26,6 +26,9 @@ export class Flow {
   /** Rows and bytes that may still be sent. Every row asks for them. */
   #rowsLeft = 0;
   #credit = 0;
+  /** Maximum size of the next batch in bytes, and in rows. */
+  free = 0;
+  #nextRows = 0;
   /** Recent size of a row in bytes. Unknown at first, so the first row is sent alone. */
   #rowBytes = Infinity;
 
@@ -56,15 +59,16 @@ export class Flow {
     this.#minBytes += minBytes;
   }
 
-  /** Maximum size of the next batch in bytes. */
-  get free(): number {
-    return Math.min(batchBytes, this.#credit);
-  }
-
   /** Whether another row may be computed because it will probably fit. */
   get room(): boolean {
     if (this.unacked + this.held === 0) return true;
     return this.held < batchRows && this.held < this.#rowsLeft && this.#expected() < this.#credit;
+  }
+
+  /** The usual state, told in few steps: a batch has begun and is not `full`, and there is `room`. */
+  get isFilling(): boolean {
+    const { held } = this;
+    return held > 1 && this.#isExact && held < this.#nextRows && this.#minBytes < this.free;
   }
 
   /** Whether the waiting rows fill a batch. */
@@ -110,6 +114,9 @@ export class Flow {
     this.unacked = this.#sent.rows - this.#acked.rows;
     this.#rowsLeft = this.#window.rows - this.unacked;
     this.#credit = this.#window.bytes - (this.#sent.bytes - this.#acked.bytes);
+    // As small integers, which V8 passes on without an allocation.
+    this.free = Math.min(batchBytes, this.#credit) | 0;
+    this.#nextRows = Math.min(batchRows, this.#rowsLeft) | 0;
   }
 
   /** Estimated size of the waiting rows in bytes. The very first one is sent alone, however small it is. */

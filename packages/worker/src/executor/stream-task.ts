@@ -113,6 +113,10 @@ export class StreamTask extends RunningTask {
     }
     // A batch that has begun is filled. Its first row may be the one that had no room in the last.
     if (this.#flow.held <= 1 && this.host.congested(this.#continuePulling)) return;
+    this.#next();
+  }
+
+  #next(): void {
     this.#pending = true;
     (this.#generator as AsyncGenerator).next().then(this.#onRow, this.#onError);
   }
@@ -123,8 +127,10 @@ export class StreamTask extends RunningTask {
     if (this.#end !== undefined) return this.#pull(); // It has failed meanwhile.
     if (done === true) this.#end = { result: value };
     else if (!this.#addRow(value)) return;
-    if (this.#flow.full) this.#flushFull();
-    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.isOverAfterStep()) return this.#pull();
+    const isFilling = done !== true && this.#flow.isFilling;
+    if (!isFilling && this.#flow.full) this.#flushFull();
+    else if (this.#fullBatches < batchesPerTurn && !this.host.turn.isOverAfterStep())
+      return isFilling ? this.#next() : this.#pull();
     this.#fullBatches = 0;
     this.host.turn.next(this.#continuePulling);
   };
