@@ -151,6 +151,7 @@ export type { TlsOptions } from './transport/tls-options.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
 export type { WsLimits } from './transport/ws-limits.ts';
+export { writeAtOnce } from './transport/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';

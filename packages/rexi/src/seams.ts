@@ -109,7 +109,7 @@ export interface Link {
   send(parts: readonly Uint8Array[]): void;
   /** Sends what is waiting now instead of after the running code, so that the peer can start to work. */
   flush?(): void;
-  /** Sends these frames, and what is waiting, now. */
+  /** Sends these frames, and what is waiting, now. `drained` may be called before it returns. */
   sendNow?(frames: readonly (readonly Uint8Array[])[]): void;
   /**
    * Stops and continues reading. Frames that were already read may still arrive. A paused link may notice its end only

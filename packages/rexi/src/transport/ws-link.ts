@@ -8,6 +8,7 @@ import { ReadTurn } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
 import { wsDefaults } from './ws-limits.ts';
+import { writeAtOnce } from './write-at-once.ts';
 import { WsReader } from './ws-reader.ts';
 
 export interface WsLinkOptions {
@@ -100,11 +101,11 @@ export class WsLink implements Link {
   }
 
   send(parts: readonly Uint8Array[]): void {
-    if (this.#isOpen) this.#write(this.#buffers.pack(parts));
+    if (this.#isOpen()) this.#write(this.#buffers.pack(parts));
   }
 
   sendNow(frames: readonly (readonly Uint8Array[])[]): void {
-    if (!this.#isOpen) return;
+    if (!this.#isOpen()) return;
     for (const parts of frames) {
       const pieces = this.#buffers.pack(parts);
       this.#write(pieces, frames.length === 1 && pieces.length === 1);
@@ -112,7 +113,7 @@ export class WsLink implements Link {
     this.#cork.release();
   }
 
-  get #isOpen(): boolean {
+  #isOpen(): boolean {
     return this.#end === undefined && this.#ws.readyState === WebSocket.OPEN;
   }
 
@@ -123,7 +124,11 @@ export class WsLink implements Link {
   #write(pieces: readonly Uint8Array[], isAlone = false): void {
     if (!isAlone) this.#cork.hold();
     this.#needsDrain = true;
-    for (const piece of pieces) this.#socket.write(piece, this.#written);
+    for (const piece of pieces) {
+      // TLS is never done at once.
+      if (isAlone && this.#socket === this.#tcp) writeAtOnce(this.#socket, piece, this.#written);
+      else this.#socket.write(piece, this.#written);
+    }
   }
 
   pause(): void {

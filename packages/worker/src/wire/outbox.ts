@@ -6,7 +6,7 @@ export interface Sink {
   cork(): void;
   uncork(): void;
   /** `done` is called when the bytes are no longer needed. Without that, their memory is not used again. */
-  write(bytes: Uint8Array, done: (error?: Error | null) => void): boolean;
+  write(bytes: Uint8Array, done: (error?: Error | null) => void): void;
 }
 
 /** Payloads up to this size are copied into the frame. Larger ones are written separately. */
