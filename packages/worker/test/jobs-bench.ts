@@ -42,6 +42,8 @@ export class JobsBench {
   readonly released: number[] = [];
   /** Body bytes that are said to wait for the link. */
   waiting = 0;
+  /** How many messages had been sent each time that the link was hurried. */
+  readonly hurried: number[] = [];
   /** Counters whose waiting messages were dropped. */
   readonly forgotten: number[] = [];
   /** Bytes of a value that a message can carry. */
@@ -62,6 +64,7 @@ export class JobsBench {
       ...(snapshots && { snapshots }),
       port: {
         send: (_session, message) => this.#send(message),
+        hurry: () => void this.hurried.push(this.sent.length),
         forget: (_session, counter) => void this.forgotten.push(counter),
         waiting: () => this.waiting,
         gone: ({ number }, killed) => void this.gone.push({ session: number, killed }),

@@ -47,11 +47,11 @@ export class Placement {
   /** Places a single call: at a replica of a shard, at a named node, or at the least loaded node. */
   single(target: Target): PartSpec {
     const { prefer = [] } = target;
-    return this.#one(target, () => this.#candidates.pick(this.#nodes(), prefer, this.#turn), this.#candidateTurn);
+    return this.#one(target, () => this.#candidates.pick(this.#nodes(), prefer, this.#turn), this.#candidateTurn());
   }
 
   /** In a large cluster, the candidates already take turns. In a small one, all nodes are compared. */
-  get #candidateTurn(): 0 | undefined {
+  #candidateTurn(): 0 | undefined {
     return this.#nodes().all.length > maxCandidates ? 0 : undefined;
   }
 
@@ -90,7 +90,7 @@ export class Placement {
     return parts.map((part, i) => {
       const value = this.#codec.pack({ part }, `parts[${i}]`);
       const names = this.#candidates.pick(this.#nodes(), prefer, this.#turn + i).map(({ name }) => name);
-      return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn), anywhere: true };
+      return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn()), anywhere: true };
     });
   }
 

@@ -356,7 +356,7 @@ function checkResult(job: string, { result }: Pick<CallOptions, 'result'>, of: s
 }
 
 function checkTarget(job: string, { shard, node, key }: { shard?: unknown; node?: unknown; key?: unknown }): void {
-  if ([shard, node, key].filter((place) => place !== undefined).length > 1)
+  if (Number(shard !== undefined) + Number(node !== undefined) + Number(key !== undefined) > 1)
     throw new ClusterError('bad_options', 'shard, node and key cannot be combined; use only one of them.', {
       job,
     });

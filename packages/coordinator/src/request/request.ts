@@ -27,6 +27,8 @@ export class Request<T> {
   readonly missing: MissingPart[] = [];
   #in: Incarnation;
   readonly #spec: RequestSpec<T>;
+  /** Whether parts overlap, so that each hash is answered for once instead of each part. */
+  readonly #overlaps: boolean;
   /** Running and finished parts. Of overlapping parts, only those that answer or may answer. */
   readonly #parts: Part[];
   /** The first part that is not over, if parts do not overlap. */
@@ -64,6 +66,7 @@ export class Request<T> {
     const { clock } = incarnation;
     this.#in = incarnation;
     this.#spec = spec;
+    this.#overlaps = spec.parts[0]?.range !== undefined;
     this.#skip = spec.skip ?? 0;
     this.stats = { parts: spec.parts.length, delivered: 0, received: 0, replaced: 0, cancelled: 0 };
     this.#parts = this.#overlaps ? [] : spec.parts.map((part, rank) => new Part(part, rank, spec));
@@ -157,11 +160,6 @@ export class Request<T> {
 
   get priority(): number {
     return this.#spec.priority;
-  }
-
-  /** Whether parts overlap, so that each hash is answered for once instead of each part. */
-  get #overlaps(): boolean {
-    return this.#spec.parts[0]?.range !== undefined;
   }
 
   get isOrder(): boolean {

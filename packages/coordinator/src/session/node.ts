@@ -215,6 +215,8 @@ export class ClusterNode {
     };
     this.#channel?.send(message, atHandOver, follow ? () => this.#sendArgs(counters, args) : undefined);
     parts.forEach(({ handler }, i) => this.#casts.add(counters[i] ?? 0, handler));
+    // The node is waiting for work. But large arguments would take the link before the other casts of this turn.
+    if (this.#casts.size === parts.length && !follow) this.#channel?.hurry();
     this.#surelyDead.cast(counters);
     this.#note('cast', () => ({
       job: spec.job,

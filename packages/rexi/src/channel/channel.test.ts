@@ -42,6 +42,21 @@ describe('A channel', () => {
     expect(link.sent).toHaveLength(before + 3);
   });
 
+  it('sends at once when it is hurried, except after a burst', () => {
+    const { clock, link, channel } = talk();
+    const hurried = (...counters: number[]): number => {
+      clock.runSoon();
+      const before = link.sent.length;
+      for (const counter of counters) channel.send(kill(counter));
+      channel.hurry();
+      return link.sent.length - before;
+    };
+    expect([hurried(1), hurried(2, 3), hurried(4), hurried(5)]).toEqual([1, 1, 0, 1]);
+    clock.runSoon();
+    const kills = link.messages.flatMap((message) => (message.type === 'kill' ? message.counters : []));
+    expect(kills).toEqual([1, 2, 3, 4, 5]);
+  });
+
   it('passes on the messages of a frame in order, and keeps acks to itself', () => {
     const { clock, link, channel, heard } = talk();
     channel.send(rows(1));

@@ -240,6 +240,14 @@ export class Channel {
     else this.#flushSoon();
   }
 
+  /**
+   * The caller has nothing to add. Unless messages have lately come in bursts, what waits leaves now, and the peer works on it while
+   * the caller finishes.
+   */
+  hurry(): void {
+    if (this.#isCalm && !this.#closing && !this.#ended) this.#flush();
+  }
+
   /** The peer does not want what was said about this job. What has not left yet is dropped. */
   forget(counter: number): void {
     this.#outbox.drop(counter);
@@ -263,7 +271,7 @@ export class Channel {
 
   /** Resolves when everything was handed to the link, or the channel has ended. */
   flushed(): Promise<void> {
-    if (this.#ended || this.#empty) return Promise.resolve();
+    if (this.#ended || this.#isEmpty()) return Promise.resolve();
     return new Promise((resolve) => this.#flushers.push(resolve));
   }
 
@@ -357,13 +365,13 @@ export class Channel {
     if (this.#liveness.hear(this.#clock.now())) this.#handler.suspect?.(false);
   }
 
-  get #empty(): boolean {
+  #isEmpty(): boolean {
     return this.#outbox.waiting('control') + this.#outbox.waiting('body') === 0;
   }
 
   /** Checks first whether anything is left, because this runs twice per frame. */
   #flushRest(): void {
-    if (!this.#empty) this.#flushSoon();
+    if (!this.#isEmpty()) this.#flushSoon();
   }
 
   #flushSoon(): void {
@@ -388,7 +396,7 @@ export class Channel {
     for (let frame = this.#next(); frame !== undefined && !this.#ended; frame = this.#next()) {
       for (const part of frame) this.#handedOver += part.length;
       frames += 1;
-      if (frames === 1 && this.#empty && link.sendNow !== undefined) link.sendNow([frame]);
+      if (frames === 1 && this.#isEmpty() && link.sendNow !== undefined) link.sendNow([frame]);
       else link.send(frame);
     }
     if (this.#outbox.controlFrames > this.#constants.controlFrames)
@@ -397,11 +405,11 @@ export class Channel {
     const drained = this.#isFull && low;
     this.#isFull = !low; // This comes first, because a producer may fill the queue again.
     if (drained) this.#handler.drained?.();
-    if (this.#flushers.length > 0 && this.#empty) for (const told of this.#flushers.splice(0)) told();
+    if (this.#flushers.length > 0 && this.#isEmpty()) for (const told of this.#flushers.splice(0)) told();
   }
 
   #next(): Uint8Array[] | undefined {
-    if (this.#empty) return undefined;
+    if (this.#isEmpty()) return undefined;
     return this.#outbox.next(this.#clock.now(), chance(this.#clock, 'small-frame', 0.02) ? smallestFrame : undefined);
   }
 

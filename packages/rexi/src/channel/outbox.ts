@@ -107,7 +107,7 @@ export class Outbox {
     this.#frame = constants.frame;
     this.#message = constants.message;
     this.#limit = new InFlightLimit(constants, interleaves);
-    this.#body = new FairQueue(this.#largestFrame);
+    this.#body = new FairQueue(this.#largestFrame());
   }
 
   /** Called with each heartbeat. */
@@ -194,7 +194,7 @@ export class Outbox {
   #bodyFrame(): number {
     if (this.#waiting.body === 0) return 0;
     const { bytes } = this.#limit;
-    const largest = this.#largestFrame;
+    const largest = this.#largestFrame();
     this.#body.turn = largest;
     const free = Math.min(largest, bytes - this.#inFlight);
     const wanted = Math.min(largest, bytes, frameHead + pieceHead + this.#waiting.body);
@@ -202,7 +202,7 @@ export class Outbox {
   }
 
   /** On a slow link, a frame of the full size would keep short messages waiting. */
-  get #largestFrame(): number {
+  #largestFrame(): number {
     if (!this.#interleaves) return this.#frame;
     return Math.min(this.#frame, Math.max(leastFrame, Math.floor(this.#limit.bytes / 8)));
   }

@@ -53,7 +53,7 @@ export class Codec {
    */
   encode(message: Message, supports: Supports = nothing): Uint8Array[] {
     const { layout, form, added } = this.entry(message.type);
-    const front = added.length === 0 ? undefined : encodeAdded(message, added, supports);
+    const front = hasAdded(message, added) ? encodeAdded(message, added, supports) : undefined;
     writer.reset();
     u8.write(writer, layout.tag);
     form.write(writer, message);
@@ -117,6 +117,11 @@ function formOf(type: MessageType, all: readonly (readonly [name: string, field:
       return message as unknown as Message;
     },
   };
+}
+
+function hasAdded(message: Message, added: Entry['added']): boolean {
+  for (const [name] of added) if (message[name as keyof Message] !== undefined) return true;
+  return false;
 }
 
 /** Encodes the added fields. Undefined: the receiver supports none of them, or they have no value. */

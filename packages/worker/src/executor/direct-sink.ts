@@ -24,14 +24,14 @@ export class DirectSink implements Sink {
   }
 
   write(bytes: Uint8Array, done: (error?: Error | null) => void): boolean {
-    const written = bytes.length <= maxDirect && this.#isIdle ? this.#writeNow(bytes) : 0;
+    const written = bytes.length <= maxDirect && this.#isIdle() ? this.#writeNow(bytes) : 0;
     if (written < bytes.length) return this.#socket.write(written === 0 ? bytes : bytes.subarray(written), done);
     done();
     return true;
   }
 
   /** Nothing may overtake what the stream holds, and the descriptor of a destroyed socket may be another file's. */
-  get #isIdle(): boolean {
+  #isIdle(): boolean {
     const { writableLength, writableCorked, destroyed } = this.#socket;
     return writableLength === 0 && writableCorked === 0 && !destroyed;
   }

@@ -199,6 +199,7 @@ export class Runtime implements Host {
     if (this.contexts.wasUntracked(task)) this.#hasUntracked = true;
     // After the job's remaining work in this turn, and written together with its end.
     if (task.alone) this.turn.atEnd(() => this.#checkLeftovers(task));
+    else if (this.#tasks.size === 0) this.flush(); // No other job could share the write.
   }
 
   #checkLeftovers(task: RunningTask): void {

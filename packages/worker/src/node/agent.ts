@@ -560,8 +560,11 @@ export class Agent {
   }
 
   #send(session: Session, message: Message, left?: () => void): void {
-    const channel = session.link === undefined ? undefined : this.#links.get(session.link)?.channel;
-    channel?.send(message, left && (() => (left(), message)));
+    this.#channelOf(session)?.send(message, left && (() => (left(), message)));
+  }
+
+  #channelOf({ link }: Session): Channel | undefined {
+    return link === undefined ? undefined : this.#links.get(link)?.channel;
   }
 
   #defaultShell(): Shell {
@@ -577,11 +580,9 @@ export class Agent {
   #port(isWatched: boolean): ConstructorParameters<typeof Jobs>[0]['port'] {
     return {
       send: (session, message, left) => this.#send(session, message, left),
-      forget: (session, counter) => {
-        if (session.link !== undefined) this.#links.get(session.link)?.channel.forget(counter);
-      },
-      waiting: (session) =>
-        session.link === undefined ? 0 : (this.#links.get(session.link)?.channel.bodyWaiting ?? 0),
+      hurry: (session) => this.#channelOf(session)?.hurry(),
+      forget: (session, counter) => this.#channelOf(session)?.forget(counter),
+      waiting: (session) => this.#channelOf(session)?.bodyWaiting ?? 0,
       gone: (session, killed) => this.#perform(this.#sessions.jobsGone(session, killed, this.#clock.now())),
       adopt: (session, keys) => this.#objects.adopt(session, keys),
       release: (task) => {

@@ -25,6 +25,7 @@ interface EventTarget {
   readonly stopping: Stopping;
   /** Rows of all jobs since the start of the node. */
   rowsSent: number;
+  count(session: Job['session']): number;
   awaitStart(job: Job): void;
   park(job: Job): void;
   tell(job: Job, message: Message): boolean;
@@ -52,7 +53,7 @@ export class JobEvents implements ExecutorEvents {
     this.#failing = failing;
   }
 
-  get #isAlive(): boolean {
+  #isAlive(): boolean {
     return this.#job.state !== 'dying';
   }
 
@@ -65,7 +66,7 @@ export class JobEvents implements ExecutorEvents {
 
   rows(_task: number, count: number, batch: Uint8Array): void {
     const [jobs, job] = [this.#jobs, this.#job];
-    if (!this.#isAlive) return;
+    if (!this.#isAlive()) return;
     if (count < 1) throw new InvalidMessage('rows without a row');
     if (exceedsWindow(job, count, batch.length)) {
       jobs.breached(job, { code: 'limit', detail: 'window', message: 'The executor exceeded its window.' });
@@ -75,7 +76,7 @@ export class JobEvents implements ExecutorEvents {
     const left = jobs.limiter.rowsLeft(job);
     if (count <= left) return this.#forward(count, batch);
     if (left > 0) this.#forward(left, firstRows(batch, left));
-    if (this.#isAlive) jobs.limiter.allows(job, { rows: count - left });
+    if (this.#isAlive()) jobs.limiter.allows(job, { rows: count - left });
   }
 
   #forward(count: number, batch: Uint8Array): void {
@@ -99,18 +100,18 @@ export class JobEvents implements ExecutorEvents {
   }
 
   reply(_task: number, value: Uint8Array, keys: readonly string[]): void {
-    if (this.#isAlive) checkEnd(this.#job, value, 'running');
+    if (this.#isAlive()) checkEnd(this.#job, value, 'running');
     this.#end({ type: 'reply', counter: this.#job.counter, value }, keys);
   }
 
   last(_task: number, value: Uint8Array, keys: readonly string[]): void {
     const { counter, sent } = this.#job;
-    if (this.#isAlive) checkEnd(this.#job, value, 'streaming', 'parked', 'resuming');
+    if (this.#isAlive()) checkEnd(this.#job, value, 'streaming', 'parked', 'resuming');
     this.#end({ type: 'last', counter, rows: sent.rows, value }, keys);
   }
 
   rowKeys(_task: number, keys: readonly string[]): void {
-    if (this.#isAlive) this.#jobs.port.adopt(this.#job.session, keys);
+    if (this.#isAlive()) this.#jobs.port.adopt(this.#job.session, keys);
   }
 
   failed(_task: number, failure: Failure): void {
@@ -120,7 +121,7 @@ export class JobEvents implements ExecutorEvents {
   }
 
   stopped(): void {
-    if (this.#isAlive) throw new InvalidMessage('a job stopped without being asked to');
+    if (this.#isAlive()) throw new InvalidMessage('a job stopped without being asked to');
     this.#jobs.finish(this.#job);
   }
 
@@ -129,20 +130,20 @@ export class JobEvents implements ExecutorEvents {
   }
 
   notice(_task: number, notice: Notice): void {
-    if (!this.#isAlive) return;
+    if (!this.#isAlive()) return;
     checkNotice(notice);
     if (!this.#jobs.limiter.allows(this.#job, { lines: notice.lines.length })) return;
     this.#jobs.outlets.add(this.#job, notice);
   }
 
   printed(_task: number, lines: number): void {
-    if (this.#isAlive) this.#jobs.limiter.allows(this.#job, { lines });
+    if (this.#isAlive()) this.#jobs.limiter.allows(this.#job, { lines });
   }
 
   request(_task: number, request: number, operation: string, payload: Uint8Array): void {
     const { executor } = this.#job;
     // A dying job could create objects that nobody would release.
-    if (!this.#isAlive) return executor?.answer(request, false, jobOver);
+    if (!this.#isAlive()) return executor?.answer(request, false, jobOver);
     this.#jobs.port.operate(this.#job, operation, payload).then(
       (answer) => executor?.answer(request, true, answer),
       (error: unknown) => executor?.answer(request, false, packRefusal(error)),
@@ -156,9 +157,10 @@ export class JobEvents implements ExecutorEvents {
   /** Each step may end the job. */
   #end(message: Reply | Last, keys: readonly string[]): void {
     const [jobs, job] = [this.#jobs, this.#job];
-    if (this.#isAlive) jobs.limiter.allows(job, { bytes: message.value.length });
-    if (this.#isAlive) jobs.outlets.flush(job);
-    if (this.#isAlive && jobs.tell(job, message)) jobs.port.adopt(job.session, keys);
+    if (this.#isAlive()) jobs.limiter.allows(job, { bytes: message.value.length });
+    if (this.#isAlive()) jobs.outlets.flush(job);
+    if (this.#isAlive() && jobs.tell(job, message)) jobs.port.adopt(job.session, keys);
+    if (jobs.count(job.session) === 1) jobs.port.hurry(job.session);
     jobs.finish(job);
   }
 }

@@ -19,6 +19,8 @@ export interface JobsPort {
    * the message was handed to the link.
    */
   send(session: Session, message: Message, left?: () => void): void;
+  /** Nothing more will be sent in the session for now, so its messages need not wait for others. */
+  hurry(session: Session): void;
   /** The coordinator does not want what was said about this job. Drops what has not left yet. */
   forget(session: Session, counter: number): void;
   /** Body bytes that wait for the session's link. */
