@@ -72,14 +72,34 @@ describe('An agent', () => {
 
   it.each([
     ['slower', 1.2],
-    ['hardly faster', 0.95],
+    ['hardly faster', 0.98],
   ])('rarely polls while that makes calls %s, and begins again when it helps', (_what, effect) => {
     const scene = new Scene();
     scene.effect = effect;
     expect(scene.calls(5_000)).toBeLessThan(0.07);
     scene.effect = 0.6;
-    scene.calls(512);
+    scene.calls(2_000);
     expect(scene.calls(5_000)).toBeGreaterThan(0.9);
+  });
+
+  it('keeps a small gain although pauses disturb single trials', () => {
+    const scene = new Scene();
+    scene.effect = 0.9;
+    const shares = Array.from({ length: 100 }, () => {
+      const share = scene.calls(130, { job: 0.06, between: 0.06 });
+      scene.pass(5);
+      return share;
+    });
+    expect(shares.reduce((sum, share) => sum + share) / shares.length).toBeGreaterThan(0.9);
+  });
+
+  it('stops within two cycles when the machine becomes crowded', () => {
+    const scene = new Scene();
+    scene.effect = 0.8;
+    scene.calls(5_000, { between: 0.1 });
+    scene.effect = 1.5;
+    scene.calls(1_024, { between: 0.1 });
+    expect(scene.calls(5_000, { between: 0.1 })).toBeLessThan(0.07);
   });
 
   it('sleeps 0.3 ms after the last job has begun or ended, whatever came before', () => {

@@ -11,11 +11,17 @@ const gapsPerRound = 64;
 const roundsPerCycle = 16;
 
 /** Polling has to shorten the gaps to this share. */
-const worthwhile = 0.9;
+const worthwhile = 0.97;
+
+/** A worse trial counts as this, so that it is soon forgotten. */
+const maxShare = 2;
+
+/** The weight of the latest trial. One garbage collection changes its result by as much as polling gains on many machines. */
+const weight = 0.2;
 
 /**
  * Keeps the agent's event loop awake while a nearby caller runs short jobs one after the other. To fall asleep and be woken twice
- * takes a third of such a call, and about as much processor time as to poll. With several jobs at once there is always something
+ * takes a tenth to a third of such a call. With several jobs at once there is always something
  * to do, or they need the processors.
  */
 export class Polling {
@@ -61,7 +67,7 @@ export class Polling {
 
 /**
  * Finds out again and again whether polling helps: it does harm if those whom the agent waits for need its processor. One round sleeps,
- * the next one polls, and the rest of the cycle does what was faster.
+ * the next one polls, and the rest of the cycle does what was faster in the recent trials.
  */
 class Trials {
   /** Whether the agent polls in this round. */
@@ -69,14 +75,22 @@ class Trials {
   #gaps = 0;
   #sleptMs = 0;
   #polledMs = 0;
+  /** The length of gaps with polling, as a share of those without. Undefined: there was no trial yet. */
+  #share: number | undefined;
 
   add(gapMs: number): void {
     if (this.#gaps < gapsPerRound) this.#sleptMs += gapMs;
     else if (this.#gaps < 2 * gapsPerRound) this.#polledMs += gapMs;
     this.#gaps += 1;
     if (this.#gaps === gapsPerRound) this.polls = true;
-    else if (this.#gaps === 2 * gapsPerRound) this.polls = this.#polledMs < worthwhile * this.#sleptMs;
+    else if (this.#gaps === 2 * gapsPerRound) this.#decide();
     else if (this.#gaps === roundsPerCycle * gapsPerRound) this.#beginCycle();
+  }
+
+  #decide(): void {
+    const latest = this.#polledMs < maxShare * this.#sleptMs ? this.#polledMs / this.#sleptMs : maxShare;
+    this.#share = this.#share === undefined ? latest : this.#share + weight * (latest - this.#share);
+    this.polls = this.#share < worthwhile;
   }
 
   #beginCycle(): void {
