@@ -87,12 +87,15 @@ function drawPlace(random: Random): Place {
   return place === 'key' ? { key: `key ${random.int(100)}` } : {};
 }
 
+function partsOf(over: Over): number {
+  if (over === 'shards') return 4;
+  return over === 'nodes' ? 2 : over.parts;
+}
+
 function drawOver(random: Random): { readonly over: Over; readonly parts: number } {
-  const over = random.weighed({ shards: 3, nodes: 2, parts: 3 });
-  if (over === 'shards') return { over, parts: 4 };
-  if (over === 'nodes') return { over, parts: 2 };
-  const parts = 1 + random.int(12);
-  return { over: { parts }, parts };
+  const kind = random.weighed({ shards: 3, nodes: 2, parts: 3 });
+  const over = kind === 'parts' ? { parts: 1 + random.int(12) } : kind;
+  return { over, parts: partsOf(over) };
 }
 
 function drawReader(random: Random): Reader {
@@ -217,6 +220,17 @@ const weights: Readonly<Record<keyof typeof drawers, number>> = {
   follow: 0.7,
 };
 
+/**
+ * The most exclusive streams at a time. Each keeps its executor while it waits for its reader, and a node that has all 64 in use answers
+ * `overloaded`, which plain JavaScript never does. The rest is for the other jobs.
+ */
+const mostExclusiveStreams = 48;
+
+function exclusiveStreamsOf(action: Action): number {
+  if (action.do !== 'read' || action.job !== 'ownRows') return 0;
+  return action.over === undefined ? 1 : partsOf(action.over);
+}
+
 /** Draws a program. `only`: the allowed kinds of actions. Default: all. */
 export function drawProgram(random: Random, only?: readonly Action['do'][]): Program {
   const some = Object.entries(weights).filter(([name]) => only?.includes(name as Action['do']) ?? true);
@@ -224,5 +238,7 @@ export function drawProgram(random: Random, only?: readonly Action['do'][]): Pro
   const crowd = random.chance(0.25);
   const actions = Array.from({ length: 1 + random.int(3) }, () => drawers[random.weighed(drawn)](random, crowd));
   if (!crowd) return { actions };
-  return { actions: [{ do: 'together', times: 1 + random.int(random.chance(0.06) ? 25 : 5), actions }] };
+  const streams = actions.reduce((sum, action) => sum + exclusiveStreamsOf(action), 0);
+  const times = Math.min(1 + random.int(random.chance(0.06) ? 25 : 5), Math.floor(mostExclusiveStreams / streams));
+  return { actions: [{ do: 'together', times, actions }] };
 }
