@@ -21,7 +21,9 @@ import { admissionDefaults } from '../limits/admission.ts';
 import { ChildArgs } from '../children/child-args.ts';
 import { Children } from '../children/children.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
+import { callFor } from '../request/direct-call.ts';
 import { Request } from '../request/request.ts';
+import type { RequestSpec } from '../request/request-spec.ts';
 import { valueWith } from '../request/bookmark.ts';
 import type { PartBuffer, PartSpec } from '../request/request-spec.ts';
 import { Incarnation } from '../members/incarnation.ts';
@@ -160,7 +162,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       nodes: () => this.#current().members,
       codec: () => this.#codec,
       journey: () => Buffer.from(seams.entropy.bytes(8)).toString('hex'),
-      value: (job, args, request, whither) =>
+      value: async (job, args, request, whither) =>
         this.#operations.value(job, args, request, { ...whither, inlineUpTo: inlineUpTo(request.result) }),
       stream: (job, args, { limit = Infinity, ...request }, whither) =>
         new RowStream(this.#gather(job, args, request, { ...whither, stream: true, single: true, limit })),
@@ -168,6 +170,10 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     this.#operations = new Operations({
       parts: () => this.#parts,
       request: (job, args, request, rest) => this.#gather(job, args, request, rest),
+      call: (job, args, request, rest) => {
+        const spec = this.#specOf(job, args, request, rest);
+        return callFor(this.#current(), spec, request.signal);
+      },
     });
     this.#children = new Children({
       caller: this,
@@ -581,6 +587,13 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   #gather<Row>(job: string, args: unknown, options: RequestOptions, rest: RequestOverrides<Row>): Request<Row> {
+    const spec = this.#specOf(job, args, options, rest);
+    const request = new Request<Row>(this.#current(), spec);
+    if (options.signal !== undefined) request.endWith(options.signal);
+    return request;
+  }
+
+  #specOf<Row>(job: string, args: unknown, options: RequestOptions, rest: RequestOverrides<Row>): RequestSpec<Row> {
     const { signal, trace } = options;
     const { onProgress, onLog, explain } = callbacksOf(options);
     const explainer = this.#explainer(job, explain, rest);
@@ -592,9 +605,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     const isChild = args instanceof ChildArgs;
     const packed = isChild ? args.packed : this.#codec.pack(args, 'args');
     const about = { job, args: packed, isChild, onProgress, onLog, explain: explainer };
-    const request = new Request<Row>(this.#current(), specOf(about, options, rest));
-    if (signal !== undefined) request.endWith(signal);
-    return request;
+    return specOf(about, options, rest);
   }
 
   /** Who wants to know what the request does; undefined: nobody. */

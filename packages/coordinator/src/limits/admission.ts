@@ -52,9 +52,14 @@ export class Admission<Request> {
     return this.#waitingCount;
   }
 
+  /** Whether another request would run at once. */
+  get hasRoom(): boolean {
+    return this.#running.size < this.#limits.running;
+  }
+
   /** Adds a request. It waits unless an effect says otherwise. */
   add(request: Request, priority: number, now: number): AdmissionEffect<Request>[] {
-    if (this.#running.size < this.#limits.running) return [this.#run(request, now)];
+    if (this.hasRoom) return [this.#run(request, now)];
     const isFull = this.#waitingCount >= this.#limits.waiting;
     if (isFull && !(Math.min(...this.#waiting.keys()) < priority)) return [this.#refuse(request)];
     const refused = isFull ? [this.#refuse(this.#removeLast())] : [];

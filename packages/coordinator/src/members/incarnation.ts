@@ -89,6 +89,11 @@ export interface OpenRequest {
   refuse(retryAfter: number): void;
 }
 
+/** Whether a job or a caller makes a request. */
+interface Asker {
+  readonly isChild?: boolean | undefined;
+}
+
 /** The state of a running request. */
 interface OpenState {
   /** Allows the process to exit. */
@@ -221,6 +226,11 @@ export class Incarnation {
     return this.members.find(name);
   }
 
+  /** Whether such a request would be admitted at once. */
+  hasRoomFor(request: Asker): boolean {
+    return this.#admissionFor(request).hasRoom;
+  }
+
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
   admit(request: OpenRequest): Promise<void> | undefined {
     const now = this.#standstill.look();
@@ -266,8 +276,8 @@ export class Incarnation {
     return plans;
   }
 
-  #admissionFor({ isChild }: OpenRequest): Admission<OpenRequest> {
-    return isChild ? this.#children : this.admission;
+  #admissionFor({ isChild }: Asker): Admission<OpenRequest> {
+    return isChild === true ? this.#children : this.admission;
   }
 
   #perform(effects: readonly AdmissionEffect<OpenRequest>[]): void {

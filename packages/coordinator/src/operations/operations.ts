@@ -31,6 +31,13 @@ export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOr
 export interface OperationsOptions {
   readonly parts: () => Placement;
   readonly request: <T>(job: string, args: unknown, options: RequestOptions, rest: RequestOverrides<T>) => Request<T>;
+  /** Runs a request for the value of one part. */
+  readonly call: (
+    job: string,
+    args: unknown,
+    options: RequestOptions,
+    rest: RequestOverrides<unknown>,
+  ) => Promise<unknown>;
 }
 
 /** Default share of second attempts. */
@@ -58,8 +65,8 @@ export class Operations {
     return this.value(job, args, options, { inlineUpTo, hedge });
   }
 
-  /** Returns one value of one part. */
-  async value(
+  /** Returns one value of one part. @throws ClusterError at once if the request cannot be made */
+  value(
     job: string,
     args: unknown,
     options: CallOptions,
@@ -71,7 +78,7 @@ export class Operations {
       hedge,
     }: Pick<RequestSpec<unknown>, 'inlineUpTo' | 'hedge'> & Partial<RequestTarget>,
   ): Promise<unknown> {
-    const request = this.#options.request(job, args, options, {
+    return this.#options.call(job, args, options, {
       parts: parts ?? [this.#options.parts().single(options)],
       after,
       isOrder,
@@ -82,9 +89,6 @@ export class Operations {
       limit: 1,
       times: this.#hedging.of(job),
     });
-    const values = await request.pull();
-    request.end();
-    return values?.[0];
   }
 
   async quorum<Value>(job: string, args: unknown, options: QuorumOptions<Value>): Promise<QuorumResult<Value>> {

@@ -14,6 +14,7 @@ import type { PlanEffect } from './attempt-plan.ts';
 import type { NoticeSource } from '../api/request.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
+import type { SentCast } from './takeover.ts';
 
 /** What a request learns about the attempts of its parts. */
 export interface AttemptsEvents {
@@ -101,6 +102,15 @@ export class Attempts {
       else this.#options.events.partFailed(part, effect.error, effect.isFinal);
     }
     if (!this.#over) this.#killDoomed();
+  }
+
+  /** Begins the part of a function whose first cast has left already. */
+  inherit(part: Part, { node, counter, at }: SentCast): PartAttempt {
+    part.plan.begin(false); // It asks for that cast alone.
+    const attempt = new Attempt(this.#common, { part, node, ordinal: 0 }, at);
+    attempt.counter = counter;
+    part.add(attempt);
+    return attempt;
   }
 
   /** Starts the chosen attempt. If its session was lost meanwhile, the attempt fails instead. */
@@ -310,8 +320,8 @@ export class Attempts {
     this.perform(part, part.plan.ready(attempt.ordinal));
   }
 
-  #takes({ state, isBlocked }: ClusterNode): boolean {
-    return (state === 'up' && !isBlocked) || (state === 'draining' && this.#spec.isOrder === true);
+  #takes({ state, takesJobs }: ClusterNode): boolean {
+    return takesJobs || (state === 'draining' && this.#spec.isOrder === true);
   }
 
   /** The attempt has answered. */

@@ -12,11 +12,12 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import { printable } from '../explain/request-plan.ts';
 import { runningPart } from '../explain/running-plan.ts';
 import type { RequestSpec, GatherStats, PartSpec } from './request-spec.ts';
-import type { Incarnation } from '../members/incarnation.ts';
+import type { Incarnation, OpenRequest } from '../members/incarnation.ts';
 import { Intake } from './intake.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
 import { PartTimeouts } from './part-timeouts.ts';
+import type { Takeover } from './takeover.ts';
 
 /**
  * One running request: asks for its parts and gathers their rows. However it ends, everything that it started has ended or was
@@ -25,7 +26,10 @@ import { PartTimeouts } from './part-timeouts.ts';
 export class Request<T> {
   readonly stats: GatherStats;
   readonly missing: MissingPart[] = [];
+  /** The attempt that was running when it took over. */
+  readonly inherited: PartAttempt | undefined;
   #in: Incarnation;
+  readonly #entry: OpenRequest;
   readonly #spec: RequestSpec<T>;
   /** Whether parts overlap, so that each hash is answered for once instead of each part. */
   readonly #overlaps: boolean;
@@ -62,9 +66,10 @@ export class Request<T> {
   /** Rows of the last step that were skipped or delivered. */
   #consumed = 0;
 
-  constructor(incarnation: Incarnation, spec: RequestSpec<T>) {
+  constructor(incarnation: Incarnation, spec: RequestSpec<T>, takeover?: Takeover) {
     const { clock } = incarnation;
     this.#in = incarnation;
+    this.#entry = takeover?.entry ?? this;
     this.#spec = spec;
     this.#overlaps = spec.parts[0]?.range !== undefined;
     this.#skip = spec.skip ?? 0;
@@ -81,19 +86,24 @@ export class Request<T> {
       },
     });
     if (spec.stream !== false || spec.messageTimeout !== Infinity) this.#watch = this.#newWatch();
-    if (spec.timeout !== Infinity) this.#timer = clock.after(spec.timeout, () => this.#expired());
     this.#record = spec.explain && this.#newRecord();
-    this.#began = clock.now();
+    const now = clock.now();
+    this.#began = takeover?.began ?? now;
     this.#deadline = this.#began + spec.timeout;
+    const left = Math.max(0, spec.timeout - (now - this.#began));
+    if (left !== Infinity) this.#timer = clock.after(left, () => this.expire());
     this.#attempts = this.#newAttempts();
-    this.#begin(incarnation.admit(this));
+    this.inherited = takeover?.sent && this.#parts[0] && this.#attempts.inherit(this.#parts[0], takeover.sent);
+    if (this.inherited !== undefined) this.hasBegun = true;
+    else if (takeover?.hasBegun === true) this.#ask(0);
+    else this.#begin(takeover === undefined ? incarnation.admit(this) : undefined);
   }
 
   /** The coordinator was declared dead before it had cast anything for this request, which begins in its next incarnation. */
   moveTo(incarnation: Incarnation): void {
     this.#in = incarnation;
     this.#attempts = this.#newAttempts();
-    this.#begin(incarnation.admit(this));
+    this.#begin(incarnation.admit(this.#entry));
   }
 
   #newWatch(): PartTimeouts {
@@ -212,10 +222,11 @@ export class Request<T> {
     this.#throw(new ClusterError('overloaded', text, { job, retryAfter }));
   }
 
-  /** Ends the request when the signal aborts. */
+  /** Ends the request when the signal aborts, or at once if it has. */
   endWith(signal: AbortSignal): void {
-    if (this.#over) return;
-    this.#unlisten = onAbort(signal, () => this.fail('cancelled', 'The caller cancelled.', signal.reason));
+    const cancel = (): void => this.fail('cancelled', 'The caller cancelled.', signal.reason);
+    if (signal.aborted) cancel();
+    else if (!this.#over) this.#unlisten = onAbort(signal, cancel);
   }
 
   /** Ends the request and kills what is left of it. May be called twice. `unread`: delivered rows that nobody will read. */
@@ -230,7 +241,7 @@ export class Request<T> {
     this.#explain();
     this.#measure();
     this.#unlisten?.();
-    this.#in.finish(this);
+    this.#in.finish(this.#entry);
     this.#stir();
   }
 
@@ -436,9 +447,9 @@ export class Request<T> {
   #partFailed(part: Part, error: ClusterError, isFinal: boolean): void {
     const { partial, settles = partial, single } = this.#spec;
     const isUp = error.code === 'deadline' && this.#late === undefined && !single;
-    if (isUp && !settles) return this.#expired();
+    if (isUp && !settles) return this.expire();
     this.#lacks(part, error, isFinal);
-    if (isUp && !this.#over) this.#expired();
+    if (isUp && !this.#over) this.expire();
   }
 
   #lacks(part: Part, error: ClusterError, isFinal: boolean): void {
@@ -549,7 +560,8 @@ export class Request<T> {
     return isLaidOut && this.#areOver() && !this.#intake.hasReports;
   }
 
-  #expired(): void {
+  /** Its timeout has passed. */
+  expire(): void {
     const { timeout, partial, settles = partial, job, parts } = this.#spec;
     const error = new ClusterError('deadline', `The overall timeout of ${timeout} ms has passed.`, { job });
     if (!settles) return this.#throw(error);

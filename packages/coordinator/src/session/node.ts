@@ -172,6 +172,10 @@ export class ClusterNode {
     return this.queued > bodyQueue && (this.#channel?.unreadFor ?? 0) >= heartbeat;
   }
 
+  get takesJobs(): boolean {
+    return this.state === 'up' && !this.isBlocked;
+  }
+
   /** How many times slower than others the node answers. 1: unknown. */
   get slowness(): number {
     return this.#options.slowness?.(this) ?? 1;
