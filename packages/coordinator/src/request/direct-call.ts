@@ -83,6 +83,7 @@ class DirectCall implements OpenRequest, CastHandler {
     if (!this.#hasBegun) return void this.#handOver();
     if (timeout !== Infinity) this.#timer = this.#in.clock.after(timeout, () => this.#handOver().expire());
     const signal = this.#signal;
+    // A request that finds its signal aborted ends at once.
     if (signal !== undefined) this.#unlisten = onAbort(signal, () => this.#handOver());
     // As in any request, the caller's code ends first. It may be running inside an event of the node.
     void settled.then(() => this.#cast());
@@ -111,7 +112,7 @@ class DirectCall implements OpenRequest, CastHandler {
     try {
       this.#resolve(this.#in.codec.unpack(bytes));
     } catch {
-      return this.#attempt()?.value(bytes); // As above.
+      return this.#attempt()?.value(bytes); // The request meets the same error, and ends the session for it.
     }
     const { job, times } = this.#spec;
     const now = this.#in.clock.now();
