@@ -15,9 +15,8 @@ interface Layout {
   readonly keys: readonly string[];
   /** The definition of the record, which its first values follow. */
   readonly definition: Uint8Array;
-  /** The last message with its definition, where that begins there, and its id. */
+  /** The last message with its definition, and its id there. */
   message: number;
-  start: number;
   id: number;
   /** The layouts of the records in its fields. */
   readonly inner: Layouts;
@@ -35,9 +34,10 @@ export abstract class PlainWriter extends ScalarWriter {
   /** No message of this size can have too many items, so they need not be counted. */
   readonly #maxBytes: number;
   #layouts: Layout[] = [];
-  readonly #usual: Layouts = [];
+  #usual: Layouts = [];
   #message = 1;
-  /** Records that the message defines. */
+  /** The first `#records` of these are the records that the message defines, in the order of their ids. */
+  readonly #defined: Layout[] = [];
   #records = 0;
   /** Whether each record of the message had the keys of the last one at its position. The next one is then written without a look ahead. */
   #isUniform = true;
@@ -55,7 +55,13 @@ export abstract class PlainWriter extends ScalarWriter {
     this.#records = 0;
     this.#isUniform = true;
     // Values with ever new keys would otherwise find no room for theirs.
-    if (this.#layouts.length === MAX_RECORDS) this.#layouts = [];
+    if (this.#layouts.length === MAX_RECORDS) this.#forget();
+  }
+
+  /** Both at once: otherwise a forgotten layout is still found at its position, and keeps all that were inside it in memory. */
+  #forget(): void {
+    this.#layouts = [];
+    this.#usual = [];
   }
 
   /** Adds a value unless the message would then exceed `most` bytes. False: nothing was added. */
@@ -72,9 +78,8 @@ export abstract class PlainWriter extends ScalarWriter {
     const records = this.#records;
     if (this.#value(value, 0, this.#usual, 0)) return true;
     this.at = at;
-    if (this.#records === records) return false;
-    this.#records = records;
-    for (const layout of this.#layouts) if (layout.message === this.#message && layout.start >= at) layout.message = 0;
+    // Their definitions were among the bytes that are taken back.
+    while (this.#records > records) this.#defined[--this.#records]!.message = 0;
     return false;
   }
 
@@ -134,8 +139,8 @@ export abstract class PlainWriter extends ScalarWriter {
     const { at } = this;
     if (this.#records === MAX_RECORDS || !this.copy(layout.definition)) return false;
     layout.message = this.#message;
-    layout.start = at;
-    layout.id = this.bytes[at + 2] = firstRecord + this.#records++;
+    layout.id = this.bytes[at + 2] = firstRecord + this.#records;
+    this.#defined[this.#records++] = layout;
     return true;
   }
 
@@ -144,7 +149,7 @@ export abstract class PlainWriter extends ScalarWriter {
     if (known !== undefined) return known;
     if (this.#layouts.length === MAX_RECORDS || keys.length > MAX_FIELDS) return undefined;
     if (keys.some((key) => key === RESERVED || unfitKey(key, this.#limits.keyBytes) !== undefined)) return undefined;
-    const layout = { keys, definition: definitionOf(keys), message: 0, start: 0, id: 0, inner: [] };
+    const layout = { keys, definition: definitionOf(keys), message: 0, id: 0, inner: [] };
     this.#layouts.push(layout);
     return layout;
   }

@@ -4,6 +4,7 @@ import { valueLimits } from './limits.ts';
 import { anyValue } from './testing/arbitraries.ts';
 import { ValueCodec } from './value-codec.ts';
 import { ValueWriter } from './value-writer.ts';
+import { MAX_RECORDS } from './wire.ts';
 
 const codec = new ValueCodec();
 const throughSnapshot = (value: unknown): Buffer => codec.packSnapshot(codec.snapshot(value));
@@ -25,6 +26,15 @@ describe('A value writer', () => {
     });
     fc.assert(property, { numRuns: 5_000 });
     expect(seen.packed).toBeGreaterThan(seen.left);
+  });
+
+  it('defines every record that a value uses, also after more shapes than it remembers', () => {
+    const writer = new ValueWriter(valueLimits);
+    for (let n = 0; n < 10 * MAX_RECORDS; n++) {
+      const value = { changes: [{ [`field${n}`]: 'new' }, { savedBy: 'Ann' }] };
+      const packed = writer.pack(value) ?? throughSnapshot(value);
+      expect(packed.toString('hex')).toBe(throughSnapshot(value).toString('hex'));
+    }
   });
 
   it('leaves a value to the codec if its getter throws, or packs another one meanwhile', () => {
