@@ -11,11 +11,13 @@ import {
   systemEntropy,
 } from '@muster/rexi';
 import { PageAnswers } from './http/answers.ts';
-import type { Ask, Reply, Visitor } from './http/exchange.ts';
+import type { Ask, Reply } from './http/exchange.ts';
 import { text } from './http/exchange.ts';
 import { Router } from './http/router.ts';
+import { foreignHost, hostnameOf, isOwnHost } from './http/same-origin.ts';
 import { askOfFetch, responseOf } from './http/serve-fetch.ts';
-import { askOf, send } from './http/serve-node.ts';
+import { askOf, send, sendFailure } from './http/serve-node.ts';
+import { visitorOf } from './login/visitor.ts';
 import type { DashboardOptions } from './options.ts';
 import { Requests } from './service/requests.ts';
 import { Watcher } from './watch/watcher.ts';
@@ -41,11 +43,19 @@ const aWebPage: Rule = {
   is: 'an http or https URL without a user',
 };
 
+const aListOfHosts: Rule = {
+  holds: (value) =>
+    Array.isArray(value) &&
+    [...(value as unknown[])].every((one) => typeof one === 'string' && hostnameOf(one) !== undefined),
+  is: "a list of names, such as ['ops.example.com']",
+};
+
 const rules: Rules<DashboardOptions> = {
   observer: anObject,
   operator: anObject,
   cluster: anything,
   may: aFunction,
+  hosts: aListOfHosts,
   format: aFunction,
   always: aSwitch,
   publicUrl: aUrl,
@@ -58,22 +68,19 @@ const rules: Rules<DashboardOptions> = {
  * @throws ClusterError `bad_options`
  */
 export function dashboard(options: DashboardOptions): Dashboard {
+  return openDashboard(options, undefined);
+}
+
+/** `warning` stands above every view of the page. */
+export function openDashboard(options: DashboardOptions, warning: string | undefined): Dashboard {
   checkOptions(options, rules, { of: 'dashboard' });
-  const {
-    observer: source,
-    operator,
-    cluster,
-    may,
-    format = (message) => message,
-    always = false,
-    publicUrl,
-    grafana,
-  } = options;
+  const { observer: source, operator, cluster, may, hosts, always = false, publicUrl, grafana } = options;
   if (source === undefined)
     throw new ClusterError('bad_options', 'observer is missing: pass operate({ nodes, roleKey }).');
   if (operator !== undefined && may === undefined)
     throw new ClusterError('bad_options', 'operator needs may, which says who may act: otherwise everybody could.');
   const { clock = systemClock } = options.seams ?? {};
+  const format = safeFormat(options.format);
   const now = (): number => clock.now();
   const requests = new Requests(cluster, now);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
@@ -84,23 +91,36 @@ export function dashboard(options: DashboardOptions): Dashboard {
     isInService: cluster !== undefined,
     // Paths are added to it.
     grafana: grafana?.replace(/\/*$/, '/'),
+    warning,
   };
   const router = new Router({ watcher, answers, operator, publicUrl, clock, about });
   const over = new AbortController();
 
   const answer = async (ask: Ask, request: IncomingMessage | Request): Promise<Reply> => {
-    // A service seldom waits for a page, so that a rejection would end it.
-    const visitor = await visitorOf(may, request).catch(() => undefined);
+    if (hosts !== undefined && !isOwnHost(ask.header('host'), hosts, publicUrl))
+      return foreignHost(ask.header('host'), 'the option hosts');
+    const visitor = await visitorOf(may, request);
     if (visitor === undefined) return text(404, 'There is no such page.');
     if (over.signal.aborted) return text(503, 'The dashboard was closed.');
-    return router.answer({ ...ask, signal: AbortSignal.any([ask.signal, over.signal]) }, visitor);
+    const mayStay = may && (async (): Promise<boolean> => (await visitorOf(may, request))?.role === visitor.role);
+    return router.answer({ ...ask, signal: AbortSignal.any([ask.signal, over.signal]) }, visitor, mayStay);
   };
+  // A service seldom waits for a page, so that a rejection would end it.
   return {
-    node: async (request, response) => {
-      const reply = await answer(askOf(request, response), request);
-      await send(response, reply, request.method === 'HEAD');
+    async node(request, response) {
+      try {
+        await send(response, await answer(askOf(request, response), request), request.method === 'HEAD');
+      } catch {
+        sendFailure(response);
+      }
     },
-    fetch: async (request) => responseOf(await answer(askOfFetch(request), request)),
+    async fetch(request) {
+      try {
+        return responseOf(await answer(askOfFetch(request), request));
+      } catch {
+        return responseOf(text(500, 'The dashboard cannot answer this request.'));
+      }
+    },
     // oxlint-disable-next-line require-await -- it ends as everything that is closed does
     async close() {
       over.abort();
@@ -109,11 +129,13 @@ export function dashboard(options: DashboardOptions): Dashboard {
   };
 }
 
-async function visitorOf(
-  may: DashboardOptions['may'],
-  request: IncomingMessage | Request,
-): Promise<Visitor | undefined> {
-  if (may === undefined) return { role: 'observer' };
-  const allowed = await may(request);
-  return typeof allowed === 'string' ? { role: allowed } : allowed;
+/** The watcher calls `format` outside any request. If it throws, the message stays hidden, since it may hold personal data. */
+function safeFormat(format: DashboardOptions['format']): (message: string) => string {
+  return (message) => {
+    try {
+      return format === undefined ? message : format(message);
+    } catch {
+      return 'This message is hidden: the option format has thrown an error.';
+    }
+  };
 }

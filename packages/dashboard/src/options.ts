@@ -13,6 +13,8 @@ export interface Person {
   readonly name?: string;
 }
 
+type Admission = Role | Person | false | null | undefined;
+
 export interface DashboardOptions {
   /** Looks at the nodes: `operate({ nodes, roleKey })` with the key of an observer. */
   readonly observer: Source;
@@ -21,9 +23,12 @@ export interface DashboardOptions {
   /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach. Default: none. */
   readonly cluster?: ServiceCluster;
   /**
-   * The role of who asks, by your own login. Undefined: nobody, who gets a 404. Default: everybody who reaches the page may look.
+   * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.
+   * Default: everybody who reaches the page may look.
    */
-  readonly may?: (request: IncomingMessage | Request) => Role | Person | undefined | Promise<Role | Person | undefined>;
+  readonly may?: (request: IncomingMessage | Request) => Admission | Promise<Admission>;
+  /** The names by which browsers may ask for the page, beside those of loopback and `publicUrl`. Others get a 421. Default: any name. */
+  readonly hosts?: readonly string[];
   /** What is shown of the message of a failure, which may hold personal data. Default: all of it. */
   readonly format?: (message: string) => string;
   /** Asks nodes every 10 s while nobody looks, so that the last hour has no gaps. Default: nodes are asked only while somebody looks. */

@@ -4,21 +4,22 @@ import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { ClusterError, systemClock } from '@muster/rexi';
-import { dashboard } from './dashboard.ts';
-import { text } from './http/exchange.ts';
-import { isOwnHost } from './http/same-origin.ts';
-import { send } from './http/serve-node.ts';
+import { openDashboard } from './dashboard.ts';
+import { foreignHost, isOwnHost } from './http/same-origin.ts';
+import { send, sendFailure } from './http/serve-node.ts';
 import { Gate } from './login/gate.ts';
 import { Logins } from './login/logins.ts';
 import type { DashboardOptions } from './options.ts';
 
-export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster'> {
+export interface ServeOptions extends Omit<DashboardOptions, 'may' | 'cluster' | 'hosts'> {
   /** Host and port. Port 0 selects a free one. Default `127.0.0.1:7190`. */
   readonly listen?: string;
   /** Other names than those of loopback by which browsers may ask for the page. Default: none. */
   readonly hosts?: readonly string[];
   /** People who may log in, a line each, as `muster dashboard login` prints them. Required beyond loopback. */
   readonly logins?: string;
+  /** The proxy at `publicUrl` lets only operators through, so that a page without `logins` needs no warning. Default: false. */
+  readonly proxyChecksLogins?: boolean;
   /** Certificate and key for HTTPS, as PEM. */
   readonly tls?: { readonly cert: string; readonly key: string };
 }
@@ -36,28 +37,28 @@ export interface DashboardServer extends AsyncDisposable {
  * @throws ClusterError `bad_options`
  */
 export async function serveDashboard(options: ServeOptions): Promise<DashboardServer> {
-  const { listen = '127.0.0.1:7190', hosts = [], logins, tls, ...rest } = options;
+  const { listen = '127.0.0.1:7190', hosts = [], logins, proxyChecksLogins, tls, ...rest } = options;
   const { clock = systemClock } = options.seams ?? {};
   const { host, port } = addressOf(listen);
   const isSecure = tls !== undefined || (rest.publicUrl?.startsWith('https:') ?? false);
   checkExposure(host, logins, isSecure);
   const gate = logins === undefined ? undefined : new Gate(new Logins(logins), clock, isSecure);
   const ownRole = rest.operator === undefined ? 'observer' : 'operator';
-  const page = dashboard({
-    ...rest,
-    may: (request) => (gate === undefined ? ownRole : gate.who(request as IncomingMessage)),
-  });
-  const names = [host, ...hosts, ...(rest.publicUrl === undefined ? [] : [new URL(rest.publicUrl).hostname])];
+  const isOpen = rest.operator !== undefined && gate === undefined && proxyChecksLogins !== true;
+  const warning = isOpen && rest.publicUrl !== undefined ? openToAll(rest.publicUrl) : undefined;
+  const page = openDashboard(
+    { ...rest, may: (request) => (gate === undefined ? ownRole : gate.who(request as IncomingMessage)) },
+    warning,
+  );
+  // oxlint-disable-next-line no-restricted-globals -- this server is the shell
+  if (warning !== undefined) process.emitWarning(warning, 'MusterDashboardWarning');
   const answer: RequestListener = async (request, response) => {
     try {
-      if (!isOwnHost(request.headers.host, names)) {
-        const sentence = `This page does not belong to ${request.headers.host ?? 'a browser without a host'}; name it with --host.`;
-        return await send(response, text(421, sentence));
-      }
+      if (!isOwnHost(request.headers.host, [host, ...hosts], rest.publicUrl))
+        return await send(response, foreignHost(request.headers.host, '--host'));
       if (gate === undefined || !(await gate.answer(request, response))) await page.node(request, response);
     } catch {
-      if (!response.headersSent) response.writeHead(500);
-      response.end();
+      sendFailure(response);
     }
   };
   const server = tls === undefined ? createServer(answer) : createSecureServer(tls, answer);
@@ -70,6 +71,10 @@ export async function serveDashboard(options: ServeOptions): Promise<DashboardSe
   };
   const shown = host.includes(':') ? `[${host}]` : host;
   return { url: `${tls === undefined ? 'http' : 'https'}://${shown}:${bound}/`, close, [Symbol.asyncDispose]: close };
+}
+
+function openToAll(publicUrl: string): string {
+  return `This dashboard has no login: everybody who reaches ${publicUrl} can kill jobs and drain nodes. Add logins (--login). If the proxy checks them, say so with proxyChecksLogins (--proxy-checks-logins).`;
 }
 
 async function listening(server: Server, host: string, port: number): Promise<void> {

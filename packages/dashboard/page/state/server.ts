@@ -57,6 +57,7 @@ export function connect(): void {
     // Browsers give up after an answer that is no stream, as from a proxy whose server is gone.
     if (source?.readyState === EventSource.CLOSED) setTimeout(connect, 2_000);
   });
+  source.addEventListener('again', connect);
   hear<Hello>('hello', (value) => {
     // Another server has another clock.
     if (value.server !== hello.value?.server) offset = value.now - performance.now();

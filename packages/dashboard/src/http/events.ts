@@ -7,6 +7,13 @@ import type { Hello, Look } from '../wire/events.ts';
 const tickMs = 250;
 /** Time between two looks, in ms. */
 const lookMs = 1_000;
+/** Time between two questions whether the visitor is still logged in, in ms. */
+const loginMs = 2_000;
+/**
+ * How long one stream serves a visitor with a login, in ms. A service's middleware may have looked the login up once for the request,
+ * and then only a new request shows that it is over.
+ */
+const streamMs = 60_000;
 
 export interface EventsOptions {
   readonly watcher: Watcher;
@@ -14,18 +21,27 @@ export interface EventsOptions {
   readonly hello: Hello;
   /** Aborted when the browser has gone. */
   readonly signal: AbortSignal;
+  /** Whether the visitor still has the same role. Undefined: the page has no login. */
+  readonly mayStay: (() => Promise<boolean>) | undefined;
 }
 
 /**
- * What a page hears, as server-sent events: `hello`, then `look` each second and `bars` when something has happened. A slow browser
+ * What a page hears, as server-sent events: `hello`, then `look` each second and `bars` when something has happened. After `again` it connects anew. A slow browser
  * asks for the next chunk later and gets what is newest then, so nothing accumulates for it.
  */
-export async function* eventsOf({ watcher, clock, hello, signal }: EventsOptions): AsyncGenerator<string> {
+export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: EventsOptions): AsyncGenerator<string> {
   const leave = watcher.join();
   try {
     yield event('hello', hello);
     let [place, looked] = [beginning, -Infinity];
+    const begun = clock.now();
+    let checked = begun;
     while (!signal.aborted) {
+      if (mayStay !== undefined && clock.now() - checked >= loginMs) {
+        if (clock.now() - begun >= streamMs) return yield event('again', {});
+        if (!(await unlessAborted(mayStay(), signal))) return;
+        checked = clock.now();
+      }
       const now = clock.now();
       const { bars, next } = watcher.tasks.after(place, now);
       place = next;
@@ -57,6 +73,15 @@ function textOf(look: Look): string {
 
 function event(name: string, value: unknown): string {
   return `event: ${name}\ndata: ${JSON.stringify(value)}\n\n`;
+}
+
+/** False at the abort: a login that never answers must not keep the watcher going. */
+function unlessAborted(answer: Promise<boolean>, signal: AbortSignal): Promise<boolean> {
+  return new Promise((resolve) => {
+    const end = (): void => resolve(false);
+    signal.addEventListener('abort', end, { once: true });
+    void answer.then(resolve).finally(() => signal.removeEventListener('abort', end));
+  });
 }
 
 function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {

@@ -5,6 +5,7 @@ import type { Watcher } from '../watch/watcher.ts';
 import type { Hello } from '../wire/events.ts';
 import { act, WrongAction } from './actions.ts';
 import type { PageAnswers } from './answers.ts';
+import type { EventsOptions } from './events.ts';
 import { eventsOf } from './events.ts';
 import type { Ask, Reply, Visitor } from './exchange.ts';
 import { json, reply, text } from './exchange.ts';
@@ -18,7 +19,7 @@ export interface RouterOptions {
   readonly publicUrl: string | undefined;
   readonly clock: Clock;
   /** What each page is told at first. */
-  readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana'>;
+  readonly about: Pick<Hello, 'server' | 'isInService' | 'grafana' | 'warning'>;
 }
 
 /** Answers the requests of a visitor. */
@@ -29,13 +30,13 @@ export class Router {
     this.#options = options;
   }
 
-  async answer(ask: Ask, visitor: Visitor): Promise<Reply> {
+  async answer(ask: Ask, visitor: Visitor, mayStay: EventsOptions['mayStay']): Promise<Reply> {
     const { path, query } = placeOf(ask.url);
     const api = /\/api\/([\w.-]+)$/.exec(path)?.[1];
     if (api === undefined) return this.#file(ask, path);
     if (ask.method === 'POST') return this.#act(ask, api, visitor);
     if (ask.method !== 'GET') return text(405, 'Questions are asked with GET, actions with POST.');
-    if (api === 'events') return this.#events(ask, visitor);
+    if (api === 'events') return this.#events(ask, visitor, mayStay);
     const answer = this.#options.answers.ask(api, query);
     if (answer === undefined) return text(404, `There is no question "${api}".`);
     try {
@@ -57,11 +58,11 @@ export class Router {
     return text(404, 'There is no such page.');
   }
 
-  #events({ signal }: Ask, { role, name }: Visitor): Reply {
+  #events({ signal }: Ask, { role, name }: Visitor, mayStay: EventsOptions['mayStay']): Reply {
     const { watcher, clock, about, operator } = this.#options;
     const now = Math.round(clock.now());
     const hello: Hello = { ...about, now, name, role: operator === undefined ? 'observer' : role };
-    const body = eventsOf({ watcher, clock, hello, signal });
+    const body = eventsOf({ watcher, clock, hello, signal, mayStay });
     return reply(200, 'text/event-stream; charset=utf-8', body, {
       'cache-control': 'no-cache, no-transform',
       // Some proxies collect what they pass on.

@@ -1,4 +1,6 @@
-import type { Ask } from './exchange.ts';
+import { isIPv6 } from 'node:net';
+import type { Ask, Reply } from './exchange.ts';
+import { text } from './exchange.ts';
 
 /**
  * Why a request that changes something is refused. Undefined: it comes from the page itself. Other sites can neither send JSON nor
@@ -27,8 +29,20 @@ const loopback = new Set(['localhost', '127.0.0.1', '[::1]']);
  * Whether the browser has asked for a host that is ours. Another name is one that somebody has pointed at this machine, so that a page
  * of theirs could read this one.
  */
-export function isOwnHost(host: string | undefined, names: readonly string[]): boolean {
-  if (host === undefined || !URL.canParse(`http://${host}`)) return false;
-  const { hostname } = new URL(`http://${host}`);
-  return loopback.has(hostname) || names.some((name) => name.toLowerCase() === hostname);
+export function isOwnHost(host: string | undefined, names: readonly string[], publicUrl: string | undefined): boolean {
+  const hostname = hostnameOf(host ?? '');
+  if (hostname === undefined) return false;
+  if (loopback.has(hostname) || (publicUrl !== undefined && new URL(publicUrl).hostname === hostname)) return true;
+  return names.some((name) => hostnameOf(name) === hostname);
+}
+
+/** A host as browsers write it, without its port. Undefined: it is none. */
+export function hostnameOf(host: string): string | undefined {
+  const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
+  return /[/@?#\\]/.test(host) || !URL.canParse(url) ? undefined : new URL(url).hostname;
+}
+
+/** `option`: where the owner of the page can allow the host. */
+export function foreignHost(host: string | undefined, option: string): Reply {
+  return text(421, `This page does not belong to ${host ?? 'a browser without a host'}; name it with ${option}.`);
 }

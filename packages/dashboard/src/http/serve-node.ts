@@ -12,10 +12,14 @@ export function askOf(
 ): Ask {
   const gone = new AbortController();
   response.once('close', () => gone.abort());
+  // The browser may have left while the service checked its login.
+  if (response.destroyed) gone.abort();
   return {
     method: request.method ?? 'GET',
     url: request.originalUrl ?? request.url ?? '/',
-    header: (name) => [request.headers[name]].flat()[0],
+    // HTTP/2 has the host in a header of its own.
+    header: (name) =>
+      [request.headers[name] ?? (name === 'host' ? request.headers[':authority'] : undefined)].flat()[0],
     body: () => bodyOf(request),
     signal: gone.signal,
   };
@@ -33,6 +37,12 @@ async function bodyOf(request: IncomingMessage & { readonly body?: unknown }): P
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString();
+}
+
+/** Ends a response after an error, whatever was sent before. */
+export function sendFailure(response: ServerResponse): void {
+  if (!response.headersSent) response.writeHead(500);
+  if (!response.writableEnded) response.end();
 }
 
 /** Sends a reply. Resolves when all of it was handed over, or the browser has gone. */

@@ -13,6 +13,7 @@ const options = {
   listen: 'text',
   host: 'text',
   'public-url': 'text',
+  'proxy-checks-logins': 'switch',
   grafana: 'text',
   login: 'text',
   cert: 'text',
@@ -34,6 +35,7 @@ nothing, unless --operator-key is given. On loopback, everybody on this machine 
   --login FILE         who may log in, a line each; required beyond loopback
   --cert FILE          certificate for HTTPS, with --key FILE
   --public-url URL     address of the page behind a proxy
+  --proxy-checks-logins  that proxy lets only operators through: no warning that --login is missing
   --grafana URL        address of a Grafana with the dashboard of monitoring/grafana.json, to which charts link
   --host A,B           other names by which browsers ask for the page
   --always             ask the nodes every 10 s while nobody looks, so that the last hour has no gaps
@@ -64,6 +66,7 @@ async function serve(args: Arguments, terminal: Terminal): Promise<number> {
       ...(logins !== undefined && { logins }),
       ...(tls && { tls }),
       hosts: args.text('host')?.split(',') ?? [],
+      proxyChecksLogins: args.is('proxy-checks-logins'),
       always: args.is('always'),
     });
     terminal.out(`The dashboard is at ${publicUrl ?? server.url}\n`);
