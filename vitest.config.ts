@@ -5,82 +5,6 @@ import { BaseSequencer } from 'vitest/node';
 
 const source = ['@muster/source', 'module', 'node', 'default'];
 
-/** Builds, and takes the packages from who runs beside it: those alone do not need them that read the sources. */
-const building = [pathOf('start')];
-
-/**
- * End-to-end tests that measure nothing, or seconds beside which a busy machine is nothing: whatever runs beside them, they see
- * the same.
- */
-const unmeasured = [
-  'actors',
-  'call-options',
-  'command',
-  'dashboard',
-  'dashboard-looks',
-  'dashboard-memory',
-  'coordinator-stopped',
-  'data-dir',
-  'demo',
-  'deployed',
-  'descriptors',
-  'dev',
-  'dial-service',
-  'differ',
-  'docs',
-  'durable-partition',
-  'engine',
-  'examples',
-  'executor',
-  'executor-reaper',
-  'hostile',
-  'hover',
-  'http',
-  'tree-killer',
-  'imprint',
-  'inline',
-  'install',
-  'lanes',
-  'lazy',
-  'local',
-  'logs',
-  'members',
-  'monitoring',
-  'nested',
-  'object-server',
-  'operate',
-  'owners',
-  'polling',
-  'released-data',
-  'reload',
-  'replaced-build',
-  'reused-memory',
-  'stores',
-  'streams',
-  'tls',
-  'upgrade',
-  'waiting',
-].map(pathOf);
-
-/** They take a minute or more each, and run with `npm run test:long`. */
-export const long = [
-  'batch',
-  'chaos-command',
-  'durable',
-  'git-url',
-  'kubernetes',
-  'models',
-  'resets',
-  'simulation',
-].map(pathOf);
-
-/** They have tests of which `npm test` runs only some. `npm run test:long` runs all: see `harness/long.ts`. */
-export const inParts = ['demo', 'docs'].map(pathOf);
-
-function pathOf(name: string): string {
-  return `test/e2e/${name}.e2e.ts`;
-}
-
 /** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
   // Only for what hangs: tests wait for each step with a deadline of its own.
@@ -88,6 +12,8 @@ export const endToEnd = {
   hookTimeout: 120_000,
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
 };
+
+const folder = (name: string) => ({ ...endToEnd, name, include: [`test/${name}/*.e2e.ts`] });
 
 /** Waits for 40 s, beside which everything else can run. */
 const longest = /coordinator-stopped/;
@@ -121,31 +47,11 @@ export default defineConfig({
           sequence: { groupOrder: 0 },
         },
       },
-      {
-        // Beside the unit tests.
-        test: {
-          ...endToEnd,
-          name: 'e2e-building',
-          include: building,
-          maxWorkers: processors,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        // They wait more than they work, so three at a time.
-        test: { ...endToEnd, name: 'e2e-together', include: unmeasured, maxWorkers: 3, sequence: { groupOrder: 1 } },
-      },
-      {
-        // One at a time, and alone: bounds are measured, and the simulation takes all processors.
-        test: {
-          ...endToEnd,
-          name: 'e2e',
-          include: ['test/e2e/**/*.e2e.ts'],
-          exclude: [...building, ...unmeasured, ...long],
-          fileParallelism: false,
-          sequence: { groupOrder: 2 },
-        },
-      },
+      // They wait more than they work, so three at a time.
+      ...['behaviour', 'faults', 'packaging', 'browser'].map((name) => ({
+        test: { ...folder(name), maxWorkers: 3, sequence: { groupOrder: 1 } },
+      })),
+      { test: { ...folder('timing'), fileParallelism: false, sequence: { groupOrder: 2 } } },
     ],
   },
 });

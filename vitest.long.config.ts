@@ -1,11 +1,11 @@
 import { defineConfig } from 'vitest/config';
-import { endToEnd, inParts, long } from './vitest.config.ts';
+import { endToEnd } from './vitest.config.ts';
 
 /** What `npm run test:long` runs: tests that take minutes each, one at a time. */
 export default defineConfig({
   test: {
     ...endToEnd,
-    include: ['test/long/**/*.long.ts', ...long, ...inParts],
+    include: ['test/long/*.long.ts', 'test/*/{demo,docs}.e2e.ts'],
     env: { TEST_LONG: '1' },
     testTimeout: 3_600_000,
     fileParallelism: false,

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, expect, it } from 'vitest';
-import { Lab } from '../e2e/harness/lab.ts';
-import { root } from '../e2e/harness/pages.ts';
+import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/pages.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());

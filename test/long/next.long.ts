@@ -3,12 +3,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Child } from '../e2e/harness/child.ts';
-import { Lab } from '../e2e/harness/lab.ts';
-import { processesWith } from '../e2e/harness/machine.ts';
-import { root } from '../e2e/harness/pages.ts';
-import { freePort } from '../e2e/harness/ports.ts';
-import { until, within } from '../e2e/harness/wait.ts';
+import { Child } from '../harness/child.ts';
+import { Lab } from '../harness/lab.ts';
+import { processesWith } from '../harness/machine.ts';
+import { root } from '../harness/pages.ts';
+import { freePort } from '../harness/ports.ts';
+import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab();
 const project = join(lab.dir, 'project');

@@ -1,12 +1,12 @@
 import { format, resolveConfig } from 'prettier';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { tell } from '../e2e/harness/evidence.ts';
-import { Lab } from '../e2e/harness/lab.ts';
-import { ownBuild, released, releasedBuild, unbuildable } from '../e2e/harness/released-build.ts';
-import { Rolling } from '../e2e/harness/rolling.ts';
-import { Service } from '../e2e/harness/service.ts';
-import { until } from '../e2e/harness/wait.ts';
+import { tell } from '../harness/evidence.ts';
+import { Lab } from '../harness/lab.ts';
+import { ownBuild, released, releasedBuild, unbuildable } from '../harness/released-build.ts';
+import { Rolling } from '../harness/rolling.ts';
+import { Service } from '../harness/service.ts';
+import { until } from '../harness/wait.ts';
 
 /** Milliseconds after which no job of a killed service runs at a node that lives. */
 const bound = 6_000;

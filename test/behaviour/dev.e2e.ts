@@ -1,0 +1,204 @@
+import { spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { Child } from '../harness/child.ts';
+import { Lab } from '../harness/lab.ts';
+import { processesWith } from '../harness/machine.ts';
+import { root } from '../harness/pages.ts';
+import { freePort } from '../harness/ports.ts';
+import { failureOf, until } from '../harness/wait.ts';
+
+const lab = new Lab();
+const started: Child[] = [];
+afterAll(async () => {
+  // Those of failed tests.
+  for (const child of started) child.signal('SIGINT');
+  await Promise.all(started.map(({ ended }) => ended));
+  await lab.close();
+});
+const muster = join(root, 'packages/muster/dist/bin/muster.js');
+
+/** A project with a jobs module, and `muster dev` in its directory. */
+class Project {
+  readonly #dir: string;
+  #dev: Child | undefined;
+  #read = { output: 0, errors: 0 };
+
+  constructor(name: string, files: Readonly<Record<string, string>>) {
+    this.#dir = join(lab.dir, name);
+    mkdirSync(this.#dir);
+    for (const [file, text] of Object.entries(files)) this.save(file, text);
+  }
+
+  get dir(): string {
+    return this.#dir;
+  }
+
+  get dev(): Child {
+    if (this.#dev === undefined) throw new Error('It was not started.');
+    return this.#dev;
+  }
+
+  save(file: string, text: string): void {
+    writeFileSync(join(this.#dir, file), text);
+  }
+
+  start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
+    const options = { cwd: this.#dir, env: { ...lab.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] as const };
+    this.#dev = new Child(spawn(process.execPath, [muster, 'dev', ...args], { ...options, stdio: [...options.stdio] }));
+    started.push(this.#dev);
+    return this.#dev;
+  }
+
+  /** Waits until it has printed something, and forgets what came before that. */
+  async says(text: string): Promise<void> {
+    const { dev } = this;
+    const rest = (): string => dev.output.slice(this.#read.output) + dev.errors.slice(this.#read.errors);
+    await until(`it says "${text}"`, () => rest().includes(text) || dev.ending !== undefined, 30_000);
+    if (!rest().includes(text)) throw new Error(`muster dev has ended, and said: ${rest()}`);
+    this.#read = { output: dev.output.length, errors: dev.errors.length };
+  }
+
+  /** The addresses and the secret that it tells to use. */
+  get told(): { readonly nodes: string[]; readonly secret: string } {
+    const [, nodes = '', secret = ''] =
+      /connect\(\{ nodes: \[(.*)\], secret: readFileSync\('(.*)', 'utf8'\)/.exec(this.dev.output) ?? [];
+    return {
+      nodes: nodes.split(', ').map((address) => address.slice(1, -1)),
+      secret: readFileSync(join(this.#dir, secret), 'utf8'),
+    };
+  }
+}
+
+describe('muster dev', () => {
+  it('loads saved changes, keeps the previous jobs while the module is broken, and leaves nothing behind', async () => {
+    const jobs = (more = ''): string =>
+      `import { number } from './number.mjs';\nexport const version = async () => number;\n${more}`;
+    const project = new Project('saved', { 'jobs.mjs': jobs(), 'number.mjs': 'export const number = 1;' });
+    const dev = project.start(['jobs.mjs', '--port', String(await twoFreePorts())]);
+    await project.says('2 nodes with the jobs of jobs.mjs: version\n');
+    const { nodes, secret } = project.told;
+    const [, page = ''] = /^Dashboard: (\S+)$/m.exec(dev.output) ?? [];
+    expect(await (await fetch(page)).text()).toContain('<title>');
+    const cluster = await lab.cluster(nodes, { secret });
+    const versions = (): Promise<unknown[]> => cluster.scatter('version', undefined, { over: 'nodes' }).toArray();
+    expect(await versions()).toEqual([1, 1]);
+
+    project.save('number.mjs', 'export const number = 2;');
+    await project.says('Loaded again: version\n');
+    expect(await versions()).toEqual([2, 2]);
+
+    project.save('jobs.mjs', jobs('export const = 3;'));
+    await project.says('jobs.mjs cannot be loaded. The nodes keep the previous jobs.');
+    expect(dev.errors).toMatch(/^jobs\.mjs:3\nexport const = 3;\n +\^\n+SyntaxError: Unexpected token '='\n/);
+    expect(await versions()).toEqual([2, 2]);
+
+    project.save('jobs.mjs', jobs("export async function fail() {\n  throw new RangeError('on purpose');\n}"));
+    await project.says('Loaded again: fail, version\n');
+    expect(await failureOf(cluster.call('fail'))).toMatchObject({ code: 'job_failed' });
+    await project.says('on purpose\n    at jobs.mjs:4:9\n');
+    expect(dev.errors).toMatch(/^fail failed on n[12]: on purpose$/m);
+    await cluster.close();
+
+    dev.signal('SIGINT');
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
+    expect(processesWith(lab.mark).map(({ command }) => command)).toEqual([]);
+    expect(readdirSync(lab.temporary)).toEqual([]);
+    expect(readdirSync(join(project.dir, '.muster')).toSorted()).toEqual(['.gitignore', 'secret']);
+  });
+
+  it('waits for a module that cannot be loaded at first, but not at its end for one that is being loaded', async () => {
+    const project = new Project('late', { 'jobs.mjs': "export { add } from './late.mjs';" });
+    const dev = project.start(['jobs.mjs', '--count', '1', '--port', String(await freePort())]);
+    await project.says('jobs.mjs cannot be loaded. The nodes start when it is mended.');
+    expect(dev.errors).toContain('Cannot find module');
+    project.save('late.mjs', 'export const add = async ({ a, b }) => a + b;');
+    await project.says('1 node with the jobs of jobs.mjs: add\n');
+    project.save(
+      'late.mjs',
+      `import { writeFileSync } from 'node:fs';
+      export const add = () => undefined;
+      writeFileSync(new URL('loading', import.meta.url), '');
+      await new Promise(() => setInterval(() => undefined, 1_000));`,
+    );
+    await until('the module is being loaded', () => existsSync(join(project.dir, 'loading')));
+    dev.signal('SIGTERM');
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
+  });
+
+  it('shows type errors of TypeScript, which do not keep jobs from running', async () => {
+    const typed = (value: string): string =>
+      `export async function three(): Promise<number> {\n  return ${value};\n}\n`;
+    const project = new Project('typed', {
+      'jobs.ts': typed("'three'"),
+      'tsconfig.json': '{ "compilerOptions": { "module": "nodenext", "target": "es2022", "types": [] } }',
+      'unrelated.ts': 'export const two: number = "two";',
+      'package.json': '{ "type": "module" }',
+      'hooks.mjs': stripTypes,
+      'strip.mjs': `import { register } from 'node:module'; register('./hooks.mjs', import.meta.url);`,
+    });
+    mkdirSync(join(project.dir, 'node_modules'));
+    symlinkSync(join(root, 'node_modules/typescript-native'), join(project.dir, 'node_modules/typescript'));
+    const env = runsTypeScript ? {} : { NODE_OPTIONS: `--import ${join(project.dir, 'strip.mjs')}` };
+    const dev = project.start(['jobs.ts', '--count', '1', '--port', String(await freePort())], env);
+    await until(
+      'both have been said',
+      () => /TS2322/.test(dev.errors) && dev.output.includes('jobs.ts: three\n'),
+      40_000,
+    );
+    expect(dev.errors).toMatch(/^jobs\.ts:2:3 - error TS2322: Type 'string' is not assignable to type 'number'\.$/m);
+    expect(dev.errors).not.toContain('unrelated');
+    project.save('jobs.ts', typed('3'));
+    await until('there is no error left', () => dev.output.includes('No type errors are left.\n'), 40_000);
+    dev.signal('SIGINT');
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
+  });
+
+  it.each([
+    ['no file', [], 'Name one file'],
+    ['a file that is missing', ['none.mjs'], 'There is no file none.mjs'],
+    ['too many nodes', ['jobs.mjs', '--count', '17'], '--count 17: it must be a whole number from 1 to 16'],
+  ])('ends with code 2 for %s, before it writes anything', async (_what, args, says) => {
+    const project = new Project(`refused-${args.length}`, { 'jobs.mjs': 'export const one = async () => 1;' });
+    const dev = project.start(args);
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(2);
+    expect(dev.errors).toContain(says);
+    expect(existsSync(join(project.dir, '.muster'))).toBe(false);
+  });
+
+  it('ends with code 2 when its port is in use', async () => {
+    const project = new Project('taken', { 'jobs.mjs': 'export const one = async () => 1;' });
+    const { address } = await lab.node('taken');
+    const { port } = new URL(address);
+    const dev = project.start(['jobs.mjs', '--port', port]);
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(2);
+    expect(dev.errors).toContain(`--port ${port}: `);
+  });
+});
+
+/** Node 22.18 and newer run TypeScript. */
+const runsTypeScript = Boolean((process.features as { readonly typescript?: unknown }).typescript);
+
+/** A loader as users of older versions have one. It knows only the types of this test. */
+const stripTypes = `
+import { readFileSync } from 'node:fs';
+export function load(url, context, next) {
+  if (!url.endsWith('.ts')) return next(url, context);
+  const source = readFileSync(new URL(url), 'utf8').replaceAll(': Promise<number>', '');
+  return { format: 'module', source, shortCircuit: true };
+}`;
+
+/** The first of two ports in a row that are free. */
+async function twoFreePorts(): Promise<number> {
+  for (;;) {
+    const port = await freePort();
+    const isFree = await new Promise<boolean>((resolve) => {
+      const server = createServer();
+      server.once('error', () => resolve(false));
+      server.listen(port + 1, '127.0.0.1', () => server.close(() => resolve(true)));
+    });
+    if (isFree) return port;
+  }
+}

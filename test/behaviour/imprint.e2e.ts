@@ -1,0 +1,217 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { afterAll, describe, expect, it } from 'vitest';
+import { root } from '../harness/pages.ts';
+
+const lab = mkdtempSync(join(tmpdir(), 'muster-imprint-'));
+afterAll(() => rmSync(lab, { recursive: true }));
+
+const urlOf = (path: string): string => JSON.stringify(pathToFileURL(path).href);
+const built = (name: string): string => urlOf(join(root, `packages/worker/dist/imprint/${name}.js`));
+
+/** A project whose jobs module has one job, `run`. */
+class Project {
+  readonly #dir = mkdtempSync(join(lab, 'project-'));
+  readonly #jobs: string;
+  readonly #imprint = join(this.#dir, 'imprint');
+
+  constructor(jobs: string, files: Readonly<Record<string, string>>) {
+    this.#jobs = urlOf(this.at(jobs));
+    this.write(files);
+  }
+
+  at(name: string): string {
+    return join(this.#dir, name);
+  }
+
+  write(files: Readonly<Record<string, string>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(this.at(name)), { recursive: true });
+      writeFileSync(this.at(name), text);
+    }
+  }
+
+  remove(...names: string[]): void {
+    for (const name of names) rmSync(this.at(name), { recursive: true });
+  }
+
+  link(name: string, to: string): void {
+    mkdirSync(dirname(this.at(name)), { recursive: true });
+    rmSync(this.at(name), { force: true });
+    symlinkSync(to, this.at(name));
+  }
+
+  /** What the job says in a process that has loaded the module as it is, and has taken its imprint. */
+  first(meanwhile: string = ''): string {
+    return this.#run(`
+      const entry = import.meta.resolve(${this.#jobs});
+      const jobs = await import(entry);
+      ${meanwhile}
+      const { takeImprint } = await import(${built('take')});
+      takeImprint({ dir: ${JSON.stringify(this.#imprint)}, entry, since: performance.timeOrigin });`);
+  }
+
+  /** What it says in one that starts later. */
+  later(): string {
+    return this.#run(`
+      const { loadAsBefore } = await import(${built('load')});
+      const jobs = await loadAsBefore(${this.#jobs}, ${JSON.stringify(this.#imprint)});`);
+  }
+
+  #run(code: string): string {
+    const script = `${code}\nconsole.log(JSON.stringify(await jobs.run()));`;
+    const flags = ['--experimental-import-meta-resolve', '--throw-deprecation', '--input-type=module', '-e'];
+    const { stdout, stderr } = spawnSync(process.execPath, [...flags, script], { encoding: 'utf8' });
+    return stdout.trim() || (/^\w*Error.*$/m.exec(stderr)?.[0] ?? stderr);
+  }
+}
+
+const broken = 'throw new Error("broken on purpose");';
+
+describe('A jobs module that was loaded once is loaded the same', () => {
+  const modules = {
+    'jobs.mjs': `import { one } from './one.mjs';
+      import two from './two.json' with { type: 'json' };
+      export const run = async () => [one, two, (await import('./three.mjs')).three, import.meta.url.endsWith('/jobs.mjs')];`,
+    'one.mjs': 'export const one = 1;',
+    'two.json': '2',
+    'three.mjs': 'export const three = 3;',
+  };
+
+  it('when its files are others', () => {
+    const project = new Project('jobs.mjs', modules);
+    expect([project.first(), project.later()]).toEqual(['[1,2,3,true]', '[1,2,3,true]']);
+    project.write({ 'jobs.mjs': broken, 'one.mjs': '', 'two.json': '{', 'three.mjs': 'export const three = 4;' });
+    expect(project.later()).toBe('[1,2,3,true]');
+  });
+
+  it("when its files were written anew as they were, by Node's own loader", () => {
+    const files = {
+      'jobs.mjs': `import module from 'node:module'; export const run = async () => String(module._resolveFilename);`,
+    };
+    const project = new Project('jobs.mjs', files);
+    const first = project.first();
+    project.write(files);
+    expect(project.later()).toBe(first);
+    project.write({ 'jobs.mjs': broken });
+    expect(project.later()).not.toBe(first);
+  });
+
+  it('when its files are gone', () => {
+    const project = new Project('jobs.mjs', modules);
+    project.first();
+    project.remove(...Object.keys(modules));
+    expect(project.later()).toBe('[1,2,3,true]');
+  });
+
+  it('when it is CommonJS', () => {
+    const files = {
+      'jobs.js': `const [one, two, { three }] = [require('./one'), require('./two.json'), require('./more')];
+        exports.run = async () => [one, two, three, __filename.endsWith('/jobs.js')];`,
+      'one.js': 'module.exports = 1;',
+      'two.json': '2',
+      'more/index.js': 'exports.three = 3;',
+    };
+    const project = new Project('jobs.js', files);
+    expect([project.first(), project.later()]).toEqual(['[1,2,3,true]', '[1,2,3,true]']);
+    project.write({ 'jobs.js': broken, 'one.js': 'module.exports = 4;' });
+    project.remove('two.json', 'more');
+    expect(project.later()).toBe('[1,2,3,true]');
+  });
+
+  it('when it imports names that a CommonJS module only might have set', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import * as all from './one.cjs'; import { one, none } from './one.cjs';
+        export const run = async () => [one, typeof none, all.__esModule];`,
+      'one.cjs': `Object.defineProperty(exports, '__esModule', { value: true }); exports.one = 1; if (!exports.one) exports.none = 0;`,
+    });
+    expect(project.first()).toBe('[1,"undefined",true]');
+    project.remove('one.cjs');
+    expect(project.later()).toBe('[1,"undefined",true]');
+  });
+
+  it('when packages are gone, and when there are others', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import { kind } from 'both'; import old, { name } from 'old'; export const run = async () => [kind, old.kind, name];`,
+      'node_modules/both/package.json': '{ "exports": { "import": "./both.mjs", "require": "./both.cjs" } }',
+      'node_modules/both/both.mjs': 'export const kind = "module";',
+      'node_modules/both/both.cjs': 'exports.kind = "commonjs";',
+      'node_modules/old/package.json': '{ "main": "lib/old" }',
+      'node_modules/old/lib/old.js': 'exports.kind = require("both").kind; exports.name = "old";',
+    });
+    expect(project.first()).toBe('["module","commonjs","old"]');
+    renameSync(project.at('node_modules'), project.at('elsewhere'));
+    expect(project.later()).toBe('["module","commonjs","old"]');
+    project.write({
+      'node_modules/both/package.json': '{ "exports": "./new.mjs" }',
+      'node_modules/both/new.mjs': 'export const none = 0;',
+      'node_modules/old/package.json': '{ "type": "module", "exports": "./lib/old.js" }',
+      'node_modules/old/lib/old.js': 'export default 0;',
+    });
+    expect(project.later()).toBe('["module","commonjs","old"]');
+  });
+
+  it('when a link to a package leads to another version', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `export { run } from '@a/p';`,
+      'store/1/package.json': '{ "type": "module", "exports": "./p.js" }',
+      'store/1/p.js': 'export const run = async () => 1;',
+      'store/2/package.json': '{ "type": "module", "exports": "./p.js" }',
+      'store/2/p.js': 'export const run = async () => 2;',
+    });
+    project.link('node_modules/@a/p', '../../store/1');
+    expect(project.first()).toBe('1');
+    project.link('node_modules/@a/p', '../../store/2');
+    expect(project.later()).toBe('1');
+  });
+
+  it('when a link leads to another release, also when the one from before is gone', () => {
+    const release = (version: number): string => `export const run = async () => ${version};`;
+    const project = new Project('current/jobs.mjs', { '1/jobs.mjs': release(1), '2/jobs.mjs': release(2) });
+    project.link('current', '1');
+    expect(project.first()).toBe('1');
+    project.link('current', '2');
+    expect(project.later()).toBe('1');
+    project.remove('1');
+    expect(project.later()).toBe('1');
+  });
+
+  it.runIf('typescript' in process.features && process.features.typescript)('when it is TypeScript', () => {
+    const project = new Project('jobs.ts', {
+      'package.json': '{ "type": "module" }',
+      'jobs.ts': `import type { One } from './one.ts'; import { one } from './one.ts'; export const run = async (): Promise<One> => one;`,
+      'one.ts': 'export type One = number; export const one: One = 1;',
+    });
+    expect(project.first()).toBe('1');
+    project.write({ 'jobs.ts': broken, 'one.ts': broken });
+    expect(project.later()).toBe('1');
+  });
+});
+
+describe('A jobs module is loaded as it is', () => {
+  it('when it has changed while it was loaded, which is said', () => {
+    const project = new Project('jobs.mjs', { 'jobs.mjs': 'export const run = async () => 1;' });
+    const change = `(await import('node:fs')).writeFileSync(new URL(entry), 'export const run = async () => 2;');`;
+    expect(project.first(change)).toMatch(/jobs\.mjs has changed while it was loaded/);
+    expect(project.later()).toBe('2');
+  });
+
+  it('when it cannot be loaded as it was, and the other way round, in turns', () => {
+    const project = new Project('jobs.mjs', {
+      'jobs.mjs': `import { readFileSync } from 'node:fs'; readFileSync(new URL('data', import.meta.url)); export const run = async () => 1;`,
+      data: '',
+    });
+    expect(project.first()).toBe('1');
+    project.remove('data');
+    project.write({ 'jobs.mjs': broken });
+    expect([project.later(), project.later()]).toEqual([expect.stringMatching(/ENOENT/), 'Error: broken on purpose']);
+    project.write({ data: '' });
+    expect(project.later()).toBe('1');
+    project.remove('data');
+    project.write({ 'jobs.mjs': 'export const run = async () => 2;' });
+    expect([project.later(), project.later(), project.later()]).toEqual([expect.stringMatching(/ENOENT/), '2', '2']);
+  });
+});

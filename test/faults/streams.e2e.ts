@@ -1,0 +1,67 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { openStore } from '@muster/store';
+import { StreamConsumer } from '@muster/stream';
+import { jetStream } from '@muster/stream/nats';
+import { redisStreams } from '@muster/stream/redis';
+import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
+import { lacks, poll, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { RedisConnection } from '../../packages/stream/src/redis/connection.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));
+const camera = fileURLToPath(new URL('../fixtures/objects/camera.mjs', import.meta.url));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+afterEach(() => void vi.useRealTimers());
+
+const brokers = {
+  'redis-server': {
+    start: startRedis,
+    open: (url: string) => redisStreams({ url }),
+    /** Redis has its own clock. */
+    async anHourLater(url: string) {
+      const redis = await RedisConnection.open({ url });
+      const [producer] = await redis.call<Buffer[]>('ZRANGE', 'muster:{frames}:drafts', '0', '-1');
+      await redis.call('ZADD', 'muster:{frames}:drafts', '0', producer ?? '');
+      redis.close();
+    },
+  },
+  'nats-server': {
+    start: startNats,
+    open: (url: string) => jetStream({ servers: [url] }),
+    anHourLater: () => void vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_601_000 }),
+  },
+};
+
+describe('If a producer is killed between storing a value and sending its event, a consumer removes the value, and no other:', () => {
+  it.each(['redis-server', 'nats-server'] as const)('%s', async (program) => {
+    if (lacks(program)) return;
+    const { start, open, anHourLater } = brokers[program];
+    const server = await start();
+    const directory = join(root, program);
+    const config = { name: program, connector: { kind: 'file', name: 'files', directory } };
+    const objects = (): number => readdirSync(directory).length;
+    const child = spawn(process.execPath, [camera, JSON.stringify({ url: server.url, config })], { stdio: 'inherit' });
+    expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
+    expect(objects()).toBe(2);
+
+    const [events, store] = await Promise.all([open(server.url), openStore(config)]);
+    const options = { subscriber: events, topic: 'frames', group: 'viewers', store };
+    const early = await StreamConsumer.open<Buffer>(options);
+    await early.close();
+    expect(objects()).toBe(2); // The producer may be alive.
+
+    await anHourLater(server.url);
+    const consumer = await StreamConsumer.open<Buffer>(options);
+    await poll(() => objects() === 1 || undefined);
+    const event = await consumer.receive();
+    expect(await event?.get()).toEqual(Buffer.alloc(100_000, 1));
+    await event?.acknowledge();
+    await consumer.close();
+    expect(objects()).toBe(0);
+    await Promise.all([events.close(), store.close(), server.stop()]);
+  });
+});

@@ -1,0 +1,104 @@
+import { execFile, execFileSync } from 'node:child_process';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+/** A build whose nodes and services can be started. */
+export interface Build {
+  readonly name: string;
+  /** The file of its `muster-worker`, of its module `muster`, and of a release's jobs as its users install them. */
+  readonly worker: string;
+  readonly muster: string;
+  readonly jobs: (release: string) => string;
+}
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const releases = join(root, 'test/released');
+const cache = join(root, 'node_modules/.cache/muster-released');
+const packages = ['rexi', 'store', 'worker', 'coordinator', 'muster'];
+
+/** The commits that have a folder in test/released, the oldest first. */
+export const released: readonly string[] = readdirSync(releases, { withFileTypes: true })
+  .filter((entry) => entry.isDirectory())
+  .map(({ name }) => name);
+
+/** What is checked out here. */
+export const ownBuild: Build = buildIn(root, 'this build', (release) => join(releases, release, 'jobs.mjs'));
+
+/** Why a released commit cannot be built here; undefined: it can. */
+export function unbuildable(commit: string): string | undefined {
+  if (existsSync(join(cache, commit))) return undefined;
+  try {
+    execFileSync('git', ['cat-file', '-e', `${commit}^{tree}`], { cwd: root, stdio: 'ignore' });
+    return undefined;
+  } catch {
+    return `commit ${commit} is not here: this is no clone with its whole history (git fetch --unshallow gets it)`;
+  }
+}
+
+/** Builds a released commit from the history, with the tools that are installed here. What was built once is kept. */
+export async function releasedBuild(commit: string): Promise<Build> {
+  const folder = join(cache, commit);
+  if (!existsSync(folder)) await build(commit, folder);
+  return buildIn(folder, commit, (release) => {
+    // Beside its own packages, where the jobs find what they import.
+    const file = join(folder, `jobs-${release}.mjs`);
+    copyFileSync(join(releases, release, 'jobs.mjs'), file);
+    return file;
+  });
+}
+
+function buildIn(folder: string, name: string, jobs: Build['jobs']): Build {
+  const dist = join(folder, 'packages/muster/dist');
+  return { name, worker: join(dist, 'bin/muster-worker.js'), muster: join(dist, 'index.js'), jobs };
+}
+
+async function build(commit: string, folder: string): Promise<void> {
+  mkdirSync(cache, { recursive: true });
+  const fresh = mkdtempSync(join(cache, 'new-'));
+  try {
+    const files = execFileSync('git', ['archive', commit, 'packages', 'scripts'], { cwd: root, maxBuffer: 2 ** 28 });
+    execFileSync('tar', ['-x', '-C', fresh], { input: files });
+    linkDependencies(fresh);
+    await Promise.all(packages.map((name) => bundle(join(fresh, 'packages', name))));
+    renameSync(fresh, folder);
+  } catch (error) {
+    rmSync(fresh, { recursive: true, force: true });
+    if (!existsSync(folder)) throw error; // Else somebody else was faster.
+  }
+}
+
+/** Its own packages, and those of others as they are installed here. */
+function linkDependencies(folder: string): void {
+  const [from, to] = [join(root, 'node_modules'), join(folder, 'node_modules')];
+  mkdirSync(join(to, '@muster'), { recursive: true });
+  for (const name of readdirSync(from))
+    if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(join(from, name), join(to, name));
+  symlinkSync('../packages/muster', join(to, 'muster'));
+  for (const name of packages) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
+}
+
+/** Modules without their types: to the bundler, a declaration is the sign that a module belongs to the build. */
+async function bundle(folder: string): Promise<void> {
+  for (const file of readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })) {
+    if (!file.endsWith('.ts') || /\.test(-d)?\.ts$|testing/.test(file)) continue;
+    const declaration = join(folder, 'dist', file.replace(/ts$/, 'd.ts'));
+    mkdirSync(dirname(declaration), { recursive: true });
+    writeFileSync(declaration, '');
+  }
+  const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { scripts: { build: string } };
+  const [, words = ''] = scripts.build.split('&& node ');
+  await promisify(execFile)(process.execPath, words.split(' '), { cwd: folder });
+}

@@ -1,0 +1,27 @@
+import { spawnSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { afterAll, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+
+const lab = new Lab();
+afterAll(() => lab.close());
+
+/** npm installs and builds the last commit of the workspace for this, which takes minutes and a package registry. */
+it('A project that has installed Muster from its Git URL runs the first job of the README', () => {
+  const project = join(lab.dir, 'own');
+  mkdirSync(project);
+  copyPrograms('README.md', project);
+  const run = (command: string, ...args: string[]): string => {
+    const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env: lab.env, encoding: 'utf8' });
+    expect(status, stderr).toBe(0);
+    return stdout;
+  };
+  run('npm', 'install', '--prefer-offline', `git+${pathToFileURL(root).href}`);
+  const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
+  expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);
+  for (const command of ['muster', 'muster-worker'])
+    expect(run(`node_modules/.bin/${command}`, '--help')).toContain(`${command} `);
+});

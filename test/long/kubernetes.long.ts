@@ -1,0 +1,231 @@
+import { Machines } from '@muster/testkit/chaos';
+import { spawn, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { Child } from '../harness/child.ts';
+import { installMuster } from '../harness/installed.ts';
+import { Kubernetes, lacksKubernetes } from '../harness/kubernetes.ts';
+import { Lab } from '../harness/lab.ts';
+import { lacksMachines } from '../harness/machines.ts';
+import { blocksOf, root } from '../harness/pages.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab();
+afterAll(() => lab.close());
+
+/** A project as the guide has it, and a service in it that asks three nodes. */
+const project = join(lab.dir, 'project');
+mkdirSync(project);
+installMuster(project);
+cpSync(join(root, 'deploy'), join(project, 'deploy'), { recursive: true });
+writeFileSync(join(project, 'secret'), lab.secret, { mode: 0o600 });
+writeFileSync(join(project, 'jobs.mjs'), 'export const where = async (_, { node }) => node;');
+writeFileSync(
+  join(project, 'service.mjs'),
+  `import { readFileSync } from 'node:fs';
+  import { connect } from 'muster';
+  const [certificate, ...nodes] = process.argv.slice(2);
+  const tls = { ca: 'certs/ca.pem', cert: \`certs/\${certificate}.pem\`, key: \`certs/\${certificate}.key\` };
+  const secret = readFileSync('secret', 'utf8');
+  const cluster = await connect({ nodes, minNodes: 3, secret, ...(certificate && { tls }) });
+  const names = await cluster.scatter('where', {}, { over: 'nodes' }).toArray();
+  console.log(names.sort().join());
+  await cluster.close();`,
+);
+
+/** What an image of deploy/Dockerfile runs before its arguments. */
+const entrypoint = JSON.parse(
+  /^ENTRYPOINT (.*)$/m.exec(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8'))?.[1] ?? '[]',
+) as string[];
+
+/** A container that runs on a machine of its own. */
+interface Container {
+  readonly name: string;
+  /** The names under which others know it. */
+  readonly hosts: readonly string[];
+  readonly args: readonly string[];
+  /** Directories at the root of the container, and where they are here. */
+  readonly mounts: Readonly<Record<string, string>>;
+}
+
+/** Runs containers as processes, each in a network of its own, and then the service beside the first one. Returns what that prints. */
+async function serve(containers: readonly Container[], ...args: readonly string[]): Promise<string> {
+  // Machines have these addresses, in this order.
+  const hosts = containers.flatMap(({ hosts }, at) => hosts.map((host) => [host, [`10.77.0.${11 + at}`]] as const));
+  const machines = Machines.open(
+    containers.map(({ name }) => name),
+    { hosts: Object.fromEntries(hosts) },
+  );
+  const run = (name: string, words: readonly string[]): Child => {
+    const [program, all] = machines.within(name)(process.execPath, words);
+    return new Child(spawn(program, all, { cwd: project, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }));
+  };
+  const nodes = containers.map(({ name, args, mounts }) => {
+    const place = (_: string, before: string, dir: string): string => before + (mounts[dir] ?? dir);
+    return run(
+      name,
+      [...entrypoint, ...args].map((word) => word.replace(/^([^/]*=|)(\/\w+)/, place)),
+    );
+  });
+  try {
+    for (const node of nodes) {
+      await until('the node is ready', () => / is ready at /.test(node.output) || node.ending !== undefined, 40_000);
+      expect([node.errors, node.ending]).toEqual([expect.not.stringMatching(/muster-worker:| warn /), undefined]);
+    }
+    const service = run(containers[0]?.name ?? '', ['service.mjs', ...args]);
+    await service.gone('the service', 20_000);
+    expect(service.errors).toBe('');
+    return service.output;
+  } finally {
+    for (const node of nodes) node.signal('SIGTERM');
+    await Promise.all(nodes.map((node) => node.gone('the node')));
+    await machines.close();
+  }
+}
+
+/** A directory for a volume, with files. */
+function volume(name: string, files: Readonly<Record<string, Buffer | string>> = {}): string {
+  const dir = join(lab.dir, 'volumes', name);
+  mkdirSync(dir, { recursive: true });
+  for (const [file, content] of Object.entries(files)) writeFileSync(join(dir, file), content, { mode: 0o600 });
+  return dir;
+}
+
+interface Pod {
+  readonly metadata: { readonly name: string; readonly namespace: string };
+  readonly spec: {
+    readonly hostname: string;
+    readonly subdomain: string;
+    readonly volumes: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string; readonly items?: readonly { key: string; path: string }[] };
+      readonly persistentVolumeClaim?: object;
+    }[];
+    readonly containers: readonly {
+      readonly args: readonly string[];
+      readonly env: readonly {
+        readonly name: string;
+        readonly valueFrom: { readonly fieldRef: { fieldPath: string } };
+      }[];
+      readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+    }[];
+  };
+}
+
+describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
+  let kubernetes: Kubernetes;
+  beforeAll(async () => void (kubernetes = await Kubernetes.start(join(lab.dir, 'kubernetes'))), 120_000);
+  afterAll(() => kubernetes.stop());
+
+  const guide = blocksOf('docs/guides/kubernetes.md');
+
+  async function podsIn(namespace: string, count: number): Promise<Pod[]> {
+    await until(`there are ${count} pods`, () => kubernetes.list('pods', namespace).length === count, 20_000);
+    return kubernetes.list<Pod>('pods', namespace);
+  }
+
+  /** What a machine of Kubernetes would run for a pod. */
+  function containerOf({ metadata, spec }: Pod): Container {
+    const { name, namespace } = metadata;
+    const [{ args, env, volumeMounts } = { args: [], env: [], volumeMounts: [] }] = spec.containers;
+    const fields: Readonly<Record<string, string>> = { 'metadata.name': name, 'metadata.namespace': namespace };
+    const variables = new Map(env.map((one) => [one.name, fields[one.valueFrom.fieldRef.fieldPath] ?? '']));
+    const contentOf = (mounted: string): string => {
+      const { secret } = spec.volumes.find((one) => one.name === mounted) ?? {};
+      if (secret === undefined) return volume(`${name}-${mounted}`);
+      const found = kubernetes.run(`kubectl get secret ${secret.secretName} -n ${namespace} -o json`);
+      const { data } = JSON.parse(found.output) as { readonly data: Readonly<Record<string, string>> };
+      const items = secret.items ?? Object.keys(data).map((key) => ({ key, path: key }));
+      const files = items.map(({ key, path }) => [path, Buffer.from(data[key] ?? '', 'base64')] as const);
+      return volume(`${name}-${mounted}`, Object.fromEntries(files));
+    };
+    return {
+      name,
+      hosts: [`${spec.hostname}.${spec.subdomain}.${namespace}.svc.cluster.local`],
+      args: args.map((arg) => arg.replaceAll(/\$\((\w+)\)/g, (_, variable: string) => variables.get(variable) ?? '')),
+      mounts: Object.fromEntries(volumeMounts.map((one) => [one.mountPath, contentOf(one.name)])),
+    };
+  }
+
+  it(`starts nodes that a service reaches over TLS, with the commands of the guide${lacksMachines}`, async () => {
+    for (const { code } of guide.filter(({ language }) => language === 'sh')) {
+      const { status, errors } = kubernetes.run(code.join('\n'), project);
+      // Warnings of the API server included, such as those about pods that the policy forbids.
+      expect([errors, status]).toEqual(['', 0]);
+    }
+    const pods = await podsIn('muster', 3);
+    if (lacksMachines !== '') return;
+    const containers = pods.map(containerOf);
+    const nodes = containers.flatMap(({ hosts }) => hosts.map((host) => `wss://${host}:7101`));
+    expect(await serve(containers, 'coordinator', ...nodes)).toBe('muster-0,muster-1,muster-2\n');
+  });
+
+  it('accepts the service of the guide', () => {
+    const [service] = guide.filter(({ language }) => language === 'yaml');
+    const { status, errors } = kubernetes.run('kubectl apply -f -', project, service?.code.join('\n'));
+    expect([errors, status]).toEqual(['', 0]);
+  });
+
+  it.each([
+    ['no component', [], 3],
+    ['all components', ['tls', 'data', 'autoscaling'], 1],
+  ])('makes pods of the base with %s where only the policy "restricted" is allowed', async (_which, chosen, count) => {
+    const namespace = ['with', ...chosen].join('-');
+    const dir = join(project, 'deploy', namespace);
+    mkdirSync(dir);
+    const components = chosen.map((name) => `../kubernetes/${name}`);
+    writeFileSync(
+      join(dir, 'kustomization.yaml'),
+      JSON.stringify({ namespace, resources: ['../kubernetes/base'], components }),
+    );
+    const { status, errors } = kubernetes.run(
+      `kubectl create namespace ${namespace}
+      kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted
+      kubectl apply -k ${dir}`,
+    );
+    expect([errors, status]).toEqual(['', 0]);
+    const [pod] = await podsIn(namespace, count);
+    const data = pod?.spec.volumes.find(({ name }) => name === 'data');
+    expect(data?.persistentVolumeClaim !== undefined).toBe(chosen.includes('data'));
+  });
+
+  it.each([
+    [
+      'a field that there is not',
+      's/podManagementPolicy/podManagmentPolicy/',
+      'unknown field "spec.podManagmentPolicy"',
+    ],
+    ['a pod that the policy forbids', 's/runAsNonRoot: true/runAsNonRoot: false/', 'would violate PodSecurity'],
+  ])('would be refused with %s', (_what, change, says) => {
+    const { errors } = kubernetes.run(
+      `kubectl kustomize deploy/kubernetes | sed '${change}' | kubectl apply --dry-run=server -f -`,
+      project,
+    );
+    expect(errors).toContain(says);
+  });
+});
+
+const lacksCompose = lacks('docker-compose', 'micromamba install -c conda-forge docker-compose');
+
+it.skipIf(lacksCompose || lacksMachines !== '')(
+  `deploy/compose.yaml starts three nodes that a service reaches by their names${lacksMachines}`,
+  async () => {
+    const words = ['-f', 'deploy/compose.yaml', 'config', '--format', 'json'];
+    const { stdout, stderr } = spawnSync('docker-compose', words, { cwd: project, env: lab.env, encoding: 'utf8' });
+    expect(stderr).toBe('');
+    const { services, secrets } = JSON.parse(stdout) as {
+      readonly services: Readonly<Record<string, { readonly command: readonly string[] }>>;
+      readonly secrets: { readonly muster: { readonly file: string } };
+    };
+    const containers = Object.entries(services).map(([name, { command }]) => {
+      mkdirSync(join(volume(`${name}-run`), 'secrets'));
+      cpSync(secrets.muster.file, join(volume(`${name}-run`), 'secrets/muster'));
+      const mounts = { '/data': volume(`${name}-data`), '/run': volume(`${name}-run`) };
+      return { name, hosts: [name], args: command, mounts };
+    });
+    const nodes = containers.map(({ name }) => `ws://${name}:7101`);
+    expect(await serve(containers, '', ...nodes)).toBe('a,b,c\n');
+  },
+);

@@ -1,0 +1,363 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { copyFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { commands, usage } from '../../packages/muster/dist/commands/main.js';
+import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
+import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { Child } from '../harness/child.ts';
+import { missingTypes } from '../harness/declarations.ts';
+import { Lab, withoutSpares } from '../harness/lab.ts';
+import { isLong } from '../harness/long.ts';
+import type { Block } from '../harness/pages.ts';
+import {
+  blocksOf,
+  brokenLinks,
+  isCode,
+  isNamed,
+  matches,
+  pages,
+  Printed,
+  readPage,
+  root,
+  shownIn,
+} from '../harness/pages.ts';
+import { freePort } from '../harness/ports.ts';
+import { failureOf, until, within } from '../harness/wait.ts';
+
+const lab = new Lab();
+const printed = new Printed(join(lab.dir, 'pages'));
+let said = '';
+// The compiler has half a minute to do on a small machine, also where that has other things to do.
+beforeAll(() => void (said = printed.compile()), 300_000);
+const programs: Child[] = [];
+afterAll(() => {
+  for (const program of programs) program.signal('SIGKILL');
+  return lab.close();
+});
+
+/** Programs that need something from outside, which tests below give them; and modules that nothing in their page loads. */
+const runBelow = [
+  'README.md: service.mjs',
+  'docs/guides/actors.md: counters.mjs',
+  'docs/guides/beyond-one-machine.md: main.mjs',
+  'docs/guides/dashboard.md: service.mjs',
+  'docs/guides/embed-in-a-service.md: service.mjs',
+  'docs/guides/look-into-a-cluster.md: look.mjs',
+  'docs/guides/monitor-a-cluster.md: telemetry.mjs',
+  'docs/guides/nodes-that-dial.md: service.mjs',
+  'docs/guides/nodes-that-join-and-leave.md: main.mjs',
+  'docs/guides/nodes-that-join-and-leave.md: redis-nodes.mjs',
+  'docs/guides/prove-no-orphans.md: orphans.test.ts',
+  'docs/guides/run-in-steps.md: backup.mjs',
+  'docs/guides/run-in-steps.md: resource-jobs.mjs',
+  'docs/guides/streams.md: archive.mjs',
+  'docs/guides/streams.md: camera.mjs',
+  'docs/guides/streams.md: kafka.mjs',
+  'docs/guides/write-a-connector.md: bucket.test.mjs',
+  'docs/guides/write-a-job.md: images.mjs',
+  'docs/guides/write-a-job.md: limited.mjs',
+  'packages/batch/README.md: mine.test.mjs',
+  'packages/log/README.md: mine.test.mjs',
+  'packages/muster/README.md: main.mjs',
+  'packages/stream/README.md: mine.test.mjs',
+  'packages/worker/README.md: node.mjs',
+];
+
+describe('The code in the pages', () => {
+  it('says in its first line which file it is, and is all of that file', () => {
+    const blocks = pages.flatMap(blocksOf).filter(isCode);
+    const nameless = blocks.filter((block) => !isNamed(block));
+    expect(nameless.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
+    const files = blocks.map(({ page, file }) => `${page}: ${file}`);
+    expect(files.filter((file, at) => files.indexOf(file) !== at)).toEqual([]);
+    expect(blocks.length).toBeGreaterThan(20);
+  });
+
+  it('is a program that a test runs, or a module that others load', () => {
+    const shown = new Set(pages.flatMap(shownIn).map(({ page, file }) => `${page}: ${file}`));
+    const blocks = pages.flatMap(blocksOf).filter(isCode);
+    const isLoaded = ({ page, file }: Block): boolean =>
+      blocks.some(
+        (other) =>
+          other.page === page && other.file !== file && other.code.join('\n').includes(file.replace(/ts$/, 'js')),
+      );
+    const unrun = blocks.filter((block) => !shown.has(`${block.page}: ${block.file}`) && !isLoaded(block));
+    expect(unrun.map(({ page, file }) => `${page}: ${file}`).sort()).toEqual(runBelow.toSorted());
+  });
+
+  it("compiles, with the tsconfig.json that they tell to use, against the packages' types", () => {
+    expect(said).toBe('');
+  });
+});
+
+describe('The types of a package', () => {
+  it.each([
+    'rexi',
+    'metrics',
+    'store',
+    'log',
+    'stream',
+    'batch',
+    'worker',
+    'coordinator',
+    'engine',
+    'dashboard',
+    'muster',
+    'testkit',
+  ])('need nothing but what comes with it: %s', (name) => {
+    expect(missingTypes(name)).toEqual([]);
+  });
+});
+
+describe('A program prints what its page says', () => {
+  // The first one of each page, unless there is time for all.
+  const first = pages.flatMap((page) => shownIn(page).slice(0, isLong ? undefined : 1));
+  it.each(first.map((shown) => [`${shown.page}: ${shown.file}`, shown] as const))(
+    '%s',
+    { timeout: 120_000 },
+    async (_name, { page, file, prints }) => {
+      const program = start([printed.path(page, file)], { NODE_OPTIONS: withoutSpares });
+      const { code } = await within(`${file} of ${page} has ended`, 110_000, program.ended);
+      expect(code, program.errors).toBe(0);
+      const lines = `${program.output}${program.errors}`.trimEnd().split('\n');
+      // Lines that are as the page has them look so in the difference, too.
+      expect(lines.map((line, at) => (matches(line, prints[at] ?? '') ? prints[at] : line))).toEqual(prints);
+    },
+  );
+});
+
+describe('The program in', () => {
+  it('README.md prints the sum of two nodes that somebody has started', async () => {
+    const addresses = await nodes('a b', printed.path('README.md', 'jobs.mjs'));
+    expect(await outputOf('README.md', 'service.mjs', ...addresses)).toEqual(['3']);
+    expect(await outputOf('packages/muster/README.md', 'main.mjs', ...addresses)).toEqual(['3']);
+  });
+
+  it('the guide to monitoring exports the metrics of a cluster through OpenTelemetry', async () => {
+    const output = await outputOf('docs/guides/monitor-a-cluster.md', 'telemetry.mjs');
+    expect(output.join('\n')).toMatch(/name: 'muster.requests.ended'/);
+  });
+
+  it('the guide to jobs checks arguments', async () => {
+    const cluster = await lab.cluster(await nodes('images', printed.path('docs/guides/write-a-job.md', 'images.mjs')));
+    expect(await cluster.call('resize', { image: 'cat.png', width: 64 })).toMatchObject({ on: 'images' });
+    const { code, message } = await failureOf(cluster.call('resize', { image: 'cat.png', width: -1 }));
+    expect([code, message]).toEqual(['invalid_args', expect.stringContaining('width')]);
+    await cluster.close();
+  });
+
+  it('the guide to the dashboard shows it among the pages of a service', async () => {
+    const addresses = await nodes('shown', printed.path('README.md', 'jobs.mjs'));
+    const port = await freePort();
+    const service = start([printed.path('docs/guides/dashboard.md', 'service.mjs'), ...addresses], {
+      PORT: String(port),
+    });
+    const url = `http://127.0.0.1:${port}/ops/`;
+    await until('the service listens', () => service.output.includes(url));
+    expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
+    expect(await (await fetch(`${url}api/jobs`)).json()).toMatchObject({ list: [], missing: [] });
+    expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('This is the service.\n');
+  });
+
+  it('a guide that shows only a module shows one that loads', async () => {
+    const modules = [
+      'actors/counters',
+      'write-a-job/limited',
+      'nodes-that-join-and-leave/redis-nodes',
+      'streams/kafka',
+      'run-in-steps/backup',
+      'run-in-steps/resource-jobs',
+    ].map((path) => {
+      const [page = '', file = ''] = path.split('/');
+      return printed.path(`docs/guides/${page}.md`, `${file}.mjs`);
+    });
+    const [main = '', ...others] = modules;
+    const loading = start([...others.flatMap((module) => ['--import', module]), main]);
+    const { code } = await within('the modules are loaded', 20_000, loading.ended);
+    expect([loading.errors, code]).toEqual(['', 0]);
+  });
+
+  it.each(['log', 'stream', 'batch'])(
+    'the README of packages/%s tests an implementation with the suite',
+    async (name) => {
+      const report = start([printed.path(`packages/${name}/README.md`, 'mine.test.mjs')]);
+      expect((await within('the suite has ended', 50_000, report.ended)).code, report.output).toBe(0);
+    },
+  );
+
+  it.skipIf(lacks('redis-server'))('the guide to streams sends frames to a consumer that comes later', async () => {
+    const page = 'docs/guides/streams.md';
+    const broker = await startBroker['redis-server']();
+    try {
+      const url = `redis://127.0.0.1:${broker.port}`;
+      const camera = start([printed.path(page, 'camera.mjs'), url]);
+      expect((await within('the camera has ended', 20_000, camera.ended)).code, camera.errors).toBe(0);
+      expect(await outputOf(page, 'archive.mjs', url)).toEqual(['10 1000000', '20 1000000']);
+    } finally {
+      await broker.stop();
+    }
+  });
+
+  it('the guide to writing a connector has one that passes the suite', async () => {
+    const page = 'docs/guides/write-a-connector.md';
+    const report = start([printed.path(page, 'bucket.test.mjs')]);
+    const { code } = await within('the suite of the guide has ended', 50_000, report.ended);
+    const failures = report.output.split('\n').filter((line) => /not ok|^ *(error|code|actual|expected):/.test(line));
+    expect([code, failures]).toEqual([0, []]);
+    expect(report.output).toContain('bucketConnector is a connector');
+    expect(report.output).toContain('works in a storage engine');
+  });
+
+  it('the guide to services answers, says when it cannot, answers again, and ends by itself on SIGTERM', async () => {
+    const page = 'docs/guides/embed-in-a-service.md';
+    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.mjs') });
+    const port = await freePort();
+    const env = { NODES: node.address, SECRET: lab.secretFile, PORT: String(port) };
+    const service = start([printed.path(page, 'service.mjs')], env);
+    const ask = (): Promise<Response | undefined> =>
+      fetch(`http://127.0.0.1:${port}/cities?q=Ber`).catch(() => undefined);
+    const answer = await until('the service answers', ask);
+    expect((await answer.text()).trim().split('\n')).toEqual([
+      '{"name":"Bergamo"}',
+      '{"name":"Berlin"}',
+      '{"name":"Bern"}',
+    ]);
+    node.signal('SIGKILL');
+    await until('the service says that its node is lost', () => service.errors.includes('is dialling'));
+    // It waits for the node as long as it may, which is less than the 5 s after which a node counts as lost.
+    expect((await ask())?.status).toBe(504);
+    const again = { jobs: printed.path(page, 'jobs.mjs'), args: ['--listen', node.address] };
+    await lab.node('service', again);
+    await until('the service answers again', async () => (await ask())?.ok);
+    service.signal('SIGTERM');
+    expect((await within('the service has ended', 5_000, service.ended)).code).toBe(0);
+  });
+
+  it('the guide to operators tells what runs, and what it cannot reach', async () => {
+    const [address = ''] = await nodes('looked', printed.path('README.md', 'jobs.mjs'));
+    using held = await holdPort();
+    const gone = `ws://127.0.0.1:${held.port}`;
+    expect(await outputOf('docs/guides/look-into-a-cluster.md', 'look.mjs', address, gone)).toEqual([
+      'looked 0 jobs, and 0 more',
+      `${gone} unreachable`,
+    ]);
+  });
+
+  it('the guide to nodes that join and leave reads them from a file', async () => {
+    const [address = ''] = await nodes('listed', printed.path('README.md', 'jobs.mjs'));
+    writeFileSync(join(lab.dir, 'nodes.txt'), `${address} # a comment\n`);
+    expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.mjs')).toEqual(["[ 'listed' ]"]);
+  });
+
+  it('the guide to nodes that dial has a service that such a node reaches', async () => {
+    const port = await freePort();
+    const jobs = printed.path('README.md', 'jobs.mjs');
+    await lab.node('edge-1', { jobs, args: ['--spares', '0', '--dial', `127.0.0.1:${port}`] });
+    expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.mjs', `127.0.0.1:${port}`)).toEqual([
+      "[ 'edge-1' ]",
+    ]);
+  });
+
+  it('the guide beyond one machine talks to a node over TLS', async () => {
+    const main = join(root, 'packages/muster/dist/bin/muster.js');
+    const holders = ['--node', 'tls', '--coordinator', 'coordinator'];
+    expect(spawnSync(process.execPath, [main, 'certs', join(lab.dir, 'certs'), ...holders]).status).toBe(0);
+    const [ca, cert, key] = ['ca.pem', 'tls.pem', 'tls.key'].map((name) => join(lab.dir, 'certs', name)) as [
+      string,
+      string,
+      string,
+    ];
+    const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
+    const { address } = await lab.node('tls', { jobs: printed.path('README.md', 'jobs.mjs'), args });
+    expect(address).toMatch(/^wss:/);
+    expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.mjs', address)).toEqual(['3']);
+  });
+
+  it("the worker's README starts a node, and drains it", async () => {
+    copyFileSync(printed.path('README.md', 'jobs.mjs'), join(lab.dir, 'jobs.mjs'));
+    const [line] = await outputOf('packages/worker/README.md', 'node.mjs');
+    expect(line).toMatch(/^ws:\/\/127\.0\.0\.1:\d+ \[ 'add', 'primes' \]$/);
+  });
+});
+
+describe('The package that users install', () => {
+  it("has the worker's own command", () => {
+    const main = join(root, 'packages/muster/dist/bin/muster-worker.js');
+    const { stdout } = spawnSync(process.execPath, [main, '--help'], { encoding: 'utf8' });
+    expect(stdout).toContain('muster-worker --id NAME --jobs FILE --secret FILE');
+  });
+});
+
+describe('The pages', () => {
+  it('link to what is there', () => {
+    expect(pages.flatMap(brokenLinks)).toEqual([]);
+  });
+
+  it('never tell to install `muster` from the npm registry, where another project has that name', () => {
+    const fromRegistry = /\b(?:npm|pnpm|yarn) (?:i|install|add)\b[^\n#`]*\smuster(?:@\S+)?(?=[\s`]|$)/m;
+    expect(pages.filter((page) => fromRegistry.test(readPage(page)))).toEqual([]);
+  });
+
+  it('name options that there are', () => {
+    const helpOf = (program: string): string =>
+      spawnSync(process.execPath, [join(root, program), '--help'], { encoding: 'utf8' }).stdout;
+    const help = [
+      'packages/worker/dist/bin/muster-worker.js',
+      'packages/store/dist/bin/muster-objects.js',
+      'packages/testkit/dist/bin/muster-sim.js',
+      'packages/testkit/dist/bin/muster-chaos.js',
+      'packages/testkit/dist/bin/muster-differ.js',
+      'apps/demo/dist/main.js',
+      'test/bench/main.mjs',
+    ].map((program) => helpOf(program));
+    help.push(usage, ...Object.values(commands).map((command) => command.usage));
+    // Those of Node, npm, Docker, kubectl, bundlers and scripts/docs.mjs.
+    const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
+    others.push('--platform', '--format', '--external');
+    const known = [...optionsIn(help.join(' ')), ...others];
+    const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
+    expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
+    expect(named.length).toBeGreaterThan(20);
+  });
+
+  it.each([
+    ['of reference say', 'scripts/docs.mjs'],
+    ['of the protocol say in their tables', 'packages/rexi/scripts/docs.mjs'],
+  ])('%s what the code says', (_which, script) => {
+    const check = spawnSync(process.execPath, [script, '--check'], { cwd: root, encoding: 'utf8' });
+    expect(check.stderr).toBe('');
+    expect(check.status).toBe(0);
+  });
+});
+
+function optionsIn(text: string): string[] {
+  return [...new Set(text.match(/(?<![\w-])--[a-z][a-z-]+/g))];
+}
+
+/** Starts nodes as the pages do, on free ports, with nothing kept warm; resolves with their addresses. */
+async function nodes(ids: string, jobs: string, dir = ''): Promise<string[]> {
+  const started = await Promise.all(
+    ids
+      .split(' ')
+      .map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`), args: ['--spares', '0'] })),
+  );
+  return started.map(({ address }) => address);
+}
+
+/** In a directory with the cluster's secret, where the pages have it. */
+function start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
+  const stdio = ['ignore', 'pipe', 'pipe'] as const;
+  const all = { ...lab.env, ...env };
+  const child = new Child(spawn(process.execPath, args, { cwd: lab.dir, env: all, stdio: [...stdio] }));
+  programs.push(child);
+  return child;
+}
+
+/** Runs a program of a page to its end; its lines. @throws when it fails or complains. */
+async function outputOf(page: string, file: string, ...args: string[]): Promise<string[]> {
+  const program = start([printed.path(page, file), ...args]);
+  const { code } = await within(`${file} of ${page} has ended`, 20_000, program.ended);
+  expect([program.errors, code]).toEqual(['', 0]);
+  return program.output.trim().split('\n');
+}

@@ -1,0 +1,205 @@
+import { execFile } from 'node:child_process';
+import { build as esbuild } from 'esbuild';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { build as vite } from 'vite';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { StatsCompilation } from 'webpack';
+import webpack from 'webpack';
+// @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
+import { assemble, packageOf } from '../../scripts/assemble.mjs';
+import { Lab } from '../harness/lab.ts';
+import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+
+const lab = new Lab();
+const project = join(lab.dir, 'project');
+const modules = join(project, 'node_modules');
+
+/** What a command prints; also when it fails. */
+async function outputOf(command: string, words: readonly string[], cwd = project): Promise<string> {
+  // From Node 22 on the compiler keeps its code in the temporary directory, which has to be empty at the end.
+  const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1' };
+  const run = promisify(execFile)(command, words, { cwd, env });
+  const { stdout, stderr } = await run.catch((error: unknown) => error as { stdout: string; stderr: string });
+  return `${stdout}${stderr}`;
+}
+
+/** Puts what npm would pack into the project, with the workspace's copies of its dependencies, so that nothing is downloaded. */
+async function install(folder: string, name: string): Promise<void> {
+  const packed = await outputOf('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, folder]);
+  const to = join(modules, name);
+  mkdirSync(to, { recursive: true });
+  await outputOf('tar', ['-xzf', join(lab.dir, packed.trim()), '-C', to, '--strip-components=1']);
+}
+
+/** Puts what the package depends on beside it. */
+function linkDependencies(folder: string, ...more: string[]): void {
+  const { dependencies } = packageOf() as { dependencies: object };
+  for (const name of [...Object.keys(dependencies), ...more])
+    symlinkSync(join(root, 'node_modules', name), join(folder, name));
+}
+
+beforeAll(async () => {
+  mkdirSync(project);
+  const compatible = join(lab.dir, 'compatible');
+  assemble(compatible);
+  await install(root, 'muster');
+  await install(join(compatible, 'store'), '@muster/store');
+  linkDependencies(modules, '@types');
+  writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
+}, 120_000);
+afterAll(() => lab.close());
+
+const service = `
+import { Cluster } from 'muster';
+import { sendNdjson } from 'muster/http';
+import { openStore } from 'muster/store';
+import type * as jobs from './jobs';
+async function main() {
+  const cluster = await Cluster.local<typeof jobs>({ jobs: __dirname + '/jobs.js', nodes: 1 });
+  const sum: number = await cluster.jobs.add({ a: 1, b: 2 });
+  // @ts-expect-error -- compiles if the package has lost its types: then everything is \`any\`
+  const never = (): unknown => cluster.jobs.add({ a: 'one', b: 2 });
+  const rows = await cluster.jobs.upTo.stream({ most: 4 }).toArray();
+  console.log(sum, rows.length, typeof sendNdjson, typeof openStore, typeof never);
+  await cluster.close();
+}
+void main();`;
+const jobs = `
+export async function add({ a, b }: { a: number; b: number }) { return a + b; }
+export async function* upTo({ most }: { most: number }) { for (let n = 0; n < most; n++) yield { n }; }`;
+
+describe('The package that people install', () => {
+  it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
+    const described = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as unknown;
+    expect(described).toMatchObject(packageOf() as object);
+  });
+
+  it.each<[string, { moduleResolution?: string; ignoreDeprecations?: string }]>([
+    ['commonjs', { moduleResolution: 'node10', ignoreDeprecations: '6.0' }],
+    ['node16', {}],
+    ['nodenext', {}],
+    ['commonjs', { moduleResolution: 'bundler' }],
+  ])('has types and runs in a CommonJS service that is compiled with module %s and %j', async (module, options) => {
+    const folder = join(project, `${module}-${Object.values(options).join('-')}`);
+    mkdirSync(folder);
+    const common = {
+      // Generators are compiled to functions, and have to stream all the same.
+      target: 'es2017',
+      lib: ['es2023'],
+      strict: true,
+      skipLibCheck: true,
+      types: ['node'],
+      outDir: 'dist',
+      rootDir: '.',
+    };
+    writeFileSync(
+      join(folder, 'tsconfig.json'),
+      JSON.stringify({ compilerOptions: { ...common, module, ...options } }),
+    );
+    writeFileSync(join(folder, 'main.ts'), service);
+    writeFileSync(join(folder, 'jobs.ts'), jobs);
+    // The native compiler is quicker, and has dropped what Node 10 did.
+    const compiler = options.moduleResolution === 'node10' ? 'typescript' : 'typescript-native';
+    const words = [join(root, 'node_modules', compiler, 'bin/tsc'), '-p', '.'];
+    expect(await outputOf(process.execPath, words, folder)).toBe('');
+    if (module === 'nodenext')
+      expect(await outputOf(process.execPath, ['dist/main.js'], folder)).toBe('3 4 function function function\n');
+  });
+
+  it('has the commands, and one copy of what is imported by its released name', async () => {
+    const program = `import { ObjectRef } from 'muster/store'; import * as released from '@muster/store'; console.log(ObjectRef === released.ObjectRef);`;
+    expect(await outputOf(process.execPath, ['--input-type=module', '--eval', program])).toBe('true\n');
+    const { bin, version } = packageOf() as { bin: Record<string, string>; version: string };
+    const worker = join(modules, 'muster', bin['muster-worker'] ?? '');
+    expect(await outputOf(process.execPath, [worker, '--version'])).toBe(`${version}\n`);
+    for (const [name, file] of Object.entries(bin)) {
+      expect(await outputOf(process.execPath, [join(modules, 'muster', file), '--help'])).toContain(name);
+    }
+  });
+});
+
+it('The package runs the first job of the README where pnpm has installed it, behind a link', async () => {
+  const folder = mkdtempSync(join(lab.dir, 'pnpm-'));
+  const store = join(folder, 'node_modules/.pnpm/muster/node_modules');
+  cpSync(join(modules, 'muster'), join(store, 'muster'), { recursive: true });
+  linkDependencies(store);
+  symlinkSync('.pnpm/muster/node_modules/muster', join(folder, 'node_modules/muster'));
+  copyPrograms('README.md', folder);
+  const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
+  expect(await outputOf(process.execPath, [file], folder)).toBe(`${prints.join('\n')}\n`);
+});
+
+describe('A service that a bundler has joined, where nothing else is installed', () => {
+  const source = join(project, 'service.mjs');
+  const program = `
+    import { connect } from 'muster';
+    const [address, secret] = process.argv.slice(2);
+    const ask = async () => {
+      const cluster = await connect({ nodes: [address], secret });
+      console.log(await cluster.call('add', { a: 1, b: 2 }));
+      await cluster.close();
+    };
+    ask().catch((error) => console.log(error.message));`;
+  const moduleWithRequire = `import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);`;
+  let address: string;
+  beforeAll(async () => {
+    writeFileSync(source, program);
+    ({ address } = await lab.node('bundled'));
+  }, 60_000);
+
+  const withEsbuild =
+    (format: 'cjs' | 'esm', banner = '') =>
+    async (folder: string): Promise<string> => {
+      const outfile = join(folder, format === 'cjs' ? 'service.cjs' : 'service.mjs');
+      const options = { entryPoints: [source], platform: 'node' as const, bundle: true as const };
+      const { warnings } = await esbuild({ ...options, logLevel: 'silent', format, outfile, banner: { js: banner } });
+      expect(warnings).toEqual([]);
+      return outfile;
+    };
+
+  const withWebpack = async (path: string): Promise<string> => {
+    const output = { path, filename: 'service.cjs' };
+    const optimization = { minimize: false };
+    const config = { mode: 'production', target: 'node', entry: source, output, optimization } as const;
+    const { errors = [] } = await new Promise<StatsCompilation>((resolve, reject) => {
+      webpack(config, (error, stats) =>
+        stats === undefined ? reject(error) : resolve(stats.toJson({ errors: true })),
+      );
+    });
+    expect(errors).toEqual([]);
+    return join(path, output.filename);
+  };
+
+  const withVite = async (outDir: string): Promise<string> => {
+    const rollupOptions = { output: { entryFileNames: 'service.mjs' } };
+    await vite({
+      root: project,
+      configFile: false,
+      logLevel: 'silent',
+      build: { ssr: source, outDir, rollupOptions, emptyOutDir: false },
+      ssr: { noExternal: true },
+    });
+    return join(outDir, 'service.mjs');
+  };
+
+  /** In a folder that has no packages above it. */
+  async function run(bundle: (folder: string) => Promise<string>): Promise<string> {
+    const file = await bundle(mkdtempSync(join(lab.dir, 'bundle-')));
+    return outputOf(process.execPath, [file, address, lab.secret]);
+  }
+
+  it.each([
+    ['esbuild as CommonJS', withEsbuild('cjs')],
+    ['esbuild as an ES module that has a require', withEsbuild('esm', moduleWithRequire)],
+    ['webpack', withWebpack],
+    ['Vite for SSR', withVite],
+  ])('reaches its cluster: %s', async (_who, bundle) => {
+    expect(await run(bundle)).toBe('3\n');
+  });
+
+  it('is told what to change where it cannot', async () => {
+    expect(await run(withEsbuild('esm'))).toMatch(/Mark "muster" as external .* or build a CommonJS bundle/);
+  });
+});

@@ -1,0 +1,88 @@
+import { spawn } from 'node:child_process';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { jobsFile } from '../harness/executor-rig.ts';
+import { Lab } from '../harness/lab.ts';
+import { isAlive, isStopped } from '../harness/machine.ts';
+import { failureOf, throughout, until } from '../harness/wait.ts';
+
+const lab = new Lab();
+afterAll(() => lab.close());
+
+const jobs = jobsFile('misbehaving.mjs');
+let nodes = 0;
+
+/** The path of the addon that an executor has loaded. */
+function addonOf(pid: number): string | undefined {
+  return /\/\S+\/executor\.node/.exec(readFileSync(`/proc/${pid}/maps`, 'utf8'))?.[0];
+}
+
+function markOf(pid: number): string {
+  return /MUSTER_EXECUTOR=([^\0]+)/.exec(readFileSync(`/proc/${pid}/environ`, 'utf8'))?.[1] ?? '';
+}
+
+async function startNode(args: readonly string[] = []) {
+  const node = await lab.node(`w${(nodes += 1)}`, { jobs, args });
+  const cluster = await lab.cluster([node.address]);
+  onTestFinished(() => cluster.close());
+  return {
+    /** The ids of an executor that spins, and of what it has started. */
+    async spin(): Promise<Record<string, number> & { executor: number }> {
+      const file = join(lab.dir, `left-${nodes}-${performance.now()}`);
+      void failureOf(cluster.call('leavesAllKinds', { file }));
+      await until('the job spins', () => existsSync(file) && readFileSync(file, 'utf8') !== '');
+      const left = JSON.parse(readFileSync(file, 'utf8')) as { executor: number };
+      onTestFinished(() => Object.values(left).forEach((pid) => isAlive(pid) && process.kill(pid, 'SIGKILL')));
+      return left;
+    },
+    /** Kills agent and reaper, and returns the names of the processes that live a second later. */
+    async survivors(left: Record<string, number>): Promise<string[]> {
+      const alive = () => Object.entries(left).flatMap(([name, pid]) => (isAlive(pid) ? [name] : []));
+      expect(alive()).toEqual(Object.keys(left));
+      process.kill(node.reaper ?? 0, 'SIGKILL');
+      node.signal('SIGKILL');
+      await until('all are dead', () => alive().length === 0, 1_000).catch(() => undefined);
+      const found = alive();
+      await node.ended;
+      await lab.node(node.id); // Removes what is left in the data directory.
+      return found;
+    },
+  };
+}
+
+describe.each([
+  { kind: 'an addon', args: [], isAddon: true },
+  { kind: 'a worker thread', args: ['--node-options=--no-addons'], isAddon: false },
+])('The watchdog of an executor, as $kind,', ({ args, isAddon }) => {
+  it('ends a spinning job and all that it has started when agent and reaper are killed, and nothing else', async () => {
+    const node = await startNode(args);
+    const left = await node.spin();
+    expect(addonOf(left.executor) !== undefined).toBe(isAddon);
+    const env = { MUSTER_EXECUTOR: `${markOf(left.executor)}0` };
+    const similar = spawn('/bin/sleep', ['1000'], { stdio: 'ignore', env });
+    onTestFinished(() => void similar.kill('SIGKILL'));
+    expect(await node.survivors({ ...left, similar: similar.pid ?? 0 })).toEqual(['similar']);
+  });
+
+  it('continues to watch after its executor was stopped for a while', async () => {
+    const node = await startNode(args);
+    const left = await node.spin();
+    process.kill(left.executor, 'SIGSTOP');
+    await until('it is stopped', () => isStopped(left.executor));
+    process.kill(left.executor, 'SIGCONT');
+    await throughout('it lives', 200, () => isAlive(left.executor));
+    expect(await node.survivors(left)).toEqual([]);
+  });
+});
+
+describe('An executor whose node has lost the file of the addon', () => {
+  it('has a watchdog all the same', async () => {
+    const node = await startNode(['--spares=1']);
+    rmSync(addonOf((await node.spin()).executor) ?? '');
+    await node.spin(); // This one may have started before.
+    const left = await node.spin();
+    expect(addonOf(left.executor)).toBeUndefined();
+    expect(await node.survivors(left)).toEqual([]);
+  });
+});
