@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ChaosError } from '../chaos-error.ts';
 
@@ -98,14 +98,16 @@ export class Cgroup {
   close(): void {
     this.#fired = this.fired; // This cannot be read after the removal.
     if (this.#controller === 'freezer') this.thaw();
-    for (const pid of this.#read('cgroup.procs').split('\n').filter(Boolean)) {
+    // A process that is ending cannot be moved, and keeps the group busy until its last thread is gone.
+    for (let attempt = 1; ; attempt += 1) {
       try {
-        writeFileSync(join(this.#parent, 'cgroup.procs'), pid);
-      } catch {
-        // The process has ended meanwhile.
+        return dissolve(this.#dir, this.#parent);
+      } catch (error) {
+        const { code = '' } = error as NodeJS.ErrnoException;
+        if (attempt === maxAttempts || !['EBUSY', 'ENOENT', 'ENODEV'].includes(code)) throw error;
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
       }
     }
-    rmdirSync(this.#dir);
   }
 
   #write(value: string): void {
@@ -123,6 +125,23 @@ export class Cgroup {
       return undefined;
     }
   }
+}
+
+/** Number of attempts to remove a group, and the pause between two in ms. */
+const [maxAttempts, pauseMs] = [500, 10];
+
+/** Removes a group and those that a node has made in it, and moves their processes to another group. */
+function dissolve(group: string, to: string): void {
+  for (const entry of readdirSync(group, { withFileTypes: true }))
+    if (entry.isDirectory()) dissolve(join(group, entry.name), to);
+  for (const pid of readFileSync(join(group, 'cgroup.procs'), 'latin1').split('\n').filter(Boolean)) {
+    try {
+      writeFileSync(join(to, 'cgroup.procs'), pid);
+    } catch {
+      // The process has ended meanwhile.
+    }
+  }
+  rmdirSync(group);
 }
 
 /** Whether this process may create control groups of this kind. */

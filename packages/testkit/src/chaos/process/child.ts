@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { within } from './wait.ts';
 
 /** How and when a process has ended. `at` is in ms since the epoch. */
@@ -14,6 +15,7 @@ export class Child {
   readonly pid: number;
   /** Start time in ms since the epoch. */
   readonly begun: number = now();
+  /** Resolves when it has ended, and `output` and `errors` have all that it wrote. */
   readonly ended: Promise<Ending>;
   ending: Ending | undefined;
   /** When it was first sent SIGKILL. Effects of its death may be visible before its end. */
@@ -56,8 +58,13 @@ export class Child {
 
   async #end(): Promise<Ending> {
     const [code, signal] = (await once(this.#child, 'exit')) as [number | null, NodeJS.Signals | null];
-    this.ending = { code, signal, at: now() };
-    return this.ending;
+    const ending = { code, signal, at: now() };
+    // Node may report the end before it has read the last output, and `close` never comes while a descendant holds a pipe. All of
+    // that output is in the pipes by now, and one whole turn of the event loop reads it.
+    await setImmediate();
+    await setImmediate();
+    this.ending = ending;
+    return ending;
   }
 }
 
