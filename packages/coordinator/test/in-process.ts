@@ -10,7 +10,9 @@ import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 
 export const secret = 'a secret of some length';
 type Lossy = Link & { lose(ms: number): void; die(): void };
-type NodeSettings = Partial<Pick<MemoryNodeOptions, 'executors' | 'lanes' | 'constants' | 'listen' | 'module'>>;
+type NodeSettings = Partial<
+  Pick<MemoryNodeOptions, 'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret'>
+>;
 
 /** Who has dialled a link. */
 export type Dialler = 'coordinator' | 'guardian';

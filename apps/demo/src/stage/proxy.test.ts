@@ -38,7 +38,7 @@ describe('a proxy', () => {
   it('tells the node that the caller has gone', async () => {
     node.resume();
     caller.resetAndDestroy();
-    await once(node, 'end');
+    await expect(once(node, 'end')).resolves.toEqual([]);
   });
 
   it('tells the node nothing while it holds, and still takes what the node sends', async () => {

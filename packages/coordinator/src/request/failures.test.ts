@@ -168,14 +168,15 @@ describe('A permanent error fails at once', () => {
 
   it('except a wrong secret at one node if another node can answer', async () => {
     const world = new InProcess();
-    await world.node('w1', jobsOf('w1'));
-    const { address } = await world.node('w2', jobsOf('w2'));
-    const cluster = world.handle();
-    await world.run(cluster.whenUp(2));
-    await world.nodes.get('w1')?.crash();
-    const other = world.handle({ nodes: [address, 'ws://nobody:1'] });
-    await world.run(other.whenUp(1));
-    await world.run(Promise.all([cluster.close(), other.close()]));
+    await world.node('w1', jobsOf('w1'), { secret: Buffer.from('another secret of some length') });
+    const cluster = world.handle({ nodes: [world.nodes.get('w1')?.address ?? '', 'ws://late:7'] });
+    const isUp = cluster.whenUp(1);
+    await world.clock.pass(500);
+    await world.node('w2', jobsOf('w2'), { listen: 'ws://late:7' });
+    await world.run(isUp);
+    expect(await world.run(cluster.call('who'))).toBe('w2');
+    expect(await world.failure(cluster.whenUp(2))).toBe('unauthorized');
+    await world.run(cluster.close());
   });
 
   it('for an unknown node name', async () => {
@@ -257,6 +258,8 @@ describe('minNodes', () => {
 
   it('accepts no node, or all nodes', async () => {
     const { world, cluster } = await up(['w1', 'w2']);
+    const began = world.clock.now();
     for (const count of [0, 1, 2]) await world.run(cluster.whenUp(count));
+    expect(world.clock.now()).toBe(began);
   });
 });

@@ -65,7 +65,8 @@ describe('An invalid message', () => {
   it('has an unknown tag', () => {
     const known = new Set(Object.values(layouts).map(({ tag }) => tag));
     for (let tag = 0; tag < 256; tag++) {
-      if (!known.has(tag)) expect(() => decodeMessage(Buffer.of(tag, 0, 0, 0, 0, 0, 0))).toThrow(badMessage);
+      if (known.has(tag)) continue;
+      expect(() => decodeMessage(Buffer.of(tag, 0, 0, 0, 0, 0, 0))).toThrow(badMessage);
     }
   });
 

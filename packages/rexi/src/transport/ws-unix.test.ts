@@ -45,7 +45,9 @@ describe('ws over a unix socket as a transport', () => {
     const [own] = listening.mock.contexts as Server[];
     listening.mockRestore();
     own?.emit('error', Object.assign(new Error('accept EMFILE'), { code: 'EMFILE' }));
-    (await bench.transport.dial(bench.address, dialling(bench))).abort('over');
+    const dialled = bench.transport.dial(bench.address, dialling(bench));
+    await expect(dialled).resolves.toBeDefined();
+    (await dialled).abort('over');
     await listener.close();
   });
 

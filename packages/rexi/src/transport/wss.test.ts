@@ -131,8 +131,9 @@ describe("The listener's certificate", () => {
 
   it('is seen at the second address of a name whose first address refuses connections', async () => {
     const on = bench();
-    const { listener } = await listen(on);
+    const { listener, accepted } = await listen(on);
     const { link } = await dial(on, listener.address.replace('127.0.0.1', '[::1]'));
+    await expect.poll(() => accepted).toHaveLength(1);
     link.abort('seen');
   });
 

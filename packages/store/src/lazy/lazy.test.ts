@@ -55,7 +55,8 @@ describe('a lazy reference that is not resolved', () => {
     for (const shape of ['object', 'array', 'function'] as const) {
       const packed = codec.pack({ inside: shape === 'function' ? 1 : lazy(refTo([1]).ref, { shape }) });
       const { inside } = codec.unpack(packed) as { inside: ObjectRef };
-      if (shape !== 'function') expect(inside.key).toBe('memory.key');
+      if (shape === 'function') continue;
+      expect(inside.key).toBe('memory.key');
     }
   });
 

@@ -161,7 +161,7 @@ describe('the object table', () => {
       const budget = 2 ** 24;
       const objects = table({ budget });
       for (let job = 2; job < 1_000; job += 1) objects.setAside(job);
-      objects.put(owner, bytes(budget * 0.9));
+      expect(() => objects.put(owner, bytes(budget * 0.9))).not.toThrow();
     });
 
     it('does not let a job exceed its reserved room, or replace another object', () => {

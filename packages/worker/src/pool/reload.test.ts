@@ -89,7 +89,7 @@ describe('a pool that reloads its jobs module', () => {
     await b.clock.pass(100);
     b.habits.loads = 90;
     await b.during(b.pool.reload());
-    await b.during(Promise.all(waiting), 5_000);
+    expect(await b.during(Promise.all(waiting), 5_000)).toHaveLength(waiting.length);
   });
 
   it('reloads again for a request during a reload, because the files may have changed since', async () => {

@@ -46,7 +46,7 @@ describe('A job that waits for jobs that it requested', () => {
     const parent = await b.run('exclusive', 1, 'a', function_);
     const wait = b.pool.suspend(parent) as Suspension;
     await b.run('shared', 2, 'b');
-    await b.during(Promise.resolve(wait.resume()), 10);
+    await expect(b.during(Promise.resolve(wait.resume()), 10)).resolves.toBeUndefined();
   });
 
   it('resumes at once if the place belongs to an idle actor, which nobody would ask for it', async () => {
