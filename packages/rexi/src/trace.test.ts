@@ -43,9 +43,27 @@ describe('A tracestate', () => {
     ['with a comma or equals sign in a value', 'a=b=c'],
     ['with a second line', 'a=b\nc'],
     ['with more than 32 members', Array.from({ length: 33 }, (_, i) => `k${i}=v`).join(',')],
-    ['with more than 512 characters', `a=${'x'.repeat(511)}`],
+    ['with a value of more than 256 characters', `a=${'x'.repeat(257)}`],
     ['no text', 3],
   ])('is not valid %s', (_what, value) => expect(isTracestate(value)).toBe(false));
+});
+
+describe('A tracestate of more than 512 characters', () => {
+  const entry = (key: string, length: number): string => `${key}=`.padEnd(length, 'x');
+  const [a, b, c, d, e] = [entry('a', 128), entry('b', 128), entry('c', 128), entry('d', 125), entry('e', 3)];
+  const [long, longer] = [entry('long', 200), entry('longer', 250)];
+
+  it.each([
+    ['loses its last entries', [a, b, c, d, e], [a, b, c, d]],
+    ['loses long entries first', [longer, a, b, c, e], [a, b, c, e]],
+    ['keeps the long entries that fit', [long, longer, a, e], [long, a, e]],
+    ['loses only its spaces if that is enough', [a, b, c, ' '.repeat(100_000) + d], [a, b, c, d]],
+    ['is left out if its only entry is too long', [entry('k'.repeat(256), 513)], []],
+  ])('%s', (_what, given, kept) => {
+    const tracestate = given.join();
+    expect(isTracestate(tracestate)).toBe(true);
+    expect(castTrace({ traceparent: parent, tracestate }, entropy)?.state).toBe(kept.join());
+  });
 });
 
 it('A correlation id has 1 to 128 characters without line breaks', () => {

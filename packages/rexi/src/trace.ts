@@ -4,7 +4,7 @@ import type { CastTrace } from './message/message.ts';
 export interface Trace {
   /** A W3C `traceparent`: `00-<trace id>-<span id>-<flags>`. */
   readonly traceparent?: string | undefined;
-  /** The W3C `tracestate`. */
+  /** The W3C `tracestate`. Jobs get at most 512 characters of it, in whole entries. */
   readonly tracestate?: string | undefined;
   /** An id to find the request in logs: 1 to 128 characters without control characters. */
   readonly correlationId?: string | undefined;
@@ -15,21 +15,39 @@ const traceparent =
 const member = /^[a-z\d][a-z\d_\-*/@]{0,255}=[\x20-\x2b\x2d-\x3c\x3e-\x7e]{0,255}[\x21-\x2b\x2d-\x3c\x3e-\x7e]$/;
 const correlation = /^[^\p{C}\u2028\u2029]{1,128}$/u;
 
-/** Limits of a `tracestate`: members and characters. */
 const maxMembers = 32;
+/** Characters of a `tracestate` that a cast carries. */
 const maxStateLength = 512;
+/** The standard removes members with more characters first. */
+const longMember = 128;
 
 /** Whether it is a W3C `traceparent` of version 00, or of a later version with the same start. */
 export function isTraceparent(value: unknown): value is string {
   return typeof value === 'string' && traceparent.test(value);
 }
 
-/** Whether it is a `tracestate`: at most 32 unique `key=value` members and 512 characters. */
+/** Whether it is a `tracestate`: at most 32 unique `key=value` members. */
 export function isTracestate(value: unknown): value is string {
-  if (typeof value !== 'string' || value.length > maxStateLength) return false;
-  const members = value.split(',').flatMap((text) => text.replace(/^[ \t]+|[ \t]+$/g, '') || []);
+  if (typeof value !== 'string') return false;
+  const members = membersOf(value);
   const keys = new Set(members.map((text) => text.slice(0, text.indexOf('='))));
   return members.length <= maxMembers && keys.size === members.length && members.every((text) => member.test(text));
+}
+
+function membersOf(state: string): string[] {
+  // Without the lookbehind, a long run of spaces takes quadratic time.
+  return state.split(',').flatMap((text) => text.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '') || []);
+}
+
+/** Removes whole members until the rest fits, as the standard says: long ones first, then from the end. */
+function shortened(state: string): string {
+  if (state.length <= maxStateLength) return state;
+  const members = membersOf(state);
+  while (members.join().length > maxStateLength) {
+    const long = members.findLastIndex(({ length }) => length > longMember);
+    members.splice(long < 0 ? members.length - 1 : long, 1);
+  }
+  return members.join();
 }
 
 export function isCorrelationId(value: unknown): value is string {
@@ -53,7 +71,7 @@ export function castTrace(
     id: id === '' ? Buffer.alloc(16) : Buffer.from(id, 'hex'),
     span,
     flags: Number.parseInt(flags || '0', 16) & knownFlags,
-    state: trace.tracestate ?? '',
+    state: shortened(trace.tracestate ?? ''),
     correlation: trace.correlationId ?? '',
   };
 }

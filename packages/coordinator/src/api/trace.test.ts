@@ -27,6 +27,17 @@ describe('The trace of a request', () => {
     expect(traces(world)).toEqual([child]);
   });
 
+  it('reaches calls, streams and scatters with whole entries of a long tracestate', async () => {
+    const { world, cluster } = await up(['w1']);
+    const entries = ['a', 'b', 'c'].map((key) => `${key}=${'7'.repeat(198)}`);
+    const options = { trace: { ...trace, tracestate: entries.join() } };
+    await world.run(cluster.call('answer', 1, options));
+    await world.run(cluster.stream('count', {}, options).toArray());
+    await world.run(cluster.scatter('count', {}, options).toArray());
+    const shortened = { ...child, tracestate: entries.slice(0, 2).join() };
+    expect(traces(world)).toEqual([shortened, shortened, shortened]);
+  });
+
   it('is absent if the request has none', async () => {
     const { world, cluster } = await up(['w1']);
     await world.run(cluster.call('answer', 1));

@@ -174,6 +174,14 @@ describe('A job that makes requests', () => {
     expect(heard).toEqual(expect.arrayContaining([7, 'said', expect.objectContaining({ message: 'a line' })]));
   });
 
+  it('may have a tracestate of its own, which is shortened like any other', async () => {
+    const { inside } = await scene();
+    const entries = ['a', 'b', 'c'].map((key) => `${key}=${'7'.repeat(198)}`);
+    const trace = { traceparent: `00-${'1'.repeat(32)}-${'2'.repeat(16)}-01`, tracestate: entries.join() };
+    const about = await inside(({ cluster }) => cluster.call('about', undefined, { trace }));
+    expect(about).toMatchObject({ trace: { tracestate: entries.slice(0, 2).join() } });
+  });
+
   it('passes on its trace and its remaining time', async () => {
     const { inside } = await scene();
     const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';

@@ -85,7 +85,7 @@ const trace: Rules<Trace> = {
   },
   tracestate: {
     holds: isTracestate,
-    is: 'a tracestate of W3C Trace Context: "key=value,key=value" with at most 512 characters',
+    is: 'a tracestate of W3C Trace Context: "key=value,key=value" with at most 32 entries',
   },
   correlationId: { holds: isCorrelationId, is: 'a string of 1 to 128 characters without control characters' },
 };

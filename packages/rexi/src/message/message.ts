@@ -87,7 +87,7 @@ export interface CastTrace {
   readonly span: Uint8Array;
   /** The trace flags. */
   readonly flags: number;
-  /** The `tracestate`, unchanged; empty: none. */
+  /** The `tracestate`, shortened to 512 characters; empty: none. */
   readonly state: string;
   /** The caller's own id; empty: none. */
   readonly correlation: string;
