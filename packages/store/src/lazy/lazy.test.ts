@@ -101,6 +101,23 @@ describe('a lazy reference that was resolved', () => {
     expect(inspect(kiel)).toContain('Köln');
   });
 
+  it.each(['then', 'catch', 'toJSON', 'constructor', 'toString', 'length', 'key', 'get', '__proto__'])(
+    'has a field named %s, and can still be awaited',
+    async (name) => {
+      const text = `{"${name}":{"do":"this"},"other":1}`;
+      const value = lazy(refTo(JSON.parse(text) as Record<string, unknown>).ref);
+      await resolve(value);
+      expect([value[name], JSON.stringify(value), JSON.stringify({ ...value })]).toEqual([{ do: 'this' }, text, text]);
+      expect((await Promise.resolve(value)) === value).toBe(true);
+    },
+  );
+
+  it('lists the keys of a frozen array', async () => {
+    const list = lazy(refTo(Object.freeze(['a', 'b'])).ref, { shape: 'array' });
+    await resolve(list);
+    expect([Object.keys(list), Object.hasOwn(list, 'length'), list.length]).toEqual([['0', '1'], true, 2]);
+  });
+
   it('accepts references and other values as what they are', async () => {
     expect(await resolve(refTo(7).ref)).toBe(7);
     expect(await resolve('plain')).toBe('plain');
@@ -200,7 +217,7 @@ describe('a lazy reference that can wait', () => {
           JSON.stringify(one),
         ];
         expect(asked(stands)).toEqual(asked(plain));
-        if (name === 'length' || name === 'then' || name === 'toJSON' || name === '__proto__') return;
+        if (name === 'length' || name === 'toJSON' || name === '__proto__') return;
         stands[name] = plain[name] = 5;
         expect(asked(stands)).toEqual(asked(plain));
         expect(delete stands[name]).toBe(delete plain[name]);

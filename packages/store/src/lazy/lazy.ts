@@ -103,7 +103,6 @@ function handler(state: State): ProxyHandler<object> {
   const at = (what: string): object => reach(state, what);
   return {
     get(_, name) {
-      if (name === 'then') return undefined;
       if (state.value === undefined && (metadata.has(name) || isBrand(name)))
         return name === 'toJSON' ? () => state.ref.key : undefined;
       return member(state, at(`of ${String(name)}`), name);
@@ -115,8 +114,8 @@ function handler(state: State): ProxyHandler<object> {
     getOwnPropertyDescriptor(target, name) {
       const descriptor = Reflect.getOwnPropertyDescriptor(at(`of ${String(name)}`), name);
       const fixed = Reflect.getOwnPropertyDescriptor(target, name)?.configurable === false;
-      // A property that the placeholder does not have itself cannot be reported as fixed.
-      return descriptor && !fixed ? { ...descriptor, configurable: true } : descriptor;
+      // A proxy may not report more restrictions than its target has, such as the length of a frozen array.
+      return descriptor && { ...descriptor, ...(fixed ? { writable: true } : { configurable: true }) };
     },
     defineProperty: (_, name, descriptor) => Reflect.defineProperty(at(`to set ${String(name)}`), name, descriptor),
     getPrototypeOf: () => (state.value === undefined ? Unresolved.prototype : Reflect.getPrototypeOf(state.value)),
@@ -142,6 +141,8 @@ function member(state: State, value: object, name: PropertyKey): unknown {
   const found: unknown = Reflect.get(value, name);
   if (found === undefined) return asArray.get(name)?.(value);
   if (typeof found !== 'function' || name === 'constructor') return found;
+  // `await` would call such a method, and return something else than the placeholder.
+  if (name === 'then') return undefined;
   const known = state.bound.get(found);
   if (known !== undefined) return known;
   const method = (found as (...args: unknown[]) => unknown).bind(value);
