@@ -240,3 +240,18 @@ describe('a topic', () => {
     });
   });
 });
+
+describe('a store that is closed', () => {
+  it('ends at once, and its readers of topics and futures get the error closed', async () => {
+    const { clock, process } = setup();
+    const [sender, reader] = [process(), process()];
+    const [topic, future] = [await sender.owners.topic(), await sender.owners.future()];
+    const waits = [all(reader.owners.follow(topic.key)), reader.store.get(future.ref.key)];
+    const codes = Promise.all(waits.map((wait) => wait.catch(({ code }: StoreError) => code)));
+    await clock.pass(10);
+    await reader.store.close();
+    expect(await codes).toEqual(['closed', 'closed']);
+    await future.fulfil('for others');
+    expect(await process().store.get(future.ref.key)).toBe('for others');
+  });
+});

@@ -1,3 +1,4 @@
+import { onAbort } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { CallOptions, ConnectorConfig, PutOptions, Reply } from '../connector.ts';
@@ -51,6 +52,8 @@ export interface HoldOptions extends CallOptions {
  */
 export class ServerConnector extends BackendConnector {
   readonly #ports: ServerPorts;
+  /** Aborted by `close`, which lets other calls finish, but cannot wait for objects that may never come. */
+  readonly #waits = new AbortController();
 
   constructor({ ports, config, largest, timeout, clock, entropy, report }: ServerConnectorOptions) {
     const { home } = ports;
@@ -139,11 +142,24 @@ export class ServerConnector extends BackendConnector {
 
   /**
    * Returns the bytes of an object as soon as it exists. The server waits until `timeout`. @throws StoreError
-   * `timeout`, `rejected`, `missing` or `evicted`
+   * `timeout`, `rejected`, `missing` or `evicted`; `closed` if the connector is closed meanwhile
    */
   async wait(key: string, options: CallOptions & { readonly timeout: number }): Promise<Uint8Array> {
-    await this.#at(key, options, (id) => ({ op: 'wait', id, ms: options.timeout }));
+    this.#parse(key);
+    const about = { key, store: this.name };
+    await this.call(options, about, (signal) => {
+      const answer = askAt(this.#ports, key, signal, (id) => ({ op: 'wait', id, ms: options.timeout }));
+      return new Promise((resolve, reject) => {
+        const closed = (): void => reject(new StoreError('closed', { ...about, detail: 'it was closed' }));
+        void answer.then(resolve, reject).finally(onAbort(this.#waits.signal, closed));
+      });
+    });
     return this.fetch(key, options);
+  }
+
+  override close(): Promise<void> {
+    this.#waits.abort();
+    return super.close();
   }
 
   /** Rejects a future. @throws StoreError `settled`, `missing` or `evicted` */
