@@ -118,6 +118,7 @@ describe('The demo', () => {
 
       expect(documents).toContain('247 documents of very different sizes, in one stream from n1');
       expect(documents).toMatch(/All are as they should be, from 0 bytes to \d\.\d\d MiB, after /);
+      expect(documents).toMatch(/Their rows have \d{3} different sets of fields; one row of each came back unchanged/);
       expect(demo.output).toContain('1 left, and the other 9 kept reading.');
 
       saysWhatItKilled(kill, ['n1', 'n2', 'n3', 'n4'], 24);
@@ -198,6 +199,20 @@ describe('The demo', () => {
     demo.signal('SIGINT');
     expect((await within('the demo has ended', 20_000, demo.ended)).code).toBe(0);
     expect(demo.output).toContain('none of it is left.');
+    await leavesNothing(lab);
+  });
+
+  it('gets rows of 256 shapes back unchanged from a table, and names its cell that is no number', async () => {
+    const optional = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
+    const lines = Array.from({ length: 256 }, (_, n) =>
+      [`row ${n}`, n === 7 ? 'ask' : `(${n})`, ...optional.map((name, bit) => ((n >> bit) & 1 ? name : ''))].join(),
+    );
+    writeFileSync(join(lab.dir, 'shapes.csv'), [`NAME,price,${optional.join()}`, ...lines].join('\n'));
+    const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', '--nodes', '2', '--no-kill');
+    const { code } = await within('the demo has ended', 50_000, demo.ended);
+    expect([demo.errors, code]).toEqual([expect.stringMatching(/^.*"ask" in line 9 is no number.*\n$/), 0]);
+    expect(nodesOf(lab, demo)).toHaveLength(2);
+    expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
     await leavesNothing(lab);
   });
 

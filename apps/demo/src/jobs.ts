@@ -8,6 +8,7 @@ import type { Group } from './data/groups.ts';
 import { groupRows } from './data/groups.ts';
 import type { Measure, Row } from './data/row.ts';
 import { distanceOf, textIn } from './data/row.ts';
+import { oneOfEachShape } from './data/shapes.ts';
 import { keepBatch, readShard } from './data/shard-files.ts';
 import type { Batch } from './data/shards.ts';
 import { startBeating } from './kill/beat.ts';
@@ -78,6 +79,12 @@ export async function* documents({ parts, field, names }: Documents) {
   const rows = await Promise.all(parts.map((part) => part.get()));
   const all = documentsOf(rows.flat(), field);
   for (const name of names) yield { name, text: all.get(name) ?? '' };
+}
+
+/** One row for each set of fields that occurs in these objects. */
+export async function* samples({ parts }: Pick<Documents, 'parts'>) {
+  const rows = await Promise.all(parts.map((part) => part.get()));
+  yield* oneOfEachShape(rows.flat());
 }
 
 /** Reads an object wherever it is, and says what it took. */

@@ -34,7 +34,7 @@ async function main(): Promise<void> {
 
 async function dataOf(options: Options): Promise<DataSet> {
   if (options.data === undefined) return (await import('./data/cities.ts')).readCities(options);
-  return (await import('./data/own-file.ts')).readOwnFile(options.data, options);
+  return (await import('./data/own-file.ts')).readOwnFile(options.data, options, complain);
 }
 
 /** Leaves the nodes up, without a coordinator, until somebody says so. */

@@ -16,6 +16,7 @@ and kills the process that asked for them.
 
   --data FILE        your own rows instead of the cities: JSON, CSV or TSV, also with gzip
   --key FIELD        the field that names a row of FILE; every row must have it
+                     (in a table, case does not matter)
   --decimal MARK     . or , if that is unclear from the numbers of a table
   --near VALUE       find the ten rows nearest to VALUE: LAT,LON for the cities; for FILE a number for
                      its key, or FIELD=NUMBER (default: from its first row)

@@ -17,6 +17,10 @@ describe('a question about the own file', () => {
     expect(nearOf('price=-7.5', 'sku', [first])?.measure).toEqual({ by: 'value', field: 'price', value: -7.5 });
   });
 
+  it('finds a field that the file spells in another case', () => {
+    expect(nearOf('unit_price=3', 'sku', [{ 'Unit Price': 4 }])?.measure).toMatchObject({ field: 'Unit Price' });
+  });
+
   it.each(['price=', 'cheap', 'price=cheap'])('near "%s" is refused with a sentence', (text) => {
     expect(() => nearOf(text, 'sku', [first])).toThrow(
       `--near takes a number or FIELD=NUMBER, not "${text}"; there are numbers in price.`,

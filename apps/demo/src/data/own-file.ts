@@ -4,17 +4,18 @@ import { UsageError } from '../usage-error.ts';
 import type { DataSet, Near, Prefix } from './data-set.ts';
 import { readRows } from './read-rows.ts';
 import type { Row } from './row.ts';
-import { numberIn, textIn } from './row.ts';
+import { nameAmong, numberIn, textIn } from './row.ts';
 
 /** The user's own file; what is not said is taken from its first row. @throws UsageError */
-export async function readOwnFile(file: string, options: Options): Promise<DataSet> {
-  const { key, decimal } = options;
-  const rows = await readRows(file, { key, decimal });
-  if (key === undefined) throw new UsageError(`${file}: say with --key which field names a row.`);
+export async function readOwnFile(file: string, options: Options, warn: (text: string) => void): Promise<DataSet> {
+  const rows = await readRows(file, { key: options.key, decimal: options.decimal, warn });
+  if (options.key === undefined) throw new UsageError(`${file}: say with --key which field names a row.`);
+  const key = fieldFor(options.key, rows);
   const [first = {}] = rows;
   const near = nearOf(options.near, key, rows);
-  const group = options.group ?? usualGroup(rows, key);
-  const prefix = prefixOf(options.prefix, key, first);
+  const group = options.group === undefined ? usualGroup(rows, key) : fieldFor(options.group, rows);
+  const start = prefixOf(options.prefix, key, first);
+  const prefix = { ...start, field: fieldFor(start.field, rows) };
   for (const [option, field] of [
     ['--group', group],
     ['--prefix', prefix.field],
@@ -40,7 +41,8 @@ export function nearOf(text: string | undefined, key: string, rows: readonly Row
     const field = [key, ...Object.keys(first)].find((name) => numberIn(first, name) !== undefined);
     return field === undefined ? undefined : along(field, numberIn(first, field) ?? 0);
   }
-  const { field, value } = assignment(text, key);
+  const { field: name, value } = assignment(text, key);
+  const field = fieldFor(name, rows);
   if (value.trim() === '' || !Number.isFinite(Number(value))) {
     throw new UsageError(`--near takes a number or FIELD=NUMBER, not "${text}"; ${numbersIn(rows)}.`);
   }
@@ -48,6 +50,11 @@ export function nearOf(text: string | undefined, key: string, rows: readonly Row
     throw new UsageError(`--near: no row has a number in the field "${field}"; ${numbersIn(rows)}.`);
   }
   return along(field, Number(value));
+}
+
+/** The field as the file spells it. */
+function fieldFor(name: string, rows: readonly Row[]): string {
+  return rows.some((row) => Object.hasOwn(row, name)) ? name : (nameAmong(fieldsOf(rows), name) ?? name);
 }
 
 /** Where a number to be near to could be looked for. */

@@ -90,6 +90,15 @@ describe('a table', () => {
     ['2024-01-02', '3', '2024-01-02', '3'],
     ['-0.5', '1e3', -0.5, 1000],
     ['$4.50', '#DIV/0!', 4.5, undefined],
+    ['−310.1', '–7', -310.1, -7],
+    ['(310.1)', '($1,200.50)', -310.1, -1200.5],
+    ['310,1-', '1.200,5- €', -310.1, -1200.5],
+    ['-$4.50', '$(4.50)', -4.5, -4.5],
+    ['３１０．１', '－７', 310.1, -7],
+    ['００１２３', '7', '００１２３', '7'],
+    ['10²', '7', '10²', '7'],
+    ['(-3)', '-3-', '(-3)', '-3-'],
+    ['E5', 'E6', 'E5', 'E6'],
   ])('has a number or a text in a column with %j and %j', async (one, two, first, second) => {
     const read1 = await read(`id;value\n1;${one}\n2;${two}\n`);
     expect(read1).toEqual([{ id: 1, value: first }, second === undefined ? { id: 2 } : { id: 2, value: second }]);
@@ -98,6 +107,25 @@ describe('a table', () => {
   it('keeps a text that stands among numbers', async () => {
     const values = (await read('id,price\n1,4\n2,about 5\n3,6\n')).map(({ price }) => price);
     expect(values).toEqual([4, 'about 5', 6]);
+  });
+
+  it('says which cells are no numbers in a column of numbers, and nothing about other columns', async () => {
+    const said: string[] = [];
+    await read('id,price,room\n1,4,a\n2,about 5,b\n3,6,3\n4,n/a,c\n5,7,d\n6,8%,e\n', {
+      warn: (text) => said.push(text),
+    });
+    expect(said.map((text) => text.replace(/^.*?: /, ''))).toEqual([
+      'the column "price" has mostly numbers, but "about 5" in line 3, "8%" in line 7 are no numbers and stay text.',
+    ]);
+  });
+
+  it.each([
+    ['in another case', 'NAME,n\na,1\n', [{ NAME: 'a', n: 1 }]],
+    ['below a title that is the key too', 'Name\nNAME,n\na,1\n', [{ NAME: 'a', n: 1 }]],
+    ['above a cell that is exactly the key', 'Name,n\nname,1\n', [{ Name: 'name', n: 1 }]],
+    ['beside the same name in another case', 'NAME,name\n,a\n', [{ name: 'a' }]],
+  ])('has its key %s', async (_, text, expected) => {
+    expect(await read(text, { key: 'name' })).toEqual(expected);
   });
 
   it('asks for the decimal mark where the same digits may be two numbers, and takes it', async () => {
@@ -113,7 +141,8 @@ describe('a table', () => {
   });
 
   it.each([
-    ['ID,name\n1,x\n', /no column "id"; line 1 has ID, name\.$/],
+    ['nr,name\n1,x\n', /no column "id"; line 1 has nr, name\.$/],
+    ['ID,Id\n1,2\n', /no column "id"; line 1 has ID, Id\.$/],
     ['id,name,name\n1,x,y\n', /has two columns "name"/],
     ['id,name\n1,x,y\n', /line 2: "y" stands in a column without a name\.$/],
     ['id,a,b\n1,x,y\nSource: somebody\n', /line 3: only "Source: somebody" stands here/],

@@ -6,4 +6,6 @@ export interface Reading {
   readonly key: string | undefined;
   /** Undefined: the numbers of the file tell. */
   readonly decimal?: DecimalMark | undefined;
+  /** Gets a sentence about cells that were read, but perhaps not as they were meant. */
+  readonly warn?: ((text: string) => void) | undefined;
 }

@@ -29,6 +29,18 @@ export function textIn(row: Row, field: string): string {
   return value === undefined || value === null ? '' : JSON.stringify(value);
 }
 
+/** The name among `names` that the user means: the same one, or else the only one that differs in case or spacing. */
+export function nameAmong(names: readonly string[], wanted: string): string | undefined {
+  if (names.includes(wanted)) return wanted;
+  const folded = (name: string): string =>
+    name
+      .normalize('NFKC')
+      .toLowerCase()
+      .replaceAll(/[\s_-]+/g, ' ');
+  const alike = names.filter((name) => folded(name) === folded(wanted));
+  return alike.length === 1 ? alike[0] : undefined;
+}
+
 interface Point {
   readonly lat: number;
   readonly lon: number;

@@ -12,7 +12,7 @@ interface Question {
 }
 
 /** What people and spreadsheets write where there is no number. */
-const missing = /^(?:|[-–]|n\/?a|null|nan|#(?:n\/a|div\/0!|ref!|value!|name\?|num!|null!))$/i;
+const missing = /^(?:|[-–—−]|n\/?a|null|nan|#(?:n\/a|div\/0!|ref!|value!|name\?|num!|null!))$/i;
 
 /**
  * The cells of one column. Where most of them are numbers, these become numbers, and what else stands among them stays a text;
@@ -31,7 +31,7 @@ export function numbersOf(
   }));
   const most = Math.max(...counts.map(({ numbers }) => numbers));
   // One postal code with a leading zero tells that the others are codes as well.
-  if (most * 2 <= filled.length || filled.some((cell) => code.test(cell)))
+  if (most * 2 <= filled.length || filled.some((cell) => code.test(narrow(cell))))
     return cells.map((cell) => (cell === '' ? undefined : cell));
   const [first, second] = counts.filter(({ numbers }) => numbers === most).map(({ mark }) => mark);
   const read = (cell: string, mark = first ?? '.'): string | number | undefined =>
@@ -48,14 +48,31 @@ export function numbersOf(
 /** Digits that would not stay as they are written if they were a number. */
 const code = /^(?:0\d+|\d{16,})$/;
 
-/** With a currency in front or behind. Null: no number. */
+/** Replaces full-width characters and typographic minus signs. Normalizing the whole text would turn 10² into 102. */
+function narrow(text: string): string {
+  return text.replaceAll(/[\uff01-\uff5e\uffe1\uffe5]/g, (wide) => wide.normalize('NFKC')).replaceAll(/[−–‐‑]/g, '-');
+}
+
+function withoutCurrency(text: string): string {
+  return text.replace(/^[$€£¥]\s?|\s?[$€£¥]$/, '');
+}
+
+/** With a currency in front or behind. A negative number has a minus on either side, or parentheses. Null: no number. */
 function numberIn(text: string, mark: DecimalMark): number | null {
-  const cell = text.replace(/^[$€£¥]\s?|\s?[$€£¥]$/, '');
+  const cell = withoutCurrency(narrow(text));
+  const [, enclosed, behindMinus, beforeMinus] = /^(?:\((.+)\)|-(.+)|(.+)-)$/.exec(cell) ?? [];
+  const negated = enclosed ?? behindMinus ?? beforeMinus;
+  if (negated === undefined) return unsignedIn(cell.replace(/^\+/, ''), mark);
+  const amount = unsignedIn(withoutCurrency(negated.trim()), mark);
+  return amount === null ? null : 0 - amount;
+}
+
+function unsignedIn(cell: string, mark: DecimalMark): number | null {
   const group = mark === '.' ? ',' : '.';
   const grouped = new RegExp(
-    String.raw`^[-+]?[1-9]\d{0,2}(?:([${group} '’\u00a0\u202f])\d{3})(?:\1\d{3})*(?:[${mark}]\d+)?$`,
+    String.raw`^[1-9]\d{0,2}(?:([${group} '’\u00a0\u202f])\d{3})(?:\1\d{3})*(?:[${mark}]\d+)?$`,
   );
-  const plain = new RegExp(String.raw`^[-+]?(?:0|[1-9]\d*)?(?:[${mark}]\d+)?(?:e[-+]?\d+)?$`, 'i');
+  const plain = new RegExp(String.raw`^(?!e)(?:0|[1-9]\d*)?(?:[${mark}]\d+)?(?:e[-+]?\d+)?$`, 'i');
   if (!/\d/.test(cell) || !(grouped.test(cell) || plain.test(cell))) return null;
   const digits = grouped.test(cell)
     ? cell.replaceAll(new RegExp(String.raw`[${group} '’\u00a0\u202f]`, 'g'), '')

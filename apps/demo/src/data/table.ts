@@ -2,6 +2,7 @@ import { CsvError, parse } from 'csv-parse/sync';
 import { UsageError } from '../usage-error.ts';
 import type { Reading } from './reading.ts';
 import type { Row } from './row.ts';
+import { nameAmong } from './row.ts';
 import { numbersOf } from './table-numbers.ts';
 
 /** A record of the file, and the line on which it ends. */
@@ -20,13 +21,14 @@ interface Layout {
 const delimiters = [',', ';', '\t', '|'];
 /** Titles, notes and empty lines above a header are rarely more. */
 const linesAboveHeader = 50;
+const maxNamedCells = 10;
 
 /**
- * Reads a table as spreadsheets save it. The header is the first line with the key among its cells, whatever stands above it,
+ * Reads a table as spreadsheets save it. The header is a line with the key among its cells, whatever stands above it,
  * and the separator is the one that finds it there.
  * @throws UsageError
  */
-export function readTable(file: string, text: string, { key, decimal }: Reading): Row[] {
+export function readTable(file: string, text: string, { key, decimal, warn }: Reading): Row[] {
   // Spreadsheets name the separator in a first line of their own, for other spreadsheets.
   const [hint = '', separator] = /^sep=(.)\r?\n/i.exec(text) ?? [];
   const body = text.slice(hint.length);
@@ -36,7 +38,7 @@ export function readTable(file: string, text: string, { key, decimal }: Reading)
     .slice(header + 1)
     .filter(({ cells }) => cells.some((cell) => cell !== ''))
     .map(({ cells, number }) => ({ cells, number: number + above }));
-  const at = columns.indexOf(key ?? '');
+  const at = columns.indexOf(nameAmong(columns, key ?? '') ?? '');
   for (const line of lines) check(line, columns, at, file);
   const values = columns.map((name, column) =>
     numbersOf(
@@ -44,16 +46,44 @@ export function readTable(file: string, text: string, { key, decimal }: Reading)
       { decimal, delimiter, where: (row) => `${file}, line ${lines[row]?.number}, "${name}"` },
     ),
   );
+  for (const [column, name] of columns.entries()) {
+    const texts = textsAmongNumbers(values[column] ?? [], lines);
+    if (texts !== undefined) warn?.(`${file}: the column "${name}" has mostly numbers, but ${texts}.`);
+  }
   return lines.map((_, row) => {
     const fields = columns.map((name, column) => [name, values[column]?.[row]] as const);
     return Object.fromEntries(fields.filter(([name, value]) => name !== '' && value !== undefined));
   });
 }
 
+/** Names the cells that stay texts in a column of numbers. Undefined: there are none. */
+function textsAmongNumbers(values: readonly unknown[], lines: readonly Line[]): string | undefined {
+  if (!values.some((value) => typeof value === 'number')) return undefined;
+  const rows = values.flatMap((value, row) => (typeof value === 'string' ? [row] : []));
+  if (rows.length === 0) return undefined;
+  const named = rows
+    .slice(0, maxNamedCells)
+    .map((row) => `${JSON.stringify(values[row])} in line ${lines[row]?.number}`);
+  const more = rows.length > named.length ? ` and ${rows.length - named.length} more` : '';
+  return `${named.join(', ')}${more} ${rows.length === 1 ? 'is no number and stays' : 'are no numbers and stay'} text`;
+}
+
+/**
+ * The index of the header, or -1. A title or a row may have the key in another case too, so the fullest line wins, up to
+ * the first one that has it exactly.
+ */
+function headerAmong(lines: readonly Line[], key: string): number {
+  const exact = lines.findIndex(({ cells }) => cells.includes(key));
+  const widths = (exact < 0 ? lines : lines.slice(0, exact + 1)).map(({ cells }) =>
+    nameAmong(cells, key) === undefined ? -1 : cells.filter((cell) => cell !== '').length,
+  );
+  return widths.indexOf(Math.max(0, ...widths));
+}
+
 function layoutOf(file: string, text: string, key: string | undefined, candidates: readonly string[]): Layout {
   const layouts = candidates.flatMap((delimiter) => {
     const lines = recordsOf(file, text, delimiter, linesAboveHeader);
-    const header = lines.findIndex(({ cells }) => key !== undefined && cells.includes(key));
+    const header = key === undefined ? -1 : headerAmong(lines, key);
     const columns = trimmed(lines[header]?.cells ?? []);
     return header < 0 ? [] : [{ delimiter, header, columns }];
   });

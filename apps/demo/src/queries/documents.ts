@@ -1,4 +1,5 @@
 import { documentsOf } from '../data/documents.ts';
+import { checkRows, oneOfEachShape } from '../data/shapes.ts';
 import { many, say, title } from '../screen/screen.ts';
 import { bytes, time } from '../screen/words.ts';
 import type { Scene } from './scene.ts';
@@ -23,8 +24,15 @@ export async function documents({ cluster, data, nodes }: Scene): Promise<void> 
   }
   const ms = performance.now() - began;
   if (sizes.length !== names.length) throw new Error(`${sizes.length} documents came of ${names.length}.`);
-  await Promise.all(parts.map((part) => part.drop()));
   say(
     `All are as they should be, from ${bytes(Math.min(...sizes))} to ${bytes(Math.max(...sizes))}, after ${time(ms)}.`,
   );
+  const samples = await cluster.jobs.samples.stream({ parts }, { node }).toArray();
+  checkRows(data, samples);
+  const [shapes, came] = [oneOfEachShape(data.rows).length, oneOfEachShape(samples).length];
+  if (came !== shapes) throw new Error(`Rows with ${came} sets of fields came of ${shapes}.`);
+  say(
+    `Their rows have ${many(shapes, 'set of fields', 'different sets of fields')}; one row of each came back unchanged.`,
+  );
+  await Promise.all(parts.map((part) => part.drop()));
 }

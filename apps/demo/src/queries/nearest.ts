@@ -1,3 +1,4 @@
+import { checkRows } from '../data/shapes.ts';
 import { many, say, show, title } from '../screen/screen.ts';
 import type { Column } from '../screen/table.ts';
 import { table } from '../screen/table.ts';
@@ -26,6 +27,10 @@ export async function nearest(scene: Scene): Promise<void> {
   );
   const rows = await stream.toArray();
   const ms = performance.now() - began;
+  checkRows(
+    data,
+    rows.map(({ row }) => row),
+  );
   const sent = (await rowsSent(scene)) - before;
   const distance: Column<Found & { distance: number }> = {
     head: near.unit,

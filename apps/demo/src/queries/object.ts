@@ -1,6 +1,7 @@
 import type { ObjectRef } from 'muster';
 import type { Group } from '../data/groups.ts';
 import type { Row } from '../data/row.ts';
+import { checkRows } from '../data/shapes.ts';
 import { many, say, show, title } from '../screen/screen.ts';
 import { table } from '../screen/table.ts';
 import { bytes, time } from '../screen/words.ts';
@@ -58,7 +59,12 @@ async function make({ cluster, data, nodes }: Scene, group: Group, events: Event
   return object;
 }
 
-async function use({ cluster, nodes }: Scene, object: ObjectRef<Row[]>, group: Group, events: Event[]): Promise<void> {
+async function use(
+  { cluster, data, nodes }: Scene,
+  object: ObjectRef<Row[]>,
+  group: Group,
+  events: Event[],
+): Promise<void> {
   const size = bytes(object.size ?? 0);
   const other = await cluster.jobs.examine({ object }, { node: otherNode(nodes) });
   events.push({
@@ -73,6 +79,7 @@ async function use({ cluster, nodes }: Scene, object: ObjectRef<Row[]>, group: G
   events.push({ what: `read here, ${many(rows.length, 'row')}`, where: `${nodes[0]} to coordinator`, size, ms });
   if (rows.length !== group.rows || other.rows !== group.rows)
     throw new Error(`The object has ${rows.length} rows of ${group.rows}.`);
+  checkRows(data, rows);
   const dropping = performance.now();
   await object.drop();
   events.push({ what: 'dropped', where: nodes[0] ?? '', size: '', ms: performance.now() - dropping });

@@ -1,3 +1,4 @@
+import { checkRows } from '../data/shapes.ts';
 import { many, say, show, title } from '../screen/screen.ts';
 import { table } from '../screen/table.ts';
 import { time } from '../screen/words.ts';
@@ -22,6 +23,10 @@ export async function prefixed({ cluster, data }: Scene): Promise<void> {
     if (found.push(row) === 1) first = performance.now() - began;
   }
   const ms = performance.now() - began;
+  checkRows(
+    data,
+    found.map(({ row }) => row),
+  );
   if (found.length === 0) return say(`None, after ${time(ms)}.`);
   show(table(foundColumns(data.columns, found), found.slice(0, shown)));
   const more = found.length > shown ? ` (${shown} shown)` : '';
