@@ -50,6 +50,56 @@ describe('Ownership', () => {
   });
 });
 
+describe('An owned object that never leaves', () => {
+  const wrong = (): void => undefined;
+  const refusals: [string, string, (owned: unknown) => unknown][] = [
+    ['beside a bad argument', 'not_serializable', (owned) => cluster.call('pass', { owned, wrong })],
+    ['in a message that is too large', 'not_serializable', (owned) => cluster.call('pass', [owned, 'é'.repeat(9e6)])],
+    ['in a bad message to an actor', 'not_serializable', (owned) => keeper().call('keep', { owned, wrong })],
+    ['beside a bad part', 'not_serializable', (owned) => cluster.all('pass', {}, { parts: [owned, wrong] })],
+    ['as a part of a bad call', 'not_serializable', (owned) => cluster.all('pass', wrong, { parts: [owned] })],
+    [
+      'in a call that is cancelled at once',
+      'cancelled',
+      (owned) => {
+        const leaving = new AbortController();
+        const call = cluster.call('pass', { owned }, { signal: leaving.signal });
+        leaving.abort();
+        return call;
+      },
+    ],
+  ];
+  const keeper = () => cluster.actor('keeper', 'one');
+
+  it.each(refusals)('%s stays with its caller', async (_, code, send) => {
+    const owned = await owners.put({ n: 1 });
+    await expect(send(owned)).rejects.toMatchObject({ code });
+    await owned.update({ n: 2 });
+    await owned.drop();
+    expect(await store.exists(owned.key)).toBe(false);
+  });
+
+  it('stays with a job whose own call is refused', async () => {
+    expect(await cluster.call('callBadly', { owned: await owners.put({ n: 1 }) })).toEqual([
+      'not_serializable',
+      'not_serializable',
+      { n: 2 },
+    ]);
+  });
+
+  it('is released with a job whose result or row cannot be sent', async () => {
+    const all = [await owners.put(1), await owners.put(2)];
+    const ends = [cluster.call('badResult', all[0]), cluster.stream('badRow', all[1]).toArray()];
+    await Promise.all(ends.map((end) => expect(end).rejects.toMatchObject({ code: 'not_serializable' })));
+    for (const { key } of all) await until('the object is gone', async () => !(await store.exists(key)));
+  });
+
+  it('stays with an actor whose reply cannot be sent', async () => {
+    await expect(keeper().call('replyBadly')).rejects.toMatchObject({ code: 'not_serializable' });
+    expect(await keeper().call('update')).toBe('updated');
+  });
+});
+
 describe('A reference to an object of a job', () => {
   it('outlives the job that has sent it through a topic, a future or a store', async () => {
     const future = await owners.future<{ ref: ObjectRef }>();

@@ -19,6 +19,7 @@ export { resolveRefs, swapRefs } from './lazy/swap.ts';
 export { UnresolvedRefs } from './lazy/unresolved.ts';
 export { Owners } from './owned/owners.ts';
 export { holdingHook, isHolding, lookingHook } from './owned/arrived.ts';
+export { handOver, takeBack } from './owned/handover.ts';
 export type { Owned, BorrowOptions, OwnOptions } from './owned/owned.ts';
 export type { Borrowed } from './owned/borrowed.ts';
 export type { Future } from './owned/future.ts';

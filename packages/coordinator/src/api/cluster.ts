@@ -11,7 +11,7 @@ import {
   verbsOf,
 } from '@muster/rexi';
 import type { KeyLike, Resolver, StoreCodec } from '@muster/store';
-import { keyOf, lookingHook, ObjectRef, refHook, routed, storeCodec } from '@muster/store';
+import { handOver, keyOf, lookingHook, ObjectRef, refHook, routed, storeCodec, takeBack } from '@muster/store';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import { EventEmitter } from 'node:events';
 import { checkActorOptions } from '../actor/actor-place.ts';
@@ -594,6 +594,15 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   }
 
   #specOf<Row>(job: string, args: unknown, options: RequestOptions, rest: RequestOverrides<Row>): RequestSpec<Row> {
+    try {
+      return this.#packedSpec(job, args, options, rest);
+    } catch (error) {
+      for (const { value } of rest.parts) takeBack(value);
+      throw error;
+    }
+  }
+
+  #packedSpec<Row>(job: string, args: unknown, options: RequestOptions, rest: RequestOverrides<Row>): RequestSpec<Row> {
     const { signal, trace } = options;
     const { onProgress, onLog, explain } = callbacksOf(options);
     const explainer = this.#explainer(job, explain, rest);
@@ -603,7 +612,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       throw new ClusterError('cancelled', 'The caller cancelled.', { job, trace, ref, cause: signal.reason });
     }
     const isChild = args instanceof ChildArgs;
-    const packed = isChild ? args.packed : this.#codec.pack(args, 'args');
+    const packed = isChild ? args.packed : handOver(() => this.#codec.pack(args, 'args'));
     const about = { job, args: packed, isChild, onProgress, onLog, explain: explainer };
     return specOf(about, options, rest);
   }

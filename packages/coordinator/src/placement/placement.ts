@@ -1,5 +1,6 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, placeOf, rendezvous } from '@muster/rexi';
+import { handOver, takeBack } from '@muster/store';
 import type { PartSpec } from '../request/request-spec.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { overlap } from '../cover/filling.ts';
@@ -87,11 +88,21 @@ export class Placement {
   /** Each part goes to the node that would finish it first, after the parts before it. */
   #perValue(parts: readonly unknown[], prefer: readonly Preference[] = []): PartSpec[] {
     const standings = this.#standings(prefer);
-    return parts.map((part, i) => {
-      const value = this.#codec.pack({ part }, `parts[${i}]`);
+    return this.#packed(parts).map((value, i) => {
       const names = this.#candidates.pick(this.#nodes(), prefer, this.#turn + i).map(({ name }) => name);
       return { shard: i, value, nodes: standings.planned(names, this.#candidateTurn()), anywhere: true };
     });
+  }
+
+  #packed(parts: readonly unknown[]): Uint8Array[] {
+    const values: Uint8Array[] = [];
+    try {
+      for (const [i, part] of parts.entries()) values.push(handOver(() => this.#codec.pack({ part }, `parts[${i}]`)));
+      return values;
+    } catch (error) {
+      for (const value of values) takeBack(value);
+      throw error;
+    }
   }
 
   over(over: ScatterOptions<never>['over'], prefer?: readonly Preference[]): PartSpec[] {

@@ -1,5 +1,6 @@
 import type { CastTrace, ErrorCode } from '@muster/rexi';
 import { backoff, chance, ClusterError, traceOf } from '@muster/rexi';
+import { takeBack } from '@muster/store';
 import { valueAfter, positionOf, rowAt } from './bookmark.ts';
 import { Reservation } from '../limits/reservation.ts';
 import type { Window } from '../limits/window-budget.ts';
@@ -53,6 +54,8 @@ const settled = Promise.resolve();
 
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
 export class Attempts {
+  /** Whether a node may have got the arguments. */
+  #hasCast = false;
   readonly #options: AttemptsOptions;
   readonly #in: Incarnation;
   readonly #spec: AttemptsSpec;
@@ -77,6 +80,9 @@ export class Attempts {
 
   /** Ends these parts. Nothing is cast afterwards. */
   end(parts: readonly Part[]): void {
+    // The caller holds its owned and borrowed objects again if nothing has left.
+    if (!this.#hasCast)
+      for (const packed of [this.#spec.args, ...this.#spec.parts.map(({ value }) => value)]) takeBack(packed);
     this.#over = true;
     for (const part of parts) this.drop(part);
     this.#killDoomed();
@@ -106,6 +112,7 @@ export class Attempts {
 
   /** Begins the part of a function whose first cast has left already. */
   inherit(part: Part, { node, counter, at }: SentCast): PartAttempt {
+    this.#hasCast = true;
     part.plan.begin(false); // It asks for that cast alone.
     const attempt = new Attempt(this.#common, { part, node, ordinal: 0 }, at);
     attempt.counter = counter;
@@ -258,6 +265,7 @@ export class Attempts {
     const { args, inlineUpTo, priority } = this.#spec;
     const { trace, deadline } = this.#options;
     const counters = node.cast({ job: this.castAs, args, inlineUpTo, trace, priority, deadline }, parts);
+    this.#hasCast = true;
     parts.forEach(({ handler }, i) => {
       handler.counter = counters[i] ?? 0;
       const part = casts[i]?.part;

@@ -10,6 +10,7 @@ import { openStore, type RegisteredStore } from '../store-registry.ts';
 import { Store } from '../store.ts';
 import { holdingHook } from './arrived.ts';
 import { Borrowed } from './borrowed.ts';
+import { handOver, takeBack } from './handover.ts';
 import { Owned } from './owned.ts';
 import { Owners } from './owners.ts';
 
@@ -95,6 +96,51 @@ describe('ownership that travels in a message', () => {
       code: 'closed',
       store: 'shared',
     });
+  });
+});
+
+describe('a message that never leaves', () => {
+  it.each([3_000, Infinity])('gives its objects back, which are held for as long as before (%d ms)', async (ms) => {
+    const { codec, owners, objects, clock } = await setup();
+    const [owned, other] = [await owners.put(1, { ms }), await owners.put(2)];
+    const lent = await other.borrowMutably();
+    expect(() => handOver(() => codec.pack([owned, lent, owned, () => 1]))).toThrow('a function cannot be sent');
+    takeBack(handOver(() => codec.pack([owned, lent])));
+    await clock.pass(300_000);
+    await Promise.all([owned.update(3), lent.update(4)]);
+    await lent.giveBack();
+    await Promise.all([owned.drop(), other.drop()]);
+    expect(objects()).toBe(0);
+  });
+
+  it('does not give back an object that another message has', async () => {
+    const { codec, owners } = await setup();
+    const owned = await owners.put(1);
+    const [unsent, sent] = [handOver(() => codec.pack(owned)), handOver(() => codec.pack(owned))];
+    takeBack(unsent);
+    takeBack(unsent);
+    await expect(owned.update(2)).rejects.toMatchObject({ code: 'not_owner' });
+    await (codec.unpack(sent) as Owned<number>).drop();
+  });
+
+  it('removes an object that its sender has dropped meanwhile', async () => {
+    const { codec, owners, objects, clock } = await setup();
+    const owned = await owners.put(1);
+    const unsent = handOver(() => codec.pack(owned));
+    await owned.drop();
+    takeBack(unsent);
+    await clock.pass(0);
+    expect(objects()).toBe(0);
+  });
+
+  it('takes nothing from the owner if it is a stored value, or a value of a topic or future', async () => {
+    const { owners } = await setup();
+    const [owned, topic, future] = [await owners.put(1), await owners.topic(), await owners.future()];
+    const value = { owned, wrong: () => 1 };
+    for (const sending of [store.put(value), topic.send(value), future.fulfil(value), owners.put(value)])
+      await expect(sending).rejects.toMatchObject({ code: 'not_serializable' });
+    await owned.update(2);
+    await owned.drop();
   });
 });
 

@@ -3,6 +3,7 @@ import { findStore } from '../store-registry.ts';
 import { storeNameOf } from '../store-names.ts';
 import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
+import { carry } from './handover.ts';
 import { Holding, serverOf, type Ground } from './holding.ts';
 import { Owned } from './owned.ts';
 
@@ -13,7 +14,7 @@ import { Owned } from './owned.ts';
 export function holdingHook(refs: RefHook, told?: (held: Disposable) => void): RefHook {
   return {
     ...refs,
-    encode: (value) => refs.encode(value) ?? (isHolding(value) ? value.carry() : undefined),
+    encode: (value) => refs.encode(value) ?? (isHolding(value) ? carry(value) : undefined),
     decode(text) {
       const carried = text.startsWith('~') ? parseCarried(text) : undefined;
       if (carried === undefined) return refs.decode(text);

@@ -27,7 +27,7 @@ export class Borrowed<T> extends Holding<T> implements AsyncDisposable {
 
   /** Ends the borrow. May be called twice. */
   async giveBack(options: CallOptions = {}): Promise<void> {
-    if (this.isOver) return;
+    if (this.hasEnded()) return;
     const { token } = this;
     await this.at(({ server }, inner) => server.giveBack(inner, token, options));
     this.letGo('it was given back');

@@ -26,6 +26,9 @@ export function serverOf(connector: ByteStore): ServerConnector {
 /** Warns about objects that were garbage-collected without being dropped. This frees nothing. */
 const leaks = new FinalizationRegistry<string>(warnOfLeak);
 
+/** Lets objects expire that came back to a sender which has forgotten them, as it may after sending. */
+const forgotten = new FinalizationRegistry<() => void>((expire) => expire());
+
 /** Default time in ms for which an object is owned without a renewal. */
 export const usualOwner = 30_000;
 /** Time in ms in which a moved or transferred object must be taken over. */
@@ -41,7 +44,8 @@ export abstract class Holding<T> implements Disposable {
   protected readonly ms: number | undefined;
   #renewal: Renewal | undefined;
   #over: string | undefined;
-  #carried: string | undefined;
+  /** The text that it was sent as, the number of messages that have it, and whether the sender has dropped it since. */
+  #sent: { readonly text: string; messages: number; isDropped: boolean } | undefined;
 
   /** `ground` is a promise if the store must be opened first, because the object arrived in a message. */
   constructor(ground: Ground | Promise<Ground>, key: string, token: string, ms: number | undefined) {
@@ -71,7 +75,7 @@ export abstract class Holding<T> implements Disposable {
    * it is released when its time expires.
    */
   [Symbol.dispose](): void {
-    if (!this.isOver) this.end().catch(() => this.letGo('it was let go'));
+    if (!this.hasEnded()) this.end().catch(() => this.letGo('it was let go'));
   }
 
   /**
@@ -81,7 +85,10 @@ export abstract class Holding<T> implements Disposable {
    * @throws ClusterError `not_serializable` if it was released before, or the store has no name
    */
   carry(): string {
-    if (this.#carried !== undefined) return this.#carried;
+    if (this.#sent !== undefined) {
+      this.#sent.messages += 1;
+      return this.#sent.text;
+    }
     if (this.#over !== undefined) throw unfit(`${this.key} is not held here any more: ${this.#over}`);
     if (storeNameOf(this.key) === undefined)
       throw unfit('an owned or borrowed object can only be sent if its store has a name: see openStore()');
@@ -89,7 +96,26 @@ export abstract class Holding<T> implements Disposable {
     const ms = Math.max(usualMove, this.ms ?? 0);
     this.at(({ server }, inner) => server.renew(inner, token, { ms })).catch(() => {});
     this.letGo('it was sent');
-    return (this.#carried = formatCarried({ held: this.held, token, ms: this.ms ?? usualOwner, key: this.key }));
+    const text = formatCarried({ held: this.held, token, ms: this.ms ?? usualOwner, key: this.key });
+    this.#sent = { text, messages: 1, isDropped: false };
+    return text;
+  }
+
+  /**
+   * Undoes one `carry`, whose message never left. The object is held here again, unless another message has it.
+   * @internal
+   */
+  takeBack(): void {
+    const sent = this.#sent;
+    if (sent === undefined || (sent.messages -= 1) > 0) return;
+    this.#sent = this.#over = undefined;
+    if (sent.isDropped) return this[Symbol.dispose]();
+    this.at(async (ground, inner) => {
+      if (this.isOver) return;
+      this.#keepUp(ground);
+      forgotten.register(this, expiry(ground, inner, this.#token, this.#renewal), this);
+      await ground.server.renew(inner, this.#token, { ms: this.ms });
+    }).catch(() => {}); // The next use reports the error.
   }
 
   protected abstract readonly held: Held;
@@ -112,11 +138,18 @@ export abstract class Holding<T> implements Disposable {
     return this.#over !== undefined;
   }
 
+  /** For calls that end the hold: whether nothing is left to do. If the object comes back later, it ends then. */
+  protected hasEnded(): boolean {
+    if (this.#sent !== undefined) this.#sent.isDropped = true;
+    return this.isOver;
+  }
+
   /** The object is no longer held, for this reason. */
   protected letGo(why: string): void {
     this.#over ??= why;
     this.#renewal?.stop();
     leaks.unregister(this);
+    forgotten.unregister(this);
   }
 
   async #takeUp(arriving: Promise<Ground>): Promise<Ground> {
@@ -132,9 +165,18 @@ export abstract class Holding<T> implements Disposable {
   #keepUp({ store, server, clock }: Ground): void {
     const ms = this.ms;
     if (ms === undefined) return;
+    this.#renewal?.stop();
     const [inner, token] = [store.innerKey(this.key), this.#token];
     this.#renewal = new Renewal(clock, ms, () => server.renew(inner, token, { ms }));
   }
+}
+
+/** Has no reference to the holder, which could not be garbage-collected otherwise. */
+function expiry({ server }: Ground, inner: string, token: string, renewal: Renewal | undefined): () => void {
+  return () => {
+    renewal?.stop();
+    server.renew(inner, token, { ms: usualMove }).catch(() => {});
+  };
 }
 
 function unfit(why: string): ClusterError {

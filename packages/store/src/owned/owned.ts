@@ -82,7 +82,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
 
   /** Removes the object. May be called twice. @throws StoreError `borrowed` while it is lent */
   async drop(options: CallOptions = {}): Promise<void> {
-    if (this.isOver) return;
+    if (this.hasEnded()) return;
     const { token } = this;
     await this.at(async ({ server, store }, inner) => {
       await server.drop(inner, token, options);

@@ -1,6 +1,6 @@
 import type { AsyncResource } from 'node:async_hooks';
 import { ClusterError } from '@muster/rexi';
-import { isHolding, isObjectRef } from '@muster/store';
+import { handOver, isHolding, isObjectRef, takeBack } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
@@ -179,16 +179,25 @@ export abstract class RunningTask implements HostedTask {
     const { codec } = this.host;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
-    const snapshot = codec.snapshot(value, 'result');
-    const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
-    return { keys, value: codec.packSnapshot(snapshot) };
+    return handOver(() => {
+      const snapshot = codec.snapshot(value, 'result');
+      const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
+      return { keys, value: codec.packSnapshot(snapshot) };
+    }, this.unsent);
+  }
+
+  /** What becomes of owned and borrowed objects in a value that cannot be sent. Only an actor can still use them. */
+  protected get unsent(): 'keep' | 'release' {
+    return this.actor === undefined ? 'release' : 'keep';
   }
 
   /** The packed value if it is small enough. A value too large for any message may still fit into the store. */
   #packed(value: unknown, most: number): Packed | undefined {
     try {
       const packed = this.#pack(value);
-      return packed.value.length <= most ? packed : undefined;
+      if (packed.value.length <= most) return packed;
+      takeBack(packed, this.unsent);
+      return undefined;
     } catch {
       return undefined; // The store reports the error, if any.
     }

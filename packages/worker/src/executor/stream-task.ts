@@ -1,4 +1,5 @@
 import type { Timer } from '@muster/rexi';
+import { handOver } from '@muster/store';
 import type { Failure, Totals } from './executor.ts';
 import type { Thrown } from './failure.ts';
 import { notSerializable, thrown } from './failure.ts';
@@ -142,7 +143,7 @@ export class StreamTask extends RunningTask {
   #addRow(row: unknown): boolean {
     try {
       const bytes = this.#write(row);
-      this.#flow.hold(bytes ?? this.#rows.add(row), bytes !== undefined);
+      this.#flow.hold(bytes ?? handOver(() => this.#rows.add(row), this.unsent), bytes !== undefined);
     } catch (error) {
       this.fail(notSerializable(error));
       this.#endGenerator();

@@ -1,5 +1,6 @@
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
+import { handOver, takeBack } from '@muster/store';
 import { joinAsk, splitAsk } from './ask-frame.ts';
 
 /**
@@ -77,7 +78,7 @@ export class ChildCall {
       news,
       explain: explain !== undefined,
     };
-    const body = this.#port.codec.pack(args, 'args');
+    const body = handOver(() => this.#port.codec.pack(args, 'args'));
     this.#endWith(signal, this.#port.ending());
     const answer = this.#ask(begin, body);
     if (news.progress || news.log) void this.#receiveNotices();
@@ -113,8 +114,17 @@ export class ChildCall {
 
   async #send(operation: AskOperation, ask: ChildAsk, body: Uint8Array = empty): Promise<ChildReply> {
     const { codec } = this.#port;
-    const answer = splitAsk(await this.#port.ask(operation, joinAsk({ head: codec.pack(ask, 'options'), body })));
+    const answer = splitAsk(await this.#port.ask(operation, this.#packed(ask, body)));
     return { head: codec.unpack(answer.head) as ChildAnswer, body: answer.body };
+  }
+
+  #packed(ask: ChildAsk, body: Uint8Array): Uint8Array {
+    try {
+      return joinAsk({ head: handOver(() => this.#port.codec.pack(ask, 'options')), body });
+    } catch (error) {
+      takeBack(body);
+      throw error;
+    }
   }
 
   #finish(head: ChildAnswer): void {
