@@ -25,6 +25,7 @@ const first = {
   'One call at a time': 'call/shared/p50',
   'Calls, 64 at a time': 'call/64-in-flight',
   'One answer from each of 64 parts': 'scatter/64',
+  'From the start of a program to its first result on a node of its own': 'start/first-result',
   'A killed job is dead': 'executors/kill',
   '64 jobs that never rest are gone after their service was killed': 'kill/sigkill-64-spinning',
   'Objects of 10 KB put into an object server': 'store/server/put/10KB',
@@ -68,7 +69,7 @@ function sections() {
 }
 
 /** Two rounds of these say too little, since their processes compete for the processors. */
-const noisy = ['rows', 'call', 'scatter', 'kill', 'executors'];
+const noisy = ['rows', 'call', 'scatter', 'kill', 'executors', 'start'];
 const flagsOf = (name) => (noisy.includes(name) ? [] : ['--quick']);
 
 function measure(asked) {

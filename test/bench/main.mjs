@@ -13,6 +13,7 @@ const names = [
   'gather',
   'kill',
   'executors',
+  'start',
   'resume',
   'memory',
   'sim',
@@ -35,6 +36,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   gather    fan-outs, merges of 64 streams, hedging, many streams, small requests beside a huge one
   kill      a coordinator is killed: how long its jobs outlive it
   executors a dispatch, a kill and what is idle, beside piscina and tinypool
+  start     from the start of a program to its first result on a local node, beside as many empty processes
   resume    links are reset under load: the time without rows, and what keeping frames costs
   memory    512 streams that are read slowly, and what an idle node costs
   sim       a cluster under virtual time: how much faster than real time

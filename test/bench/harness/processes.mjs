@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 /**
- * A process as /proc has it. `ticks` is what it has computed, in user and system mode.
- * @typedef {{ readonly pid: number, readonly parent: number, readonly state: string, readonly ticks: number, readonly start: number }} Stat
+ * A process as /proc has it. `ticks` is what it has computed, in user and system mode; `ended`, what its ended children have.
+ * @typedef {{ readonly pid: number, readonly parent: number, readonly state: string, readonly ticks: number, readonly ended: number, readonly start: number }} Stat
  */
 
 /** Ticks per second of /proc/PID/stat: USER_HZ, which is 100 on every Linux that Node runs on. */
@@ -24,6 +24,7 @@ export function statOf(pid) {
     state,
     parent: Number(parent),
     ticks: Number(fields[11]) + Number(fields[12]),
+    ended: Number(fields[13]) + Number(fields[14]),
     start: Number(fields[19]),
   };
 }
