@@ -22,8 +22,11 @@ const names = [
 ];
 /** Packages of the first release, which had a name of their own each. */
 const released = new Set(['store', 'worker', 'coordinator', 'rexi', 'testkit']);
-/** Entries that only tests of the workspace use. */
+/** Entries that only the workspace uses. */
 const internal = new Set([
+  './rexi/core',
+  './store/core',
+  './worker/core',
   './rexi/testing',
   './worker/testing',
   './coordinator/testing',
@@ -113,7 +116,7 @@ export function assemble(compatible, to = root) {
   const declarations = new Map();
   for (const name of names) {
     for (const file of readdirSync(join(root, 'packages', name, 'dist'), { recursive: true, encoding: 'utf8' })) {
-      if (!/\.(js|d\.ts)$/.test(file)) continue;
+      if (!/\.(c?js|d\.ts)$/.test(file)) continue;
       const here = `./lib/${name}/${file}`;
       const text = readFileSync(join(root, 'packages', name, 'dist', file), 'utf8');
       const placed = optional(text, here)

@@ -1,11 +1,13 @@
-// Joins a package's modules into few files, so that a process of a node starts a third sooner. The package's build calls it
+// Joins a package's modules into few files, so that a process of a node starts sooner. The package's build calls it
 // in the package's directory, behind the compiler, which writes the types. What entries share stays one instance.
 //
 //   node ../../scripts/bundle.mjs [MODULE …] [--together MODULE[,MODULE …]] …
 //
 // MODULEs of src/ can be imported by their path as well, as tests do. What those need that are named behind --together becomes one file, first
 // come, first served: to find and open a file costs a process that starts more than to read some code that it does not need.
-import { existsSync, readFileSync, readdirSync } from 'node:fs';
+//
+// A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
+import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { posix, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
@@ -55,23 +57,70 @@ const places = {
   },
 };
 
+const imported = /^import \{ (.+) \} from "(.+)";$/gm;
+const namesIn = (list) => list.split(', ').map((name) => name.split(' as ')[0]);
+
+/** The entry `core` of a package of ours, if it has all these names of the module `id`. Packages that this one needs are built before. */
+async function coreWith(names, id) {
+  const [name, folder] = /^@muster\/([a-z]+)/.exec(id) ?? [];
+  if (name === undefined || !existsSync(`../${folder}/src/core.ts`)) return undefined;
+  const [whole, core] = await Promise.all([import(id), import(`${name}/core`)]);
+  return names.every((each) => each in core && core[each] === whole[each]) ? `${name}/core` : undefined;
+}
+
+/**
+ * CommonJS packages that are reached through a small file that requires them. Node searches an imported CommonJS file for the names that
+ * it exports, which takes three times as long as loading ws.
+ */
+const required = { ws: ['WebSocket', 'WebSocketServer'], pino: ['pino'] };
+
+/** Lets each import name the module that is the cheapest to load. Lines stay where they are. */
+const shortcuts = {
+  name: 'shortcuts',
+  async renderChunk(code, { fileName }) {
+    let short = code;
+    for (const [line, list, id] of code.matchAll(imported)) {
+      const other = await shortcut(list, id, fileName);
+      short = short.replace(line, () => other);
+    }
+    return { code: short, map: null };
+  },
+};
+
+async function shortcut(list, id, from) {
+  // An import reads all exports of a module of Node, and so loads what is behind its getters.
+  if (id.startsWith('node:')) return `const { ${list.replaceAll(' as ', ': ')} } = process.getBuiltinModule("${id}");`;
+  const to = Object.hasOwn(required, id) ? requiring(id, from) : await coreWith(namesIn(list), id);
+  return `import { ${list} } from "${to ?? id}";`;
+}
+
+/** Writes the file that requires a package, and returns its path from another built file. */
+function requiring(id, from) {
+  const lines = required[id].map((name) => `exports.${name} = require("${id}").${name};\n`);
+  mkdirSync('dist/shared', { recursive: true });
+  writeFileSync(`dist/shared/${id}.cjs`, lines.join(''));
+  return `./${posix.relative(posix.dirname(from), `shared/${id}.cjs`)}`;
+}
+
 const entries = new Set([...built({ bin, exports, imports }), ...started(), ...positionals]);
 const groups = values.together.map((list, at) => {
   const names = list.split(',');
   return {
     name: posix.basename(names[0]),
-    priority: -at,
+    priority: values.together.length - at,
     test: (id) => names.some((name) => relative('src', id) === `${name}.ts`),
   };
 });
 const bundle = await rolldown({
   input: Object.fromEntries([...entries].map((entry) => [entry, `src/${entry}.ts`])),
+  // Otherwise each file imports all packages that its own imports need, whole.
+  treeshake: { moduleSideEffects: (id, isExternal) => (isExternal ? false : undefined) },
   // Other packages, and what the package's own `imports` choose between, are found when it runs; what the bundler itself
   // needs for newer syntax becomes a part of the bundle.
   external: (id) => !/^(\.|\/|src\/|\0|@oxc-project\/)/.test(id),
   platform: 'node',
   transform: { target: 'es2022' },
-  plugins: [places],
+  plugins: [places, shortcuts],
 });
 await bundle.write({
   dir: 'dist',

@@ -78,6 +78,9 @@ export type {
 } from './operator/operator.ts';
 export type { OperateOptions, OperateSeams, OperatingRole } from './operator/options.ts';
 
+// For `Cluster.local`.
+export { connectWhen } from './api/connect.ts';
+
 // For simulations, which put another guardian behind the same pipe.
 export { GuardianCore } from './guardian/guardian-core.ts';
 export type { GuardianEffect } from './guardian/guardian-core.ts';

@@ -103,7 +103,7 @@ export type {
 export * from './jobs.ts';
 
 // For those who start nodes from code.
-export { startNode } from '@muster/worker';
+export { startNode } from './start-node.ts';
 export type { LaneOptions, Log, NodeOptions, WorkerNode } from '@muster/worker';
 
 // For parts of a service that are to be kept running.

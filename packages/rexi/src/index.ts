@@ -146,7 +146,7 @@ export { isId, newIdentity } from './handshake/identity.ts';
 export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-key.ts';
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
-export { checkTls, wsTransport } from './transport/ws.ts';
+export { checkTls, prepareTransport, wsTransport } from './transport/ws.ts';
 export type { TlsOptions } from './transport/tls-options.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';

@@ -1,5 +1,5 @@
 /* oxlint-disable no-restricted-globals, no-restricted-imports -- this module owns the clock and the randomness of the process */
-import { randomBytes, randomFillSync } from 'node:crypto';
+import type * as Crypto from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Entropy } from './seams.ts';
 
@@ -78,6 +78,9 @@ export function holdProcess(): () => void {
   };
 }
 
+/** Loaded at its first use: most executors need none. */
+const crypto = (): typeof Crypto => process.getBuiltinModule('node:crypto');
+
 /** A supply of random bytes, because 16 bytes cost as much as thousands. */
 const stock = new Uint8Array(4_096);
 let given = stock.length;
@@ -85,9 +88,9 @@ let given = stock.length;
 /** The kernel's randomness. Used bytes are wiped from the supply. */
 export const systemEntropy: Entropy = {
   bytes(count) {
-    if (count > 64) return randomBytes(count);
+    if (count > 64) return crypto().randomBytes(count);
     if (given + count > stock.length) {
-      randomFillSync(stock);
+      crypto().randomFillSync(stock);
       given = 0;
     }
     const bytes = stock.slice(given, given + count);

@@ -1,6 +1,14 @@
-import { checkTls, holdProcess, jobWaits, systemClock, systemEntropy, wsTransport } from '@muster/rexi';
+import {
+  checkTls,
+  holdProcess,
+  jobWaits,
+  prepareTransport,
+  systemClock,
+  systemEntropy,
+  wsTransport,
+} from '@muster/rexi';
 import { Cluster } from './cluster.ts';
-import { spawnGuardian } from '../guardian/spawn.ts';
+import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
@@ -55,6 +63,19 @@ export async function connect<Jobs = Record<string, never>>(options: ConnectOpti
     accepted?.close();
     throw error;
   } finally {
+    release();
+  }
+}
+
+/** Like `connect`, for nodes that are still starting. The guardian starts meanwhile. */
+export async function connectWhen<Jobs>(options: Promise<ConnectOptions>): Promise<Cluster<Jobs>> {
+  const guardians = sharedProcess();
+  prepareTransport('dial');
+  try {
+    return await connect(await options);
+  } finally {
+    const release = holdProcess();
+    await guardians.endIfUnused();
     release();
   }
 }

@@ -1,5 +1,11 @@
 /* oxlint-disable no-restricted-globals -- this is the guardians' process */
-import { holdProcess, systemClock as clock, systemEntropy as entropy, wsTransport } from '@muster/rexi';
+import {
+  holdProcess,
+  prepareTransport,
+  systemClock as clock,
+  systemEntropy as entropy,
+  wsTransport,
+} from '@muster/rexi';
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { FromProcess, ToGuardian, ToProcess } from './pipe.ts';
@@ -48,6 +54,7 @@ function handle(line: ToProcess | ToGuardian): void {
 
 // The clock's timers do not keep the process alive, but it must survive until the next dial.
 holdProcess();
+prepareTransport('dial');
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined);
 // The reader of standard error may have ended.
 process.stderr.on('error', () => undefined);

@@ -47,6 +47,23 @@ function setup() {
   };
 }
 
+describe('a process that was started ahead', () => {
+  it('is ended if it has got no guardian, and takes none from then on', async () => {
+    const { shared, done, exits } = setup();
+    const ended = shared.endIfUnused();
+    expect([done, shared.isOver]).toEqual([['kill'], true]);
+    exits();
+    await ended;
+  });
+
+  it('stays if it has a guardian', async () => {
+    const { shared, done, add } = setup();
+    add('a');
+    await shared.endIfUnused();
+    expect([done, shared.isOver]).toEqual([[], false]);
+  });
+});
+
 describe('a process that several guardians share', () => {
   it('tells each one what its own coordinator says, and each coordinator what its own guardian says', () => {
     const { done, heard, add, says } = setup();

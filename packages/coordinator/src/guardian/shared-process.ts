@@ -75,6 +75,13 @@ export class SharedProcess {
     };
   }
 
+  /** Ends a process that was started ahead, unless it has a guardian by now. Resolves when it has ended. */
+  async endIfUnused(): Promise<void> {
+    if (this.isOver || this.#guardians.size > 0) return;
+    this.isOver = true;
+    await this.add({ said: () => undefined, exited: () => undefined }).kill();
+  }
+
   /** If there is no connection in time, the guardian asks again. */
   async #give({ ask, name }: Wants, openWaiting: OpenWaiting | undefined): Promise<void> {
     const lost = new AbortController();

@@ -43,15 +43,18 @@ const shared = globalThis as { [key: symbol]: SharedProcess | undefined };
 const sharedKey = Symbol.for('muster.guardians');
 
 /** Starts a guardian in the process that all coordinators share. */
-export const spawnGuardian: SpawnGuardian = (events, openWaiting) => {
+export const spawnGuardian: SpawnGuardian = (events, openWaiting) => sharedProcess().add(events, openWaiting);
+
+/** The process that all coordinators share. It is started if there is none. */
+export function sharedProcess(): SharedProcess {
   let process = shared[sharedKey];
   if (process === undefined || process.isOver)
     process = shared[sharedKey] = new SharedProcess({
       start,
       later: (run) => void systemClock.after(killTimeoutMs, run),
     });
-  return process.add(events, openWaiting);
-};
+  return process;
+}
 
 /**
  * Starts the process in its own session. It inherits only its pipes, and does not keep this process alive. If the start

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
-import { connect } from '@muster/coordinator';
+import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { LaneOptions } from '@muster/worker';
@@ -77,18 +77,18 @@ const startTime = 35_000;
  * has printed; whatever `connect` throws
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
-  const { nodes: count = 2, shards, constants } = checked(options);
+  const { nodes: count = 2, shards, constants, output = true } = checked(options);
   const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
   try {
-    const addresses = await nodes.start(count, options);
-    return await connect<Jobs>({
-      nodes: addresses,
+    await nodes.start(count, options);
+    const others = {
       secret: nodes.secret,
       minNodes: count,
       ...(shards && { shards }),
       ...(constants && { constants }),
       seams: { closed: () => nodes.stop() },
-    });
+    };
+    return await connectWhen<Jobs>(nodes.ready(output).then((addresses) => ({ ...others, nodes: addresses })));
   } catch (error) {
     await nodes.stop();
     throw error;
@@ -106,8 +106,7 @@ class LocalNodes {
     this.#dir = dir;
   }
 
-  /** Resolves with their addresses when all are ready. */
-  async start(count: number, { jobs, output = true, ...options }: LocalOptions): Promise<string[]> {
+  async start(count: number, { jobs, ...options }: LocalOptions): Promise<void> {
     const secretFile = join(this.#dir, 'secret');
     await writeFile(secretFile, this.secret, { mode: 0o600 });
     const module = jobs instanceof URL ? fileURLToPath(jobs) : jobs;
@@ -116,6 +115,10 @@ class LocalNodes {
       const dataDir = join(this.#dir, id);
       this.#nodes.push(new NodeProcess({ id, dataDir, secretFile, jobs: module, args: argsOf(options) }));
     }
+  }
+
+  /** Resolves with their addresses when all are ready. `output`: whether to show what jobs print. */
+  async ready(output: boolean): Promise<string[]> {
     const addresses = await Promise.all(this.#nodes.map(ready));
     // What a node prints before it fails to start is part of the error.
     if (output) for (const node of this.#nodes) node.show(print);

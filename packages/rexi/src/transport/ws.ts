@@ -43,6 +43,11 @@ export async function loadDialling(): Promise<void> {
   await Promise.all([import('./ws-dial.ts'), import('./unix-dial.ts')]);
 }
 
+/** Loads the code for this now, while a process waits for something else. If that fails, the transport says so when it is used. */
+export function prepareTransport(verb: 'dial' | 'listen'): void {
+  (verb === 'dial' ? import('./ws-dial.ts') : import('./ws-listen.ts')).catch(() => undefined);
+}
+
 /** All links of a transport share one source of certificates. It is created with the first one. */
 function lazily(options: TlsOptions | undefined): WsTools['tls'] {
   let source: Promise<TlsSource> | undefined;

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { types } from 'node:util';
 import type { Clock, Entropy } from '@muster/rexi';
 import { ClusterError, shown, systemClock, systemEntropy } from '@muster/rexi';
@@ -182,6 +181,8 @@ export class BackendConnector implements Connector {
   }
 
   keyFor(name: string): string {
+    // oxlint-disable-next-line no-restricted-globals -- an import would cost each executor's start
+    const { createHash } = process.getBuiltinModule('node:crypto');
     return this.#keys.keyOf(createHash('sha256').update(name).digest().subarray(0, 16).toString('base64url'));
   }
 

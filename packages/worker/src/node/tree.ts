@@ -5,6 +5,7 @@ import {
   ClusterError,
   constants as tableOf,
   newIdentity,
+  prepareTransport,
   shownJobs,
   systemClock,
   systemEntropy,
@@ -232,6 +233,7 @@ export class NodeTree {
       lease,
       clock: this.#clock,
       metrics: this.#registry,
+      meanwhile: () => prepareTransport('listen'),
     };
     const executors = seams.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;

@@ -35,6 +35,8 @@ export interface LaunchOptions {
   readonly niceness?: number;
   /** The lease in ms. If an agent is silent for this time, the reaper ends its executors. Default: 5,000. */
   readonly lease?: number;
+  /** Called when the process of the first executor exists: the agent has nothing to do until that has loaded the jobs. */
+  readonly meanwhile?: () => void;
 }
 
 interface Around {
@@ -99,6 +101,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       execArgv,
       make,
     });
+    if (id === 1) this.#options.meanwhile?.();
     const loaded: ExecutorListener['loaded'] = (...table) => {
       // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
       renice(spawned.prey.pid, niceness);

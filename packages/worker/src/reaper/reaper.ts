@@ -50,9 +50,6 @@ const maxDelayMs = 5_000;
 
 const main = new URL('./main.js', import.meta.url).href;
 
-/** A reaper needs only a small heap. */
-const flags: readonly string[] = ['--max-semi-space-size=1', '--max-old-space-size=24'];
-
 /** Starts a reaper, and a new one whenever it dies or does not answer for one lease. */
 export function startReaper(options: ReaperOptions): Reaper {
   return new ReaperClient(options);
@@ -140,9 +137,12 @@ class ReaperClient implements Reaper {
     this.#sendState();
   }
 
-  /** It needs its own session. Otherwise it would end together with its agent's terminal. */
+  /**
+   * It needs its own session. Otherwise it would end together with its agent's terminal. It gets no options for its heap: with any
+   * option of V8, Node compiles its own modules anew.
+   */
   #spawn(): ChildProcess {
-    return spawn(process.execPath, [...flags, this.#options.pathOf(main)], {
+    return spawn(process.execPath, [this.#options.pathOf(main)], {
       cwd: '/',
       env: { [reaperMarkerName]: this.#options.mark },
       stdio: ['ignore', 'ignore', 2, 'pipe'],

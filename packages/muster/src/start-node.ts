@@ -1,0 +1,11 @@
+import type { NodeOptions, WorkerNode } from '@muster/worker';
+
+/**
+ * Starts a worker node. Resolves when it accepts jobs.
+ * @throws ClusterError `bad_options` for an invalid option, with its name as `detail`; `unavailable` if the jobs module
+ * cannot be loaded.
+ */
+export async function startNode(options: NodeOptions): Promise<WorkerNode> {
+  // Few services have a node in their own process, and all would wait for its code.
+  return (await import('@muster/worker')).startNode(options);
+}

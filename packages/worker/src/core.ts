@@ -1,0 +1,4 @@
+// What a service needs of this package until it starts a node in its own process. Nobody imports it by name: see scripts/bundle.mjs.
+export { initOfChildren } from './init/init.ts';
+export { supervisorChild } from './supervisor/nested.ts';
+export { startSupervisor, Supervisor } from './supervisor/supervisor.ts';

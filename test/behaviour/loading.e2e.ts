@@ -1,0 +1,26 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { beforeAll, describe, expect, it } from 'vitest';
+
+const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
+
+/** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
+let loaded: { readonly service: readonly string[]; readonly executor: readonly string[] };
+
+beforeAll(async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, [script], { timeout: 60_000 });
+  loaded = JSON.parse(stdout) as typeof loaded;
+}, 60_000);
+
+describe('a process that starts', () => {
+  it('loads nothing for connections if it is an executor', () => {
+    expect(loaded.executor).toContain('net');
+    expect(loaded.executor.filter((name) => ['crypto', 'http', 'tls'].includes(name))).toEqual([]);
+  });
+
+  it('loads no node with its servers if it is a service', () => {
+    expect(loaded.service).toContain('crypto');
+    expect(loaded.service).not.toContain('http');
+  });
+});
