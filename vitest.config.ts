@@ -2,11 +2,16 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { Report } from './test/harness/report.ts';
 
 const source = ['@muster/source', 'module', 'node', 'default'];
 
+export const reporters = ['default', new Report()];
+const setupFiles = ['test/harness/processor-time.ts'];
+
 /** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
+  setupFiles,
   // Only for what hangs: tests wait for each step with a deadline of its own.
   testTimeout: 120_000,
   hookTimeout: 120_000,
@@ -15,13 +20,13 @@ export const endToEnd = {
 
 const folder = (name: string) => ({ ...endToEnd, name, include: [`test/${name}/*.e2e.ts`] });
 
-/** Waits for 40 s, beside which everything else can run. */
-const longest = /coordinator-stopped/;
+/** Folders whose files run side by side. Those with long files come first, so that no processor is idle at the end. */
+const sideBySide = ['packaging', 'browser', 'faults', 'behaviour'];
 
-class LongestFirst extends BaseSequencer {
+class ByFolder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    return sorted.toSorted((a, b) => Number(longest.test(b.moduleId)) - Number(longest.test(a.moduleId)));
+    return sorted.toSorted((a, b) => sideBySide.indexOf(a.project.name) - sideBySide.indexOf(b.project.name));
   }
 }
 
@@ -30,7 +35,8 @@ const processors = Math.max(2, availableParallelism() - 1);
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: LongestFirst },
+    reporters,
+    sequence: { sequencer: ByFolder },
     projects: [
       {
         // Unit tests read the packages' sources, so they need no build.
@@ -39,6 +45,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'],
+          setupFiles,
           testTimeout: 20_000,
           hookTimeout: 20_000,
           // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
@@ -47,9 +54,9 @@ export default defineConfig({
           sequence: { groupOrder: 0 },
         },
       },
-      // They wait more than they work, so three at a time.
-      ...['behaviour', 'faults', 'packaging', 'browser'].map((name) => ({
-        test: { ...folder(name), maxWorkers: 3, sequence: { groupOrder: 1 } },
+      // They wait more than they work, so there are more of them than processors.
+      ...sideBySide.map((name) => ({
+        test: { ...folder(name), maxWorkers: processors + 2, sequence: { groupOrder: 1 } },
       })),
       { test: { ...folder('timing'), fileParallelism: false, sequence: { groupOrder: 2 } } },
     ],

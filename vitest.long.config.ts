@@ -1,13 +1,14 @@
 import { defineConfig } from 'vitest/config';
-import { endToEnd } from './vitest.config.ts';
+import { endToEnd, reporters } from './vitest.config.ts';
 
-/** What `npm run test:long` runs: tests that take minutes each, one at a time. */
+/** What `npm run test:long` runs. Two files at a time, since most of them keep one processor busy. */
 export default defineConfig({
   test: {
     ...endToEnd,
-    include: ['test/long/*.long.ts', 'test/*/{demo,docs}.e2e.ts'],
-    env: { TEST_LONG: '1' },
+    reporters,
+    name: 'long',
+    include: ['test/long/*.long.ts'],
     testTimeout: 3_600_000,
-    fileParallelism: false,
+    maxWorkers: 2,
   },
 });

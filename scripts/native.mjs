@@ -1,5 +1,6 @@
 // Compiles the C sources of worker nodes for the processors that Node runs on under Linux, each into a module beside it.
 // Needs gcc, and for the other processor Debian's package gcc-aarch64-linux-gnu. Run it after a change of one of them.
+// With --check it writes nothing, and fails if a module is not what the sources give with Debian 12's compilers.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -38,6 +39,11 @@ for (const { folder, files, name, flags } of sources) {
     '};',
     '',
   ];
-  writeFileSync(join(src, folder, `${name}.ts`), text.join('\n'));
+  const module = join(src, folder, `${name}.ts`);
+  if (!process.argv.includes('--check')) writeFileSync(module, text.join('\n'));
+  else if (readFileSync(module, 'utf8') !== text.join('\n')) {
+    console.error(`${module} is not what ${files.join(' and ')} compile to: run node scripts/native.mjs.`);
+    process.exitCode = 1;
+  }
 }
 rmSync(built, { recursive: true });

@@ -1,7 +1,7 @@
-// npm start, npm test, npm run test:long, bench, pack, sim, chaos, soak and differ on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak and differ on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
-import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -17,8 +17,8 @@ let child;
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'])
   process.on(signal, () => (signal === 'SIGINT' && process.stdin.isTTY) || child?.kill(signal));
 
-/** Runs a command, in the workspace's root unless told otherwise; a failure ends this process with the same code, unless `may`. */
-async function run(command, words, { quiet = false, may = false, env = {}, cwd = root } = {}) {
+/** Runs a command, in the workspace's root unless told otherwise; a failure ends this process with the same code. */
+async function run(command, words, { quiet = false, env = {}, cwd = root } = {}) {
   const stdio = quiet ? ['ignore', 'pipe', 'pipe'] : 'inherit';
   child = spawn(command, words, { cwd, stdio, env: { ...process.env, ...env } });
   const output = [];
@@ -27,7 +27,7 @@ async function run(command, words, { quiet = false, may = false, env = {}, cwd =
     child.once('error', (failure) => resolve({ error: failure }));
     child.once('close', (status, by) => resolve({ code: status, signal: by }));
   });
-  if (code === 0 || (may && code === 1)) return code;
+  if (code === 0) return;
   process.stderr.write(Buffer.concat(output));
   if (error) console.error(`${command}: ${error.message}`);
   process.exit(code ?? (signal ? 128 + constants.signals[signal] : 1));
@@ -53,63 +53,53 @@ async function install() {
   writeFileSync(mark, lock);
 }
 
-async function build() {
-  await run('npx', ['nx', 'run-many', '-t', 'build', '--outputStyle=static'], {
-    quiet: true,
-    env: { NX_DAEMON: 'false', NX_TUI: 'false' },
+/** The daemon of nx would outlive this process. */
+function nx(words, { quiet = true } = {}) {
+  // Otherwise nx forces colours on its tasks, and each Node warns of the contradiction.
+  const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
+  return run('npx', ['nx', ...words, '--outputStyle=static'], {
+    quiet,
+    env: { NX_DAEMON: 'false', NX_TUI: 'false', ...colours },
   });
 }
 
-/**
- * Runs the tests. Where `CI` is set, one or two files that fail are run once more, alone, so that one slip among thousands of tests holds up
- * nobody. It is a mistake in the code or in a test all the same, and stays in the output.
- */
-async function test() {
-  if (process.env.CI === undefined) return run('npx', ['vitest', 'run', ...args]);
-  const report = `${root}node_modules/.muster-tests.json`;
-  rmSync(report, { force: true });
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-  if ((await run('npx', ['vitest', 'run', ...reporters, ...args], { may: true })) === 0) return;
-  const { testResults } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : { testResults: [] };
-  const failed = testResults.flatMap(({ name, status }) => (status === 'failed' ? [name] : []));
-  if (failed.length === 0 || failed.length > 2) process.exit(1);
-  console.error(`\nOnce more, alone: ${failed.join(' ')}`);
-  await run('npx', ['vitest', 'run', ...failed]);
+/** Checks the packages that differ from origin/main and those that use them; all, if there is nothing to compare with. */
+function check() {
+  const hasBase = spawnSync('git', ['merge-base', 'origin/main', 'HEAD'], { cwd: root }).status === 0;
+  const which = hasBase ? 'affected' : 'run-many';
+  return nx([which, '-t', 'build,types,lint,test,unused,pages', ...args], { quiet: false });
 }
 
 /** The one package that people install, made of what is built. npm calls this where it installs from a Git URL. */
-async function prepare(compatible) {
+async function prepare() {
   const { assemble } = await import('./assemble.mjs');
-  assemble(compatible);
+  assemble();
 }
 
-/** What `npm install` takes, in dist/: the package, and small ones with the names that were released. */
 async function pack() {
-  const to = `${root}dist`;
-  const compatible = `${root}node_modules/.cache/compatible`;
-  for (const old of [to, compatible]) rmSync(old, { recursive: true, force: true });
-  mkdirSync(to);
-  await prepare(compatible);
-  const names = readdirSync(compatible).map((name) => `${compatible}/${name}`);
-  await run('npm', ['pack', '--ignore-scripts', '--pack-destination', to, root, ...names], { quiet: true });
-  const [packed] = readdirSync(to).filter((file) => /^muster-\d/.test(file));
-  console.log(`npm install ${to}/${packed}`);
+  await nx(['run', 'workspace:pack']);
+  const [packed] = readdirSync(`${root}dist`).filter((file) => /^muster-\d/.test(file));
+  console.log(`npm install ${root}dist/${packed}`);
 }
 
 checkNode();
 // npm 10 prepares a package that it packs even if it was told to ignore scripts: then everything is built already, and may be in use.
 const { npm_command: command, npm_config_ignore_scripts: ignored } = process.env;
 if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit(0);
+// For tests of this script: even a cached build replaces the files that other tests are using.
+const isBuilt = process.env.MUSTER_BUILT !== undefined;
 // npm has installed what there is before it calls for the package.
-if (task !== 'prepare') await install();
+if (task !== 'prepare' && !isBuilt) await install();
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
 // on asks anybody beyond this machine. But benchmarks install what they compare with.
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
-await build();
+const isTest = task === 'test' || task === 'test:long';
+if (task !== 'check' && task !== 'pack' && !isBuilt) await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.
 if (task === 'start') await run('node', [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
-else if (task === 'test') await test();
+else if (task === 'test') await run('npx', ['vitest', 'run', ...args]);
 else if (task === 'test:long') await run('npx', ['vitest', 'run', '--config=vitest.long.config.ts', ...args]);
+else if (task === 'check') await check();
 else if (task === 'pack') await pack();
 else if (task === 'prepare') await prepare();
 else if (task === 'build') console.error('Everything is installed and built.');
@@ -127,7 +117,7 @@ else if (task === 'chaos' || task === 'soak')
 else if (task === 'differ') await run('node', ['packages/testkit/dist/bin/muster-differ.js', ...args]);
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, build, bench, pack, sim, chaos, soak and differ.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak and differ.`,
   );
   process.exit(2);
 }

@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { groupOf, parentOfGroups, parentOfMemoryGroups } from '../../packages/worker/dist/reaper/group-parents.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 import { codec, DataDir, eventually, isAlive, jobsFile, marked, objectKey, Rig, Run } from '../harness/executor-rig.ts';
+import { skipsFor } from '../harness/skips.ts';
 
 describe('an executor', () => {
   it('runs a job in a process of its own, in a scratch directory and without the secrets of its node', async () => {
@@ -151,7 +152,8 @@ describe('a kill', () => {
     await eventually('it is gone', () => !isAlive(pid));
   });
 
-  it.skipIf(parentOfGroups() === undefined)('ends a process that has left its parent and the cgroup', async () => {
+  const lacksCgroups = skipsFor(parentOfGroups() === undefined && 'No cgroup can be made: run as root.');
+  it.skipIf(lacksCgroups)('ends a process that has left its parent and the cgroup', async () => {
     await using rig = await Rig.start();
     const run = await rig.run('emigrant', { to: parentOfGroups() });
     await eventually('it has started one', () => run.progress.length > 0);

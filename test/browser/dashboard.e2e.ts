@@ -17,7 +17,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
 import { Lab } from '../harness/lab.ts';
-import { released, releasedBuild, unbuildable } from '../harness/released-build.ts';
+import { released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { root } from '../harness/root.ts';
 import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
@@ -429,7 +429,7 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
   });
 
   const [release = ''] = released;
-  it.skipIf(unbuildable(release) !== undefined)('shows a node of the first release with what it can tell', async () => {
+  it.skipIf(lacksRelease(release))('shows a node of the first release with what it can tell', async () => {
     const build = await releasedBuild(release);
     const older = await lab.node('older', { command: build.worker, jobs: build.jobs(release) });
     const source = operate({ nodes: [...nodes, older].map(({ address }) => address), secret: lab.secret });

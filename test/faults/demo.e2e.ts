@@ -3,11 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
-import { leavesNothing, nodesOf } from '../harness/demo.ts';
-import { guardiansIn, Lab, withoutSpares } from '../harness/lab.ts';
-import { isLong } from '../harness/long.ts';
+import { leavesNothing, nodesOf, runDemo, saysWhatItKilled } from '../harness/demo.ts';
+import { guardiansIn, Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
-import { root } from '../harness/pages.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab();
@@ -17,37 +15,10 @@ afterAll(() => {
   return lab.close();
 });
 
-/** A program of the demo, in the lab's directory. */
 function run(program: string, ...args: string[]): Child {
-  const all = [join(root, 'apps/demo/dist', program), ...args];
-  const child = new Child(
-    spawn(process.execPath, all, {
-      cwd: lab.dir,
-      env: { ...lab.env, NODE_OPTIONS: withoutSpares },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    }),
-  );
+  const child = runDemo(lab, program, ...args);
   started.push(child);
   return child;
-}
-
-const numbers = (text: string): number[] =>
-  Array.from(text.matchAll(/[\d,]+/g), ([n]) => Number(n.replaceAll(',', '')));
-
-/** Of each of three kills: how many jobs ran at each node, how many were left, and what ended them. */
-function saysWhatItKilled(said: string, nodes: readonly string[], jobs: number): void {
-  const rounds = said.split(/\n {3}[abc] {2}/).slice(1);
-  const tables = rounds.map((round) =>
-    Array.from(round.matchAll(/^ +(n\d) +[▁-█·]+ +(\d+) +(\d+) +(\D+?)  +[\d,]+ ms$/gm), (row) => row.slice(1)),
-  );
-  const each = String(jobs / nodes.length / 2);
-  const ways = ['guardian', 'closed links', 'lease'];
-  expect(tables, said).toEqual(ways.map((by) => nodes.map((node) => [node, each, each, by])));
-  for (const round of rounds) {
-    expect(round).toContain(`${jobs} ran,`);
-    expect(round).toMatch(/[\d,.]+ m?s after the kill none did/);
-    expect(round).toContain(`The nodes say that they ended ${jobs},`);
-  }
 }
 
 describe('The demo', () => {
@@ -71,61 +42,6 @@ describe('The demo', () => {
     expect(end).toContain('none of it is left.');
     await leavesNothing(lab);
   });
-
-  it.runIf(isLong)(
-    'asks five queries of the cities, kills a coordinator in three ways, and leaves nothing',
-    { timeout: 180_000 },
-    async () => {
-      const demo = run('main.js', '--lease', '2000', '--jobs', '24');
-      const { code } = await within('the demo has ended', 170_000, demo.ended);
-      expect([demo.errors, code]).toEqual(['', 0]);
-      expect(nodesOf(lab, demo).map(({ id }) => id)).toEqual(['n1', 'n2', 'n3', 'n4']);
-      const [
-        ,
-        ingest = '',
-        nearest = '',
-        grouped = '',
-        prefixed = '',
-        object = '',
-        documents = '',
-        kill = '',
-        end = '',
-      ] = demo.output.split(/\n(?=Ingest|\d  |Clean-up)/);
-
-      expect(ingest).toContain('135,233 cities into 16 shards, 2 copies each, on 4 nodes');
-      expect(ingest).toContain('270,466 rows acknowledged');
-
-      const distances = Array.from(nearest.matchAll(/^ +(\d+\.\d)  Zürich.* CH .* n\d$/gm), (row) => Number(row[1]));
-      expect(distances).toHaveLength(10);
-      expect(distances).toEqual([...distances].sort((a, b) => a - b));
-      // On a busy machine slow replicas are replaced, so there can be more than 16.
-      expect(nearest).toMatch(/ (\d+) of \1 streams ended early/);
-      const [sent = 0, of, unsent = 0] = numbers(/.* left their nodes; .*/.exec(nearest)?.[0] ?? '');
-      expect([of, sent + unsent]).toEqual([135_233, 135_233]);
-      expect(unsent).toBeGreaterThan(60_000);
-
-      expect(grouped).toMatch(/^ +CN +400,167,044 +2,702$/m);
-      expect(grouped).toContain('246 groups of 135,233 rows');
-
-      expect(prefixed.match(/^ +San.* n\d$/gm)).toHaveLength(10);
-      expect(prefixed).toMatch(/The first after .*, 100 rows \(10 shown\)/);
-
-      const [key = ''] = /^ +o1\.\S+\.n1@ws:\S+$/m.exec(object) ?? [];
-      expect(object).toContain(`its key, ${key.trim().length} bytes:`);
-      expect(object).toMatch(/read by a job, 16,677 rows +n1 to n3/);
-      expect(object).toMatch(/read here, 16,677 rows +n1 to coordinator/);
-      expect(object).toContain('Dropped; nobody has it any more.');
-
-      expect(documents).toContain('247 documents of very different sizes, in one stream from n1');
-      expect(documents).toMatch(/All are as they should be, from 0 bytes to \d\.\d\d MiB, after /);
-      expect(documents).toMatch(/Their rows have \d{3} different sets of fields; one row of each came back unchanged/);
-      expect(demo.output).toContain('1 left, and the other 9 kept reading.');
-
-      saysWhatItKilled(kill, ['n1', 'n2', 'n3', 'n4'], 24);
-      expect(end).toContain('none of it is left.');
-      await leavesNothing(lab);
-    },
-  );
 
   it('of a file of your own asks all queries, stays up for talk, and goes on Ctrl-C', async () => {
     const rows = ['lamp', 'chair', 'sofa', 'bulb'].map((name, i) => ({

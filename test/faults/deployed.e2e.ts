@@ -3,9 +3,11 @@ import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
+import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
@@ -76,11 +78,12 @@ const works = ([program = '', ...args]: readonly string[]): boolean => spawnSync
 
 const inContainer = ['unshare', '--pid', '--fork', '--kill-child=SIGTERM', '--mount-proc'];
 const asStranger = ['setpriv', '--reuid=54321', '--regid=54321', '--groups=54321,2000'];
-const lacksNamespaces = works([...inContainer, 'true']) ? '' : ' (skipped: it needs root and namespaces)';
-const lacksUsers = works([...asStranger, process.execPath, '--check', command])
-  ? ''
-  : ' (skipped: it needs root, and files of the project that all users may read)';
-const lacksCgroups = hasCgroup('memory') && hasCgroup('pids') ? '' : ' (skipped: it needs root and cgroups)';
+const lacksNamespaces = skipsFor(!works([...inContainer, 'true']) && 'No PID namespace can be made: run as root.');
+const lacksUsers = skipsFor(
+  !works([...asStranger, process.execPath, '--check', command]) &&
+    'No other user can run a node: run as root, with a Node and a project that all users may read.',
+);
+const lacksCgroups = skipsFor(!(hasCgroup('memory') && hasCgroup('pids')) && 'No cgroup can be made: run as root.');
 
 describe('The environment of jobs', () => {
   const env = { DATABASE_URL: 'postgres://db', CLUSTER_SECRET: lab.secret, FROM_BOTH: 'set before' };
@@ -124,8 +127,8 @@ describe('A secret', () => {
     return launch({ within: asStranger, secretFile: mounted, dataDir, env: { TMPDIR: dataDir } });
   };
 
-  it.skipIf(lacksUsers !== '').each([0o440, 0o444, 0o644])(
-    `that belongs to root is accepted with mode %o, as container platforms mount it${lacksUsers}`,
+  it.skipIf(lacksUsers).each([0o440, 0o444, 0o644])(
+    'that belongs to root is accepted with mode %o, as container platforms mount it',
     async (mode) => {
       const node = start(mode, 0);
       await addressOf(node);
@@ -135,14 +138,11 @@ describe('A secret', () => {
     },
   );
 
-  it.skipIf(lacksUsers !== '')(
-    `that belongs to the node and is open to all users is refused${lacksUsers}`,
-    async () => {
-      const node = start(0o644, 54_321);
-      expect((await node.gone('the node')).code).toBe(2);
-      expect(node.errors).toContain(`chmod 600 ${mounted}`);
-    },
-  );
+  it.skipIf(lacksUsers)('that belongs to the node and is open to all users is refused', async () => {
+    const node = start(0o644, 54_321);
+    expect((await node.gone('the node')).code).toBe(2);
+    expect(node.errors).toContain(`chmod 600 ${mounted}`);
+  });
 });
 
 describe('A signal', () => {
@@ -177,7 +177,7 @@ describe('A signal', () => {
     expect(node.output).toBe('');
   });
 
-  it.skipIf(!works(['script', '--version']))('SIGHUP from its closed terminal ends a node', async () => {
+  it.skipIf(lacks('script', 'apt-get install bsdutils'))('SIGHUP from its closed terminal ends a node', async () => {
     const pidFile = join(lab.dir, 'pid');
     const line = `echo $$ > ${pidFile}; exec "$NODE" "${command}" --id tty --jobs "${jobs}" --secret "${lab.secretFile}" --data-dir "${lab.dir}/tty"`;
     const env = { ...lab.env, NODE: process.execPath, SHELL: '/bin/sh' };
@@ -205,7 +205,7 @@ describe('A signal', () => {
   }
 });
 
-describe.skipIf(lacksNamespaces !== '')(`In a container${lacksNamespaces}`, () => {
+describe.skipIf(lacksNamespaces)('In a container', () => {
   /** Runs the rest of the command after a script has mounted something. */
   const mounted = (script: string): string[] => ['unshare', '--mount', 'sh', '-c', `${script} && exec "$@"`, 'sh'];
 
@@ -249,8 +249,8 @@ describe.skipIf(lacksNamespaces !== '')(`In a container${lacksNamespaces}`, () =
     expect([container.output, container.errors]).toEqual(['', '']);
   });
 
-  it.skipIf(lacksUsers !== '')(
-    `a node runs as a user without a name, on a read-only disk, with 64 MiB of shared memory and without a shell${lacksUsers}`,
+  it.skipIf(lacksUsers)(
+    'a node runs as a user without a name, on a read-only disk, with 64 MiB of shared memory and without a shell',
     async () => {
       const [dataDir, empty] = [join(lab.dir, 'volume'), join(lab.dir, 'empty')];
       chmodSync(lab.dir, 0o755);
@@ -278,7 +278,7 @@ describe.skipIf(lacksNamespaces !== '')(`In a container${lacksNamespaces}`, () =
   );
 });
 
-it.skipIf(lacksCgroups !== '')(`A node in a cgroup has as many executors as fit${lacksCgroups}`, async () => {
+it.skipIf(lacksCgroups)('A node in a cgroup has as many executors as fit', async () => {
   const [memory, pids] = [new Cgroup('memory'), new Cgroup('pids')];
   try {
     memory.limit(700 * 2 ** 20);
@@ -297,20 +297,17 @@ it.skipIf(lacksCgroups !== '')(`A node in a cgroup has as many executors as fit$
   }
 });
 
-it.skipIf(lacksCgroups !== '')(
-  `A file in memory that a job has left is not counted for the next one${lacksCgroups}`,
-  async () => {
-    const path = join('/dev/shm', `muster-test-${process.pid}`);
-    const mebi = 2 ** 20;
-    const args = ['--executors', '1', '--spares', '1', '--limit', 'memory=160MiB'];
-    try {
-      const held = await withNode({ args }, async (cluster) => {
-        await cluster.call('leaveFile', { path, mebibytes: 70 });
-        return cluster.call('hold', { bytes: 60 * mebi });
-      });
-      expect(held).toBe(60 * mebi);
-    } finally {
-      rmSync(path, { force: true });
-    }
-  },
-);
+it.skipIf(lacksCgroups)('A file in memory that a job has left is not counted for the next one', async () => {
+  const path = join('/dev/shm', `muster-test-${process.pid}`);
+  const mebi = 2 ** 20;
+  const args = ['--executors', '1', '--spares', '1', '--limit', 'memory=160MiB'];
+  try {
+    const held = await withNode({ args }, async (cluster) => {
+      await cluster.call('leaveFile', { path, mebibytes: 70 });
+      return cluster.call('hold', { bytes: 60 * mebi });
+    });
+    expect(held).toBe(60 * mebi);
+  } finally {
+    rmSync(path, { force: true });
+  }
+});

@@ -37,8 +37,8 @@ const brokers = {
 };
 
 describe('If a producer is killed between storing a value and sending its event, a consumer removes the value, and no other:', () => {
-  it.each(['redis-server', 'nats-server'] as const)('%s', async (program) => {
-    if (lacks(program)) return;
+  it.for(['redis-server', 'nats-server'] as const)('%s', async (program, { skip }) => {
+    skip(lacks(program));
     const { start, open, anHourLater } = brokers[program];
     const server = await start();
     const directory = join(root, program);

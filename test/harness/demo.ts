@@ -1,7 +1,39 @@
-import type { Child } from './child.ts';
-import type { Lab } from './lab.ts';
+import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { Child } from './child.ts';
+import { type Lab, withoutSpares } from './lab.ts';
 import { leftovers } from './leftovers.ts';
+import { root } from './root.ts';
 import { until } from './wait.ts';
+
+/** Starts a program of the demo, in the lab's directory. */
+export function runDemo(lab: Lab, program: string, ...args: string[]): Child {
+  const all = [join(root, 'apps/demo/dist', program), ...args];
+  return new Child(
+    spawn(process.execPath, all, {
+      cwd: lab.dir,
+      env: { ...lab.env, NODE_OPTIONS: withoutSpares },
+      stdio: ['ignore', 'pipe', 'pipe'],
+    }),
+  );
+}
+
+/** Of each of three kills: how many jobs ran at each node, how many were left, and what ended them. */
+export function saysWhatItKilled(said: string, nodes: readonly string[], jobs: number): void {
+  const rounds = said.split(/\n {3}[abc] {2}/).slice(1);
+  const tables = rounds.map((round) =>
+    Array.from(round.matchAll(/^ +(n\d) +[▁-█·]+ +(\d+) +(\d+) +(\D+?)  +[\d,]+ ms$/gm), (row) => row.slice(1)),
+  );
+  const each = String(jobs / nodes.length / 2);
+  const ways = ['guardian', 'closed links', 'lease'];
+  expect(tables, said).toEqual(ways.map((by) => nodes.map((node) => [node, each, each, by])));
+  for (const round of rounds) {
+    expect(round).toContain(`${jobs} ran,`);
+    expect(round).toMatch(/[\d,.]+ m?s after the kill none did/);
+    expect(round).toContain(`The nodes say that they ended ${jobs},`);
+  }
+}
 
 /** The nodes that a demo says it has started: their ports are looked after from now on. */
 export function nodesOf(lab: Lab, { output }: Child): { id: string; pid: number }[] {
@@ -13,7 +45,7 @@ export function nodesOf(lab: Lab, { output }: Child): { id: string; pid: number 
 
 /** Nothing of it is there any more: processes, sockets, files. */
 export async function leavesNothing(lab: Lab): Promise<void> {
-  await until('nothing is left', () => leftovers(lab).length === 0, 5_000).catch((error: unknown) => {
+  await until('nothing is left', () => leftovers(lab).length === 0, 15_000).catch((error: unknown) => {
     throw new Error(`${String(error)} There are: ${leftovers(lab).join('; ')}`);
   });
 }

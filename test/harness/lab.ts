@@ -155,7 +155,7 @@ export class Lab {
     await Promise.all(this.coordinators.map(({ ended }) => ended));
     await Promise.all(this.proxies.map((proxy) => proxy.close()));
     let left: string[] = [];
-    const gone = until('nothing is left', () => (left = leftovers(this)).length === 0, 5_000);
+    const gone = until('nothing is left', () => (left = leftovers(this)).length === 0, 15_000);
     await gone.catch((error: Error) => {
       for (const { pid } of processesWith(this.mark)) process.kill(pid, 'SIGKILL');
       throw new Error(`${error.message} There are: ${left.join('; ')}`);

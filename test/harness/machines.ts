@@ -1,7 +1,7 @@
 import { Machines } from '@muster/testkit/chaos';
+import { skipsFor } from './skips.ts';
 
 const reason = Machines.missing();
-if (reason !== undefined && process.env['CI']) throw new Error(reason);
 
-/** Why tests with several machines are skipped here, in brackets for their names. Empty: they run. */
-export const lacksMachines: string = reason === undefined ? '' : ` (${reason})`;
+/** Whether tests with several machines are skipped here. */
+export const lacksMachines: boolean = skipsFor(reason && `Several machines cannot be simulated. ${reason}`);

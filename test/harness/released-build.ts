@@ -1,4 +1,4 @@
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import {
   copyFileSync,
   existsSync,
@@ -11,9 +11,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { dirname, join, relative } from 'node:path';
 import { promisify } from 'node:util';
+import { root } from './root.ts';
+import { skipsFor } from './skips.ts';
 
 /** A build whose nodes and services can be started. */
 export interface Build {
@@ -24,7 +25,6 @@ export interface Build {
   readonly jobs: (release: string) => string;
 }
 
-const root = fileURLToPath(new URL('../..', import.meta.url));
 const releases = join(root, 'test/released');
 const cache = join(root, 'node_modules/.cache/muster-released');
 const packages = ['rexi', 'store', 'worker', 'coordinator', 'muster'];
@@ -37,15 +37,14 @@ export const released: readonly string[] = readdirSync(releases, { withFileTypes
 /** What is checked out here. */
 export const ownBuild: Build = buildIn(root, 'this build', (release) => join(releases, release, 'jobs.mjs'));
 
-/** Why a released commit cannot be built here; undefined: it can. */
-export function unbuildable(commit: string): string | undefined {
-  if (existsSync(join(cache, commit))) return undefined;
-  try {
-    execFileSync('git', ['cat-file', '-e', `${commit}^{tree}`], { cwd: root, stdio: 'ignore' });
-    return undefined;
-  } catch {
-    return `commit ${commit} is not here: this is no clone with its whole history (git fetch --unshallow gets it)`;
-  }
+/** Whether a released commit cannot be built here. Then the tests that need it are skipped. */
+export function lacksRelease(commit: string): boolean {
+  const isHere =
+    existsSync(join(cache, commit)) ||
+    spawnSync('git', ['cat-file', '-e', `${commit}^{tree}`], { cwd: root }).status === 0;
+  return skipsFor(
+    !isHere && `The release ${commit} is missing: install Git, and run git fetch --unshallow in a clone.`,
+  );
 }
 
 /** Builds a released commit from the history, with the tools that are installed here. What was built once is kept. */
@@ -69,7 +68,10 @@ async function build(commit: string, folder: string): Promise<void> {
   mkdirSync(cache, { recursive: true });
   const fresh = mkdtempSync(join(cache, 'new-'));
   try {
-    const files = execFileSync('git', ['archive', commit, 'packages', 'scripts'], { cwd: root, maxBuffer: 2 ** 28 });
+    const files = execFileSync('git', ['archive', commit, 'packages', 'scripts', 'tsconfig*.json'], {
+      cwd: root,
+      maxBuffer: 2 ** 28,
+    });
     execFileSync('tar', ['-x', '-C', fresh], { input: files });
     linkDependencies(fresh);
     await Promise.all(packages.map((name) => bundle(join(fresh, 'packages', name))));
@@ -85,7 +87,7 @@ function linkDependencies(folder: string): void {
   const [from, to] = [join(root, 'node_modules'), join(folder, 'node_modules')];
   mkdirSync(join(to, '@muster'), { recursive: true });
   for (const name of readdirSync(from))
-    if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(join(from, name), join(to, name));
+    if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(relative(to, join(from, name)), join(to, name));
   symlinkSync('../packages/muster', join(to, 'muster'));
   for (const name of packages) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
 }

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import { simulate } from '../../packages/batch/src/testing/simulation.ts';
+import { rounds } from '../harness/rounds.ts';
 
-it('A pipeline keeps every promise over 1,000 seeds in which its parts are killed', async () => {
-  for (let seed = 1; seed <= 1_000; seed += 1) expect([seed, await simulate(seed)]).toEqual([seed, []]);
+const seeds = rounds(1_000);
+
+it(`A pipeline keeps every promise over ${seeds} seeds in which its parts are killed`, async () => {
+  for (let seed = 1; seed <= seeds; seed += 1) expect([seed, await simulate(seed)]).toEqual([seed, []]);
 });

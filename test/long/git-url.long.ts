@@ -15,13 +15,17 @@ it('A project that has installed Muster from its Git URL runs the first job of t
   mkdirSync(project);
   copyPrograms('README.md', project);
   const run = (command: string, ...args: string[]): string => {
-    const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env: lab.env, encoding: 'utf8' });
+    // npm may have its registry from the environment.
+    const env = command === 'npm' ? { ...process.env, ...lab.env } : lab.env;
+    const { stdout, stderr, status } = spawnSync(command, args, { cwd: project, env, encoding: 'utf8' });
     expect(status, stderr).toBe(0);
     return stdout;
   };
-  run('npm', 'install', '--prefer-offline', `git+${pathToFileURL(root).href}`);
+  run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(root).href}`);
   const [{ file, prints } = { file: '', prints: [] }] = shownIn('README.md');
   expect(run(process.execPath, file)).toBe(`${prints.join('\n')}\n`);
+  const store = "import { openStore } from 'muster/store'; console.log(typeof openStore)";
+  expect(run(process.execPath, '--input-type=module', '--eval', store)).toBe('function\n');
   for (const command of ['muster', 'muster-worker'])
     expect(run(`node_modules/.bin/${command}`, '--help')).toContain(`${command} `);
 });

@@ -149,14 +149,14 @@ describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
     };
   }
 
-  it(`starts nodes that a service reaches over TLS, with the commands of the guide${lacksMachines}`, async () => {
+  it('starts nodes that a service reaches over TLS, with the commands of the guide', async () => {
     for (const { code } of guide.filter(({ language }) => language === 'sh')) {
       const { status, errors } = kubernetes.run(code.join('\n'), project);
       // Warnings of the API server included, such as those about pods that the policy forbids.
       expect([errors, status]).toEqual(['', 0]);
     }
     const pods = await podsIn('muster', 3);
-    if (lacksMachines !== '') return;
+    if (lacksMachines) return;
     const containers = pods.map(containerOf);
     const nodes = containers.flatMap(({ hosts }) => hosts.map((host) => `wss://${host}:7101`));
     expect(await serve(containers, 'coordinator', ...nodes)).toBe('muster-0,muster-1,muster-2\n');
@@ -209,8 +209,8 @@ describe.skipIf(lacksKubernetes())('deploy/kubernetes', () => {
 
 const lacksCompose = lacks('docker-compose', 'micromamba install -c conda-forge docker-compose');
 
-it.skipIf(lacksCompose || lacksMachines !== '')(
-  `deploy/compose.yaml starts three nodes that a service reaches by their names${lacksMachines}`,
+it.skipIf(lacksCompose || lacksMachines)(
+  'deploy/compose.yaml starts three nodes that a service reaches by their names',
   async () => {
     const words = ['-f', 'deploy/compose.yaml', 'config', '--format', 'json'];
     const { stdout, stderr } = spawnSync('docker-compose', words, { cwd: project, env: lab.env, encoding: 'utf8' });

@@ -1,19 +1,16 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 
 /** Runs the models in `test/models` with the model checker Spin: each claim has to hold, and to fail without its rule. */
 const dir = mkdtempSync(join(tmpdir(), 'muster-models-'));
 afterAll(() => rmSync(dir, { recursive: true }));
 
-const missing = ['spin', 'gcc'].filter((command) => spawnSync(command, ['-V']).error !== undefined);
-// Where everything is installed first, what is missing is a failure.
-const skipped = missing.length > 0 && process.env['CI'] === undefined;
-if (skipped)
-  console.warn(`The models are not checked: ${missing.join(' and ')} cannot be found; try apt install spin gcc.`);
+const skipped = ['spin', 'gcc'].filter((command) => lacks(command)).length > 0;
 
 const run = (command: string, ...args: string[]): string =>
   execFileSync(command, args, { cwd: dir, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] });

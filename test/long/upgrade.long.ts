@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { ownBuild, released, releasedBuild, unbuildable } from '../harness/released-build.ts';
+import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { Rolling } from '../harness/rolling.ts';
 import { Service } from '../harness/service.ts';
 import { until } from '../harness/wait.ts';
@@ -12,14 +12,14 @@ import { until } from '../harness/wait.ts';
 const bound = 6_000;
 
 describe.each(released)('The release %s', (release) => {
-  const reason = unbuildable(release);
+  const isMissing = lacksRelease(release);
   let lab: Lab;
   beforeEach(() => {
     lab = new Lab();
   });
   afterEach(() => lab.close());
 
-  it.skipIf(reason !== undefined)(`answers its programs as it did${reason ? ` (${reason})` : ''}`, async () => {
+  it.skipIf(isMissing)('answers its programs as it did', async () => {
     const build = await releasedBuild(release);
     const options = { command: build.worker, jobs: build.jobs(release) };
     const nodes = (await lab.nodes(['a', 'b'], options)).map(({ address }) => address);
@@ -36,41 +36,35 @@ describe.each(released)('The release %s', (release) => {
     await expect(await format(text, { ...(await resolveConfig(file)), filepath: file })).toMatchFileSnapshot(file);
   });
 
-  it.skipIf(reason !== undefined)(
-    'works with this build in one cluster, forwards and back, while links break',
-    async () => {
-      const old = await releasedBuild(release);
-      const rolling = await Rolling.start(lab, { release, first: old, services: [old, ownBuild, old, ownBuild] });
-      for (const build of [ownBuild, old]) {
-        for (const id of ['a', 'b'] as const) {
-          await rolling.replace(id, build);
-          await rolling.cut();
-        }
+  it.skipIf(isMissing)('works with this build in one cluster, forwards and back, while links break', async () => {
+    const old = await releasedBuild(release);
+    const rolling = await Rolling.start(lab, { release, first: old, services: [old, ownBuild, old, ownBuild] });
+    for (const build of [ownBuild, old]) {
+      for (const id of ['a', 'b'] as const) {
+        await rolling.replace(id, build);
+        await rolling.cut();
       }
-      const { wrong, tallies } = await rolling.stop();
-      for (const { retried, longest } of tallies) tell('a service', { longest: Math.round(longest), ...retried });
-      expect(wrong).toEqual([]);
-    },
-  );
+    }
+    const { wrong, tallies } = await rolling.stop();
+    for (const { retried, longest } of tallies) tell('a service', { longest: Math.round(longest), ...retried });
+    expect(wrong).toEqual([]);
+  });
 
-  it.skipIf(reason !== undefined)(
-    'leaves no job behind when a service is killed, whichever build its node has',
-    async () => {
-      const old = await releasedBuild(release);
-      for (const [node, build] of [
-        [old, ownBuild],
-        [ownBuild, old],
-      ] as const) {
-        const options = { command: node.worker, jobs: node.jobs(release) };
-        const workers = await lab.nodes(['a', 'b'], options);
-        const nodes = workers.map(({ address }) => address);
-        const service = await Service.start(lab, { build, release, nodes });
-        await service.round();
-        service.signal('SIGKILL');
-        await until('no job of it runs', () => workers.every(({ running }) => running.length === 0), bound);
-        for (const worker of workers) worker.signal('SIGTERM');
-        await Promise.all(workers.map((worker) => worker.gone('a node', 45_000)));
-      }
-    },
-  );
+  it.skipIf(isMissing)('leaves no job behind when a service is killed, whichever build its node has', async () => {
+    const old = await releasedBuild(release);
+    for (const [node, build] of [
+      [old, ownBuild],
+      [ownBuild, old],
+    ] as const) {
+      const options = { command: node.worker, jobs: node.jobs(release) };
+      const workers = await lab.nodes(['a', 'b'], options);
+      const nodes = workers.map(({ address }) => address);
+      const service = await Service.start(lab, { build, release, nodes });
+      await service.round();
+      service.signal('SIGKILL');
+      await until('no job of it runs', () => workers.every(({ running }) => running.length === 0), bound);
+      for (const worker of workers) worker.signal('SIGTERM');
+      await Promise.all(workers.map((worker) => worker.gone('a node', 45_000)));
+    }
+  });
 });

@@ -7,22 +7,11 @@ import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { missingTypes } from '../harness/declarations.ts';
-import { Lab, withoutSpares } from '../harness/lab.ts';
-import { isLong } from '../harness/long.ts';
+import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
-import {
-  blocksOf,
-  brokenLinks,
-  isCode,
-  isNamed,
-  matches,
-  pages,
-  Printed,
-  readPage,
-  root,
-  shownIn,
-} from '../harness/pages.ts';
+import { blocksOf, brokenLinks, isCode, isNamed, pages, Printed, readPage, root, shownIn } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
+import { expectPrints } from '../harness/prints.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const lab = new Lab();
@@ -111,20 +100,9 @@ describe('The types of a package', () => {
 });
 
 describe('A program prints what its page says', () => {
-  // The first one of each page, unless there is time for all.
-  const first = pages.flatMap((page) => shownIn(page).slice(0, isLong ? undefined : 1));
-  it.each(first.map((shown) => [`${shown.page}: ${shown.file}`, shown] as const))(
-    '%s',
-    { timeout: 120_000 },
-    async (_name, { page, file, prints }) => {
-      const program = start([printed.path(page, file)], { NODE_OPTIONS: withoutSpares });
-      const { code } = await within(`${file} of ${page} has ended`, 110_000, program.ended);
-      expect(code, program.errors).toBe(0);
-      const lines = `${program.output}${program.errors}`.trimEnd().split('\n');
-      // Lines that are as the page has them look so in the difference, too.
-      expect(lines.map((line, at) => (matches(line, prints[at] ?? '') ? prints[at] : line))).toEqual(prints);
-    },
-  );
+  // The first one of each page: test/long/pages.long.ts runs the others.
+  for (const shown of pages.flatMap((page) => shownIn(page).slice(0, 1)))
+    it(`${shown.page}: ${shown.file}`, () => expectPrints(lab, printed, shown));
 });
 
 describe('The program in', () => {
@@ -325,7 +303,7 @@ describe('The pages', () => {
     ['of reference say', 'scripts/docs.mjs'],
     ['of the protocol say in their tables', 'packages/rexi/scripts/docs.mjs'],
   ])('%s what the code says', (_which, script) => {
-    const check = spawnSync(process.execPath, [script, '--check'], { cwd: root, encoding: 'utf8' });
+    const check = spawnSync(process.execPath, [script, '--check'], { cwd: root, env: lab.env, encoding: 'utf8' });
     expect(check.stderr).toBe('');
     expect(check.status).toBe(0);
   });

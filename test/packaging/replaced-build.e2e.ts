@@ -9,11 +9,11 @@ import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import type { Build } from '../harness/released-build.ts';
-import { ownBuild, released, releasedBuild, unbuildable } from '../harness/released-build.ts';
+import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { until } from '../harness/wait.ts';
 
 const [release = ''] = released.slice(-1);
-const reason = unbuildable(release);
+const isMissing = lacksRelease(release);
 const modules = join(root, 'node_modules');
 
 /** A folder into which builds are installed, as npm does it. */
@@ -101,7 +101,7 @@ function load(cluster: Cluster): () => Promise<unknown[]> {
   };
 }
 
-describe.skipIf(reason !== undefined)(`While a node works${reason ? ` (${reason})` : ''}`, () => {
+describe.skipIf(isMissing)('While a node works', () => {
   const lab = new Lab();
   let old: Build;
   beforeAll(async () => {

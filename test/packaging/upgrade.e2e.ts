@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { Counted } from '../harness/counted.ts';
 import { tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
-import { ownBuild, released, releasedBuild, unbuildable } from '../harness/released-build.ts';
+import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { Rolling } from '../harness/rolling.ts';
 
 /** What `muster nodes` tells of each node's version. The first release says none. */
@@ -22,10 +22,10 @@ async function versionsIn(nodes: readonly string[], secretFile: string): Promise
 const operator = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
 
 const [release = ''] = released.slice(-1);
-const reason = unbuildable(release);
+const isMissing = lacksRelease(release);
 
 // All releases, and more of everything: test/long/upgrade.long.ts.
-describe.skipIf(reason !== undefined)(`A cluster of ${release} and this build${reason ? ` (${reason})` : ''}`, () => {
+describe.skipIf(isMissing)(`A cluster of ${release} and this build`, () => {
   const lab = new Lab();
   afterAll(() => lab.close());
 

@@ -19,7 +19,7 @@ interface Step {
   readonly sum?: number;
 }
 
-describe.skipIf(lacksMachines !== '')(`A service on another machine than its nodes${lacksMachines}`, () => {
+describe.skipIf(lacksMachines)('A service on another machine than its nodes', () => {
   let lab: Lab;
   let machines: Machines;
   let nodes: Worker[];

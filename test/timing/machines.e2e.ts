@@ -27,7 +27,7 @@ const asks = `
     else console.log(JSON.stringify(times)), socket.destroy();
   });`;
 
-describe.skipIf(lacksMachines !== '')(`Between two machines${lacksMachines}`, () => {
+describe.skipIf(lacksMachines)('Between two machines', () => {
   let machines: Machines;
   let server: Child;
 

@@ -8,7 +8,7 @@ import { lacksMachines } from '../harness/machines.ts';
 
 const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 
-describe.skipIf(lacksMachines !== '')(`Over a link with a latency and a bandwidth${lacksMachines}`, () => {
+describe.skipIf(lacksMachines)('Over a link with a latency and a bandwidth', () => {
   let lab: Lab;
   let machines: Machines;
   let node: NodeProcess;

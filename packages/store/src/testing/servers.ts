@@ -22,16 +22,10 @@ export interface TestServer {
 /** Timeout in ms for the first answer of a started server. */
 const patience = 20_000;
 
-/**
- * Whether a command is missing. Then the tests that need it are skipped with a warning. If `CI` is set, a missing command is an error,
- * unless `MUSTER_WITHOUT` contains it.
- */
+/** Whether a command is missing. Then the tests that need it are skipped, with a warning that the end of the run repeats. */
 export function lacks(command: string, install: string = `apt-get install ${command}`): boolean {
   if (spawnSync(command, ['--version']).error === undefined) return false;
-  const sentence = `The command ${command} is missing: ${install}.`;
-  const isKnown = process.env['MUSTER_WITHOUT']?.split(' ').includes(command) ?? false;
-  if (process.env['CI'] && !isKnown) throw new Error(sentence);
-  console.warn(`${sentence} Tests that need it are skipped.`);
+  console.warn(`The command ${command} is missing: ${install}. Tests that need it are skipped.`);
   return true;
 }
 

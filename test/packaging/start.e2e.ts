@@ -27,8 +27,8 @@ describe('The demo', () => {
       const data = join(lab.dir, 'few.ndjson');
       writeFileSync(data, '{"sku":"A","name":"lamp","price":4}\n');
       const all = [...words, '--data', data, '--key', 'sku', '--nodes', '2', '--no-kill', '--keep'];
-      // From Node 22 on, npm and the compiler keep their code in the temporary directory, which has to be empty at the end.
-      const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1' };
+      // From Node 22 on, npm keeps its code in the temporary directory, which has to be empty at the end.
+      const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1', MUSTER_BUILT: '1' };
       const script = new Child(spawn(command, all, { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] }));
       started.push(script);
       await until('it stays up', () => /Ctrl-C here ends them/.test(script.output), 150_000);

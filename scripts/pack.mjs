@@ -1,0 +1,13 @@
+// What `npm install` takes, in dist/: the package, and small ones with the names that were released.
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { assemble } from './assemble.mjs';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+const [to, compatible] = [`${root}dist`, `${root}node_modules/.cache/compatible`];
+for (const old of [to, compatible]) rmSync(old, { recursive: true, force: true });
+mkdirSync(to);
+assemble(compatible);
+const names = readdirSync(compatible).map((name) => `${compatible}/${name}`);
+execFileSync('npm', ['pack', '--ignore-scripts', '--pack-destination', to, root, ...names], { stdio: 'pipe' });

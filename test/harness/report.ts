@@ -1,0 +1,71 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import type { UserConsoleLog } from 'vitest';
+import type { Reporter, TestModule, Vitest } from 'vitest/node';
+import { root } from './root.ts';
+import { skips } from './skips.ts';
+
+const timesFile = 'node_modules/.cache/test-times.txt';
+
+/** Says at the end of a run what took its time, and what was skipped. Where `CI` is set, a skip that is not listed fails the run. */
+export class Report implements Reporter {
+  readonly #reasons: Set<string> = new Set();
+  #isFiltered = false;
+
+  onInit({ config }: Vitest): void {
+    // What a filter leaves out counts as skipped.
+    this.#isFiltered = config.testNamePattern !== undefined;
+  }
+
+  onUserConsoleLog({ content }: UserConsoleLog): void {
+    for (const [, reason = ''] of content.matchAll(/^(.+) Tests that need it are skipped\.$/gm))
+      this.#reasons.add(reason);
+  }
+
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    tellTimes(modules);
+    if (this.#isFiltered) return;
+    const unlisted = modules.flatMap(unlistedSkips);
+    if (unlisted.length > 0) console.log(`Skipped:\n${indented(unlisted)}`);
+    if (this.#reasons.size > 0) console.log(`To run everything:\n${indented([...this.#reasons].toSorted())}`);
+    if (!process.env['CI'] || unlisted.length + this.#reasons.size === 0) return;
+    console.error('CI is set, so only the tests in test/harness/skips.ts may be skipped.');
+    process.exitCode = 1;
+  }
+}
+
+const indented = (lines: readonly string[]): string => lines.map((line) => `  ${line}\n`).join('');
+
+/** A line about the file, if it has skipped tests that are not listed. */
+function unlistedSkips(module: TestModule): string[] {
+  const file = relative(root, module.moduleId);
+  const [first, ...others] = [...module.children.allTests('skipped')].filter(
+    ({ fullName }) => !skips.some((skip) => skip.file === file && fullName.includes(skip.test)),
+  );
+  if (first === undefined) return [];
+  return [`${file}: ${first.fullName}${others.length === 0 ? '' : `, and ${others.length} more`}`];
+}
+
+function tellTimes(modules: readonly TestModule[]): void {
+  const times = modules.map((module) => {
+    const { duration, collectDuration } = module.diagnostic();
+    const [processor, wall] = [module.meta().processorTime ?? 0, (duration + collectDuration) / 1_000];
+    return { processor, wall, name: relative(root, module.moduleId), project: module.project.name };
+  });
+  const projects = [...new Set(times.map(({ project }) => project))].map((name) => {
+    const own = times.filter(({ project }) => project === name);
+    const sum = (of: 'processor' | 'wall'): number => own.reduce((all, each) => all + each[of], 0);
+    return { processor: sum('processor'), wall: sum('wall'), name };
+  });
+  const table = (rows: typeof projects): string => {
+    const column = (seconds: number): string => `${seconds.toFixed(1).padStart(7)} s`;
+    const sorted = rows.toSorted((a, b) => b.wall - a.wall);
+    return indented([
+      'processor       wall',
+      ...sorted.map((row) => `${column(row.processor)}  ${column(row.wall)}  ${row.name}`),
+    ]);
+  };
+  mkdirSync(dirname(join(root, timesFile)), { recursive: true });
+  writeFileSync(join(root, timesFile), table(times));
+  console.log(`Times, summed over the files; each is in ${timesFile}:\n${table(projects)}`);
+}
