@@ -57,7 +57,7 @@ const advice = {
   version_mismatch: 'The message says what to upgrade.',
   incomplete: 'See `parts`, or use `partial`.',
   closed: 'Connect again.',
-  bad_options: 'The message names the option.',
+  bad_options: 'The message names the option, or a cycle of calls through an actor.',
 };
 
 function errors() {

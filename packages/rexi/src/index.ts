@@ -56,6 +56,7 @@ export { RowReader } from './row-reader.ts';
 export type { RowSource } from './row-reader.ts';
 export { jobWaits, onJobWaits } from './nested/job-waits.ts';
 export type { JobWaits } from './nested/job-waits.ts';
+export { gatheredCodec } from './nested/gathered.ts';
 export { errorHook } from './nested/error-hook.ts';
 export { castTrace, isCorrelationId, isTraceparent, isTracestate, traceOf } from './trace.ts';
 export type { Trace } from './trace.ts';
@@ -93,6 +94,7 @@ export type {
   ObjectOwnerFacts,
   PartFacts,
 } from './message/observations.ts';
+export { fitting } from './fitting.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,

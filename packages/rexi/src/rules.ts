@@ -43,9 +43,14 @@ export function checkOptions(options: unknown, rules: Readonly<Record<string, Ru
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     if (rule === undefined) throw unknown(name, Object.keys(rules), subject);
-    if (value !== undefined && !rule.holds(value))
+    if (value !== undefined && !rule.holds(withoutHoles(value)))
       throw new ClusterError('bad_options', `${within}${name} must be ${rule.is}; got ${shown(value)}.`, context);
   }
+}
+
+/** `every` skips the holes of a list, so rules get undefined in their place. */
+function withoutHoles(value: unknown): unknown {
+  return Array.isArray(value) && value.includes(undefined) ? Array.from(value) : value;
 }
 
 function unknown(name: string, names: readonly string[], { of, within = '', context = {} }: Subject): ClusterError {
@@ -63,9 +68,14 @@ function unknown(name: string, names: readonly string[], { of, within = '', cont
 export function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 60 ? `${value.slice(0, 60)}…` : value);
   if (typeof value === 'function') return 'a function';
-  if (Array.isArray(value)) return 'a list';
+  if (Array.isArray(value)) return shownList(value);
   if (types.isDate(value)) return String(value);
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
+}
+
+function shownList(list: readonly unknown[]): string {
+  const hole = list.findIndex((_, at) => !(at in list));
+  return hole < 0 ? 'a list' : `a list with a hole at index ${hole}`;
 }
 
 /** The number of insertions, deletions, changes and swaps of neighbouring letters between two words. */

@@ -3,7 +3,6 @@ import {
   CallerContext,
   ClusterError,
   constants as tableOf,
-  errorHook,
   maxCounter,
   newIdentity,
   parseRef,
@@ -177,7 +176,9 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     });
     this.#children = new Children({
       caller: this,
-      codec: new ValueCodec({ refs: errorHook(this.#unread.hook) }),
+      refs: this.#unread.hook,
+      clock: seams.clock,
+      maxMessage: this.#constants.message,
     });
     this.jobs = verbsOf(this) as ClusterJobs<Jobs>;
     this.#incarnation = this.#begin();
@@ -613,7 +614,11 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     }
     const isChild = args instanceof ChildArgs;
     const packed = isChild ? args.packed : handOver(() => this.#codec.pack(args, 'args'));
-    const about = { job, args: packed, isChild, onProgress, onLog, explain: explainer };
+    // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
+    const byDefault = isChild || rest.isOrder === true ? undefined : this.#options.timeout;
+    const timeout = options.timeout ?? byDefault ?? Infinity;
+    const onCast = isChild ? args.onCast : undefined;
+    const about = { job, args: packed, isChild, onCast, timeout, onProgress, onLog, explain: explainer };
     return specOf(about, options, rest);
   }
 

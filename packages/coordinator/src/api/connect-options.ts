@@ -56,6 +56,11 @@ export interface ConnectOptions {
   readonly shards?: ShardMap | readonly Shard[];
   /** The name of this service in the nodes' logs, and in its certificate. Default `coordinator`. */
   readonly id?: string;
+  /**
+   * Milliseconds for each request that has no `timeout` of its own, streams included. A request opts out with `timeout: Infinity`. Monitors, links,
+   * runs of the engine and waits for batches are not affected. Default: none.
+   */
+  readonly timeout?: number;
   /** Maximum number of running and waiting requests. Further ones fail with `overloaded`. */
   readonly admission?: AdmissionLimits;
   /** Maximum size of unread rows of all streams in bytes. Default 64 MiB. */
@@ -106,6 +111,7 @@ const connect: Rules<ConnectOptions> = {
   accept: anObject,
   shards: anything,
   id: aText,
+  timeout: { holds: (value) => typeof value === 'number' && value > 0, is: 'a positive number of milliseconds' },
   admission: anObject,
   memory: {
     holds: (value) => Number.isInteger(value) && (value as number) >= minMemory,
@@ -161,7 +167,7 @@ function checkAccept(given: AcceptOptions, isSecure: boolean): void {
 }
 
 const somePins: Rule = {
-  holds: (value) => Array.isArray(value) && value.length > 0,
+  holds: (value) => Array.isArray(value) && value.length > 0 && !value.includes(undefined),
   is: 'a list like ["sha256/…"] of at least one pin',
 };
 const tls: Rules<TlsOptions> = { ca: aText, cert: aText, key: aText, pins: somePins };
@@ -214,8 +220,8 @@ export function checkNodes(nodes: unknown): readonly (readonly string[])[] {
       `nodes must be a list of addresses, e.g. ["ws://127.0.0.1:7101"], or a source of lists; got ${shown(given)}.`,
     );
   if (given.length === 0) throw bad('nodes must contain at least one node, e.g. nodes: ["ws://127.0.0.1:7101"].');
-  const all = (given as readonly (string | readonly string[])[]).map((node): readonly string[] =>
-    Array.isArray(node) ? (node as readonly string[]) : [node as string],
+  const all = Array.from(given as readonly (string | readonly string[])[], (node): readonly string[] =>
+    Array.isArray(node) ? Array.from(node as readonly string[]) : [node as string],
   );
   if (all.some(({ length }) => length === 0)) throw bad('Each node needs at least one address; got an empty list.');
   const spelt = new Map<string, string>();

@@ -2,22 +2,26 @@ import type { RequestOverrides } from '../operations/operations.ts';
 import type { RequestSpec } from '../request/request-spec.ts';
 import type { RequestOptions } from './request.ts';
 
-/** What neither the options nor the kind of the request say. */
-type About = Pick<RequestSpec<never>, 'job' | 'args' | 'isChild' | 'onProgress' | 'onLog' | 'explain'>;
+/** What the options and the kind of the request do not say by themselves. */
+type About = Pick<
+  RequestSpec<never>,
+  'job' | 'args' | 'isChild' | 'onCast' | 'timeout' | 'onProgress' | 'onLog' | 'explain'
+>;
 
 /** No field can be forgotten here. */
 type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
 
 /** The specification of a request with its defaults. Listing the fields takes a fraction of the time of copying them. */
 export function specOf<T>(
-  { job, args, isChild, onProgress, onLog, explain }: About,
-  { trace, retry, exclusive = false, priority = 128, timeout = Infinity, messageTimeout = Infinity }: RequestOptions,
+  { job, args, isChild, onCast, timeout, onProgress, onLog, explain }: About,
+  { trace, retry, exclusive = false, priority = 128, messageTimeout = Infinity }: RequestOptions,
   kind: RequestOverrides<T>,
 ): Complete<RequestSpec<T>> {
   return {
     job,
     args,
     isChild,
+    onCast,
     onProgress,
     onLog,
     explain,

@@ -3,7 +3,8 @@ import { childVerbs, ClusterError } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { NoticeSource, RequestOptions } from '../api/request.ts';
 import type { RowStream } from '../api/row-stream.ts';
-import type { ChildArgs } from './child-args.ts';
+import type { ClusterNode } from '../session/node.ts';
+import { ChildArgs } from './child-args.ts';
 import { ChildRows } from './child-rows.ts';
 
 /** The answer to a job: its head, and a packed value or rows. */
@@ -20,6 +21,11 @@ const maxNotices = 1_024;
 
 /** One request of a job. */
 export class ChildRequest {
+  readonly target: Pick<ChildBegin, 'job' | 'actor'>;
+  /** The jobs that were cast for it, including those that have ended. */
+  readonly casts: { readonly node: ClusterNode; readonly counters: readonly number[] }[] = [];
+  /** The job waits for its value or next rows. Later waits have higher numbers. Undefined: it does not wait. */
+  wait: number | undefined;
   readonly #codec: ValueCodec;
   readonly #cancelling: AbortController = new AbortController();
   #stream: RowStream<unknown> | undefined;
@@ -27,15 +33,18 @@ export class ChildRequest {
   #plan: RequestPlan | undefined;
   #notices: ChildNotice[] = [];
   #wake: (() => void) | undefined;
+  #failure: ClusterError | undefined;
   over = false;
 
-  constructor(codec: ValueCodec) {
+  constructor({ job, actor }: ChildBegin, codec: ValueCodec) {
+    this.target = { job, actor };
     this.#codec = codec;
   }
 
   /** Starts the request, and returns its value or its first rows. */
-  async begin(begin: ChildBegin, args: ChildArgs, run: Run): Promise<ChildReply> {
+  async begin(begin: ChildBegin, packed: Uint8Array, run: Run): Promise<ChildReply> {
     try {
+      const args = new ChildArgs(packed, (node, counters) => void this.casts.push({ node, counters }));
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
         this.#stream = made as RowStream<unknown>;
@@ -73,6 +82,13 @@ export class ChildRequest {
     this.#end();
   }
 
+  /** Ends the request, for which the job waits, with this error. */
+  fail(error: ClusterError): void {
+    this.#failure = error;
+    this.wait = undefined;
+    this.#cancelling.abort(error);
+  }
+
   async #next(stream: RowStream<unknown>, rows: ChildRows): Promise<ChildReply> {
     const next = await rows.next();
     if (next !== undefined) return this.#reply({ is: 'rows', count: next.count }, next.batch);
@@ -82,7 +98,7 @@ export class ChildRequest {
 
   #failed(error: unknown): ChildReply {
     this.cancel('The request has failed.');
-    return this.#reply({ is: 'error', error });
+    return this.#reply({ is: 'error', error: this.#failure ?? error });
   }
 
   /** Adds the waiting notices to an answer, so that they arrive in order. */

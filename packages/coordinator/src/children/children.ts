@@ -1,23 +1,46 @@
-import type { Ask, Caller, ChildAsk, ChildBegin, ValueCodec } from '@muster/rexi';
-import { childVerbs, CloseCode, ClusterError, isObject, ProtocolError } from '@muster/rexi';
+import type { Ask, Caller, ChildAsk, ChildBegin, Clock, RefHook } from '@muster/rexi';
+import {
+  childVerbs,
+  CloseCode,
+  ClusterError,
+  errorHook,
+  gatheredCodec,
+  isObject,
+  ProtocolError,
+  ValueCodec,
+} from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { RequestOptions } from '../api/request.ts';
-import { ChildArgs } from './child-args.ts';
+import type { ChildArgs } from './child-args.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
+import { breakCycles } from './cycles.ts';
+import type { Parent } from './parents.ts';
+import { Parents } from './parents.ts';
 
 export interface ChildrenOptions {
   /** The cluster handle that started the jobs. It runs their requests. */
   readonly caller: Caller & {
     actor(kind: string, key: string, options: { readonly node?: string }): ActorHandle;
   };
-  /** Packs values and rows, and keeps Muster's own errors. */
-  readonly codec: ValueCodec;
+  /** For the objects in values and rows. */
+  readonly refs: RefHook;
+  readonly clock: Clock;
+  /** Bytes of the largest message. */
+  readonly maxMessage: number;
 }
 
-/** The requests of one job, by the ids that it chose. */
-type Requests = Map<number, ChildRequest>;
+/**
+ * Milliseconds after which a wait is checked for cycles. Most waits are over by then and cost no search. And a handler that
+ * does not await its request has time to return.
+ */
+const cycleCheckMs = 250;
+
+/** Bytes of an `answer` beside its head and body, at most. */
+const answerBytes = 32;
+
+const nothing = new Uint8Array(0);
 
 /**
  * Runs requests that jobs make. They are requests of the same coordinator, with its references, guardian and sessions.
@@ -25,63 +48,64 @@ type Requests = Map<number, ChildRequest>;
  */
 export class Children {
   readonly #options: ChildrenOptions;
-  readonly #parents: WeakMap<ClusterNode, Map<number, Requests>> = new WeakMap();
+  /** For jobs of older builds, which take only what fits into one value. */
+  readonly #single: ValueCodec;
+  readonly #gathered: ValueCodec;
+  readonly #parents: Parents = new Parents();
+  #waits = 0;
 
   constructor(options: ChildrenOptions) {
     this.#options = options;
+    this.#single = new ValueCodec({ refs: errorHook(options.refs) });
+    this.#gathered = gatheredCodec(options.refs);
   }
 
   /** Handles a message of a job. @throws ProtocolError for an invalid message */
   handle(node: ClusterNode, { counter, id, head, body }: Ask): void {
     // The job has ended or was cancelled, so nobody waits for an answer.
     if (!node.isOpen(counter)) return;
-    const ask = this.#read(head);
-    void this.#answer(this.#requestsOf(node, counter), ask, body).then((answered) => {
-      if (node.isOpen(counter)) this.#send(node, { counter, id }, answered);
+    const parent = this.#parents.of(node, counter);
+    const sent = checked(this.#single.unpack(head));
+    const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.pieces.take(sent.request))) : sent;
+    if (ask.do === 'piece') parent.pieces.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
+    void this.#answer(parent, ask, body).then((reply) => {
+      if (node.isOpen(counter)) node.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
     });
   }
 
-  #read(head: Uint8Array): ChildAsk {
-    const ask = this.#options.codec.unpack(head) as ChildAsk;
-    if (isObject(ask) && typeof ask.request === 'number' && (ask.do !== 'begin' || Object.hasOwn(childVerbs, ask.verb)))
-      return ask;
-    throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid request of a job.');
-  }
-
-  #requestsOf(node: ClusterNode, counter: number): Requests {
-    const parents = this.#parents.get(node) ?? new Map<number, Requests>();
-    this.#parents.set(node, parents);
-    const known = parents.get(counter);
-    if (known !== undefined) return known;
-    const requests: Requests = new Map();
-    parents.set(counter, requests);
-    void node.whenOver(counter).then(() => {
-      parents.delete(counter);
-      for (const request of requests.values()) request.cancel('The job that made this request has ended.');
-    });
-    return requests;
-  }
-
-  async #answer(requests: Requests, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {
-    if (ask.do === 'begin') return this.#begin(requests, ask, new ChildArgs(body));
-    const request = requests.get(ask.request);
+  async #answer(parent: Parent, ask: ChildAsk, body: Uint8Array): Promise<ChildReply> {
+    if (ask.do === 'begin') return this.#begin(parent, ask, body);
+    if (ask.do === 'piece') return { head: { is: 'piece' } };
+    const piece = ask.do === 'fetch' && parent.pieces.next(ask.answer, Math.ceil(this.#options.maxMessage / 4));
+    if (piece) return { head: { is: 'piece' }, body: piece };
+    const request = parent.requests.get(ask.request);
     if (ask.do === 'news') return request?.news() ?? { head: { is: 'news', notices: [], over: true } };
-    if (ask.do === 'more' && request !== undefined) return this.#settled(requests, ask.request, request.more());
+    if (ask.do === 'more' && request !== undefined) return this.#wait(parent, ask.request, request, request.more());
     request?.cancel('The job cancelled the request.');
-    requests.delete(ask.request);
+    parent.requests.delete(ask.request);
+    parent.pieces.drop(ask.request);
     return { head: { is: 'left' } };
   }
 
-  #begin(requests: Requests, begin: ChildBegin, args: ChildArgs): Promise<ChildReply> {
-    const request = new ChildRequest(this.#options.codec);
-    requests.set(begin.request, request);
-    return this.#settled(requests, begin.request, request.begin(begin, args, this.#run));
+  #begin(parent: Parent, begin: ChildBegin, args: Uint8Array): Promise<ChildReply> {
+    parent.fetches = begin.pieces === true;
+    this.#parents.hold(parent, begin.holds);
+    const request = new ChildRequest(begin, this.#codecFor(parent));
+    parent.requests.set(begin.request, request);
+    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run));
   }
 
-  /** Forgets the request if it is over after this answer. */
-  async #settled(requests: Requests, number: number, answer: Promise<ChildReply>): Promise<ChildReply> {
+  /** The job waits for this answer. Forgets the request if it is over afterwards. */
+  async #wait(parent: Parent, id: number, request: ChildRequest, answer: Promise<ChildReply>): Promise<ChildReply> {
+    const wait = (request.wait = this.#waits += 1);
+    // The newest wait of a cycle begins when all its actors are held.
+    const check = this.#parents.holdActors
+      ? this.#options.clock.after(cycleCheckMs, () => breakCycles(this.#parents, parent, wait))
+      : undefined;
     const answered = await answer;
-    if (requests.get(number)?.over === true) requests.delete(number);
+    check?.cancel();
+    request.wait = undefined;
+    if (request.over) parent.requests.delete(id);
     return answered;
   }
 
@@ -93,14 +117,42 @@ export class Children {
     return verb === 'actor.call' ? handle.call(job, args, options) : handle.stream(job, args, options);
   };
 
-  #send(node: ClusterNode, to: { readonly counter: number; readonly id: number }, { head, body }: ChildReply): void {
-    const { codec } = this.#options;
-    const nothing = new Uint8Array(0);
+  #codecFor({ fetches }: Parent): ValueCodec {
+    return fetches ? this.#gathered : this.#single;
+  }
+
+  /** What one message can carry: the answer, the offer to fetch it in pieces, or the reason why it cannot be sent. */
+  #packed(parent: Parent, request: number, reply: ChildReply): Pick<Ask, 'head' | 'body'> {
+    const codec = this.#codecFor(parent);
     try {
-      node.send({ type: 'answer', ...to, head: codec.pack(head, 'answer'), body: body ?? nothing });
+      const { body = nothing } = reply;
+      const head = codec.pack(reply.head, 'answer');
+      const bytes = head.length + body.length;
+      if (bytes + answerBytes <= this.#options.maxMessage) return { head, body };
+      if (!parent.fetches) throw tooLarge(bytes, parent);
+      const answer = parent.pieces.offer(request, head, body);
+      return { head: codec.pack({ is: 'large', answer, head: head.length, body: body.length }), body: nothing };
     } catch (error) {
       const cause = error instanceof ClusterError ? error : new ClusterError('limit', String(error));
-      node.send({ type: 'answer', ...to, head: codec.pack({ is: 'error', error: cause }), body: nothing });
+      return { head: codec.pack({ is: 'error', error: cause }), body: nothing };
     }
   }
+}
+
+function checked(head: unknown): ChildAsk {
+  const ask = head as ChildAsk;
+  if (isObject(ask) && typeof ask.request === 'number' && (ask.do !== 'begin' || isBegin(ask))) return ask;
+  throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid request of a job.');
+}
+
+function isBegin({ verb, holds }: ChildBegin): boolean {
+  if (!Object.hasOwn(childVerbs, verb)) return false;
+  if (holds === undefined) return true;
+  const isText = (value: unknown): boolean => typeof value === 'string';
+  return isObject(holds) && [holds.kind, holds.key, holds.handler].every(isText) && Array.isArray(holds.concurrent);
+}
+
+function tooLarge(bytes: number, { node }: Parent): ClusterError {
+  const text = `An answer of ${bytes} bytes exceeds one message, and the job's node is too old to take it in pieces; upgrade the node.`;
+  return new ClusterError('not_serializable', text, { node: node.name, detail: 'message' });
 }

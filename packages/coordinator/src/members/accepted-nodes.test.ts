@@ -1,6 +1,7 @@
 import { newIdentity, systemClock as clock, systemEntropy as entropy, wsTransport } from '@muster/rexi';
 import { createServer, type AddressInfo } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
+import { InProcess } from '../../test/in-process.ts';
 import { AcceptedNodes } from './accepted-nodes.ts';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 
@@ -76,4 +77,12 @@ it('A port that is in use is an error', async () => {
   await new Promise((resolve) => other.once('listening', resolve));
   const { port } = other.address() as AddressInfo;
   await expect(accepted([], `127.0.0.1:${port}`)).rejects.toMatchObject({ code: 'bad_options', detail: 'EADDRINUSE' });
+});
+
+it('A call before any node has dialled says so', async () => {
+  const cluster = new InProcess().handle({ nodes: await accepted([]) });
+  await expect(cluster.call('hello')).rejects.toMatchObject({
+    code: 'unreachable',
+    message: expect.stringMatching(/^No node has dialled 127\.0\.0\.1:\d+ yet/) as string,
+  });
 });

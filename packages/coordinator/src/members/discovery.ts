@@ -41,6 +41,10 @@ export class Discovery {
     void this.#follow();
   }
 
+  get source(): NodeSource {
+    return this.#options.source;
+  }
+
   /** Time since the source last worked in ms. 0: it works. */
   get age(): number {
     return this.#failedSince === undefined ? 0 : this.#options.clock.now() - this.#failedSince;

@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/rexi';
 import type { Incarnation } from './incarnation.ts';
 import { tooFewUp } from '../session/trouble.ts';
+import { AcceptedNodes } from './accepted-nodes.ts';
 import type { Discovery } from './discovery.ts';
 
 /**
@@ -47,7 +48,8 @@ async function untilStuck(incarnation: Incarnation, isDecided: () => boolean): P
 
 /** There is no list of nodes yet. */
 export function noNodes(discovery: Discovery | undefined): ClusterError {
-  const trouble = discovery?.trouble;
+  const source = discovery?.source;
+  const trouble = (source instanceof AcceptedNodes ? source.trouble : undefined) ?? discovery?.trouble;
   const text = trouble?.text ?? 'The source of node lists has not answered yet.';
   return new ClusterError(trouble?.code ?? 'unreachable', text, { cause: trouble });
 }

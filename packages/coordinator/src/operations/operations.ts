@@ -23,7 +23,7 @@ import { separate } from './replies.ts';
 
 /** Overrides for one kind of request. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> &
-  Partial<Omit<RequestSpec<T>, 'job' | 'args' | 'isChild' | keyof RequestOptions>>;
+  Partial<Omit<RequestSpec<T>, 'job' | 'args' | 'isChild' | 'onCast' | keyof RequestOptions>>;
 
 /** The target of a request, if its options do not name it. */
 export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder'>;

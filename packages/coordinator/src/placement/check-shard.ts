@@ -8,11 +8,11 @@ export function checkShard(shard: Partial<Shard>): void {
     throw bad(`The id of a shard must be a number or a string; got ${shown(id)}.`);
   if (!Array.isArray(nodes) || nodes.length === 0)
     throw bad(`Shard ${id} of the shard map has no nodes; list their names, e.g. nodes: ["a"].`);
-  nodes.forEach((name: unknown, i) => {
+  for (const [i, name] of (nodes as unknown[]).entries()) {
     if (typeof name !== 'string' || !isId(name))
       throw bad(`Shard ${id} of the shard map has an invalid node name: ${shown(name)}.`);
     if (nodes.indexOf(name) !== i) throw bad(`Shard ${id} of the shard map lists node ${name} twice.`);
-  });
+  }
   if (range !== undefined && !(Array.isArray(range) && range.length === 2))
     throw bad(`The range of shard ${id} must be a pair like [0, 9], first and last; got ${shown(range)}.`);
 }

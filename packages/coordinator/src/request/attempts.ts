@@ -1,5 +1,5 @@
 import type { CastTrace, ErrorCode } from '@muster/rexi';
-import { backoff, chance, ClusterError, traceOf } from '@muster/rexi';
+import { backoff, chance, ClusterError, fitting, traceOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import { valueAfter, positionOf, rowAt } from './bookmark.ts';
 import { Reservation } from '../limits/reservation.ts';
@@ -10,6 +10,7 @@ import type { CopyReason } from '../explain/request-plan.ts';
 import type { RequestSpec, GatherStats } from './request-spec.ts';
 import type { Incarnation } from '../members/incarnation.ts';
 import type { Part, PartAttempt } from './part.ts';
+import { partBytes } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { PlanEffect } from './attempt-plan.ts';
 import type { NoticeSource } from '../api/request.ts';
@@ -230,7 +231,7 @@ export class Attempts {
     part.hedge = clock.after(backoff(retry, entropy), () => this.perform(part, part.plan.rested()));
   }
 
-  /** Casts of one turn share a message per node. */
+  /** Casts of one turn share a message per node, as far as they fit. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
     if (ordinal > 0) this.#options.stats.replaced += 1;
     if (!this.#pendingCasts.want(new PendingCast(part, ordinal, node))) return;
@@ -264,16 +265,22 @@ export class Attempts {
     }));
     const { args, inlineUpTo, priority } = this.#spec;
     const { trace, deadline } = this.#options;
-    const counters = node.cast({ job: this.castAs, args, inlineUpTo, trace, priority, deadline }, parts);
-    this.#hasCast = true;
-    parts.forEach(({ handler }, i) => {
-      handler.counter = counters[i] ?? 0;
-      const part = casts[i]?.part;
-      if (part === undefined) return;
-      this.#record?.asked(handler, this.#asked(part, name, handler.counter));
-      if (this.#spec.isOrder !== true) this.#in.metrics.asked(this.#spec.job, this.#reasonFor(handler));
-      part.add(handler);
-    });
+    const spec = { job: this.castAs, args, inlineUpTo, trace, priority, deadline };
+    const room = node.roomForParts(spec);
+    for (let at = 0; at < parts.length;) {
+      const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
+      const counters = node.cast(spec, some);
+      this.#hasCast = true;
+      some.forEach(({ handler }, i) => this.#sent(handler, name, counters[i] ?? 0));
+      this.#spec.onCast?.(node, counters);
+    }
+  }
+
+  #sent(attempt: PartAttempt, node: string, counter: number): void {
+    attempt.counter = counter;
+    this.#record?.asked(attempt, this.#asked(attempt.part, node, counter));
+    if (this.#spec.isOrder !== true) this.#in.metrics.asked(this.#spec.job, this.#reasonFor(attempt));
+    attempt.part.add(attempt);
   }
 
   #reasonFor({ part, ordinal }: PartAttempt): CopyReason {

@@ -100,6 +100,7 @@ class DirectCall implements OpenRequest, CastHandler {
     try {
       const [counter = 0] = node.cast(order, [{ shard: part.value, handler: this }]);
       this.#sent = { node, counter, at };
+      this.#spec.onCast?.(node, [counter]);
       this.#in.metrics.asked(job, 'first');
     } catch {
       this.#handOver(); // Nothing has left. The request meets the same error, and reports it.

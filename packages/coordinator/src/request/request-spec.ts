@@ -7,6 +7,7 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark } from './position.ts';
 import type { RetryPolicy } from './attempt-plan.ts';
 import type { NoticeSource } from '../api/request.ts';
+import type { ClusterNode } from '../session/node.ts';
 import type { RowOrder } from './row-order.ts';
 
 /** One part of a request: its replicas, and how the job is told about it. */
@@ -78,6 +79,8 @@ export interface RequestSpec<T> {
   readonly isOrder?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
+  /** Called with the counters of its jobs whenever some were cast. */
+  readonly onCast?: ((node: ClusterNode, counters: readonly number[]) => void) | undefined;
   /** Milliseconds for everything; Infinity: none. */
   readonly timeout: number;
   /** Milliseconds that an awaited part may be silent; Infinity: no limit. */

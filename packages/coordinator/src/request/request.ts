@@ -274,7 +274,7 @@ export class Request<T> {
   #begin(room: Promise<void> | undefined): void {
     if (this.#over) return; // It was refused.
     const { after } = this.#spec;
-    if (room === undefined && after === undefined) this.#reach();
+    if (room === undefined && after === undefined) this.#step(() => this.#reach());
     else this.#next(Promise.all([room, after]), () => this.#reach());
   }
 
@@ -282,8 +282,17 @@ export class Request<T> {
   #next(promise: Promise<unknown>, go: () => void): void {
     const incarnation = this.#in;
     void promise.then(() => {
-      if (!this.#over && this.#late === undefined && this.#in === incarnation) go();
+      if (!this.#over && this.#late === undefined && this.#in === incarnation) this.#step(go);
     });
+  }
+
+  /** The request has a place and a timer by now, so an unexpected error must end it like any other. */
+  #step(go: () => void): void {
+    try {
+      go();
+    } catch (error) {
+      this.#throw(asClusterError(error, this.#spec.job));
+    }
   }
 
   #reach(): void {

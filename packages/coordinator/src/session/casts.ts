@@ -24,6 +24,14 @@ export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
   return job.includes('.');
 }
 
+/** Bytes of a cast beside its arguments and parts, at most. */
+export const castBytes = 2_048;
+
+/** Bytes that a part takes in a cast. */
+export function partBytes({ shard }: { readonly shard: Uint8Array }): number {
+  return shard.length + 10;
+}
+
 /** Builds the cast message. `now`: when its first byte is written to the socket. `follow`: without its arguments. */
 export function castMessage(order: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
   const { job, inlineUpTo, trace, priority, deadline } = order;

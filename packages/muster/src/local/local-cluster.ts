@@ -2,7 +2,7 @@
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/rexi';
 import type { LaneOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -23,6 +23,8 @@ export interface LocalOptions {
   readonly nodes?: number;
   /** Which of these nodes have a replica of which shard. */
   readonly shards?: ShardMap | readonly Shard[];
+  /** Milliseconds for each request that has no `timeout` of its own, as in `connect`. Default: none. */
+  readonly timeout?: number;
   /** How many jobs of a lane each node runs and queues. */
   readonly lanes?: Readonly<Record<string, LaneOptions>>;
   /** The most processes for jobs on each node. Default: as many as the machine allows, at most 64. */
@@ -51,6 +53,7 @@ const names: ReadonlySet<string> = new Set<keyof LocalOptions>([
   'jobs',
   'nodes',
   'shards',
+  'timeout',
   'lanes',
   'executors',
   'spares',
@@ -77,7 +80,7 @@ const startTime = 35_000;
  * has printed; whatever `connect` throws
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
-  const { nodes: count = 2, shards, constants, output = true } = checked(options);
+  const { nodes: count = 2, shards, timeout, constants, output = true } = checked(options);
   const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
   try {
     await nodes.start(count, options);
@@ -85,6 +88,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       secret: nodes.secret,
       minNodes: count,
       ...(shards && { shards }),
+      ...(timeout !== undefined && { timeout }),
       ...(constants && { constants }),
       seams: { closed: () => nodes.stop() },
     };
@@ -193,6 +197,11 @@ function checked(options: LocalOptions): LocalOptions {
     throw bad(`nodes is how many worker nodes there are to be, 1 to ${mostNodes}, not ${String(nodes)}.`);
   if (output !== undefined && typeof output !== 'boolean')
     throw bad(`output must be true or false; got ${String(output)}.`);
+  for (const name of ['env', 'execArgv'] as const) {
+    const list: unknown = options[name];
+    if (list !== undefined && !(Array.isArray(list) && Array.from(list).every((each) => typeof each === 'string')))
+      throw bad(`${name} must be a list of strings; got ${shown(list)}.`);
+  }
   return options;
 }
 

@@ -35,6 +35,14 @@ export interface ChildActor {
   readonly node?: string | undefined;
 }
 
+/** An actor, and the handler that runs in it. Only the `concurrent` handlers can run meanwhile. */
+interface HeldActor {
+  readonly kind: string;
+  readonly key: string;
+  readonly handler: string;
+  readonly concurrent: readonly string[];
+}
+
 /** Starts a request. `request` is an id that the job chose. */
 export interface ChildBegin {
   readonly do: 'begin';
@@ -49,6 +57,10 @@ export interface ChildBegin {
   readonly news: { readonly progress: boolean; readonly log: boolean };
   /** Whether the plan is wanted at the end of the request. */
   readonly explain: boolean;
+  /** The job fetches large answers in pieces, and reads them with `gatheredCodec`. Absent: an older build. */
+  readonly pieces?: boolean | undefined;
+  /** The job is a message that keeps an actor from handling others. Absent: it is not, or an older build. */
+  readonly holds?: HeldActor | undefined;
 }
 
 export type ChildAsk =
@@ -57,6 +69,12 @@ export type ChildAsk =
   | { readonly do: 'more'; readonly request: number }
   /** Answered when there are notices, or the request has ended. */
   | { readonly do: 'news'; readonly request: number }
+  /** The next bytes of a `begin` that is too large for a message follow, as a packed binary. */
+  | { readonly do: 'piece'; readonly request: number }
+  /** Starts the request that the pieces describe. Its arguments follow. */
+  | { readonly do: 'begin-pieces'; readonly request: number }
+  /** Asks for the next bytes of a `large` answer. */
+  | { readonly do: 'fetch'; readonly request: number; readonly answer: number }
   /** Cancels the request and kills its jobs. */
   | { readonly do: 'leave'; readonly request: number };
 
@@ -81,5 +99,9 @@ export type ChildAnswer = Noticed &
     | { readonly is: 'end'; readonly missing: readonly unknown[]; readonly stats: unknown; readonly plan?: unknown }
     | { readonly is: 'news'; readonly over: boolean }
     | { readonly is: 'error'; readonly error: unknown }
+    /** The answer is too large for a message. Its head and body have so many bytes, and wait under this number. */
+    | { readonly is: 'large'; readonly answer: number; readonly head: number; readonly body: number }
+    /** A piece was taken, or the fetched bytes follow the head. */
+    | { readonly is: 'piece' }
     | { readonly is: 'left' }
   );

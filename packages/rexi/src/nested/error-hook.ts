@@ -1,6 +1,6 @@
 import type { ErrorCode } from '../errors.ts';
 import { ClusterError, codes, JobError } from '../errors.ts';
-import type { RefHook } from '../value/index.ts';
+import type { RefHook, ValueLimits } from '../value/index.ts';
 import { ValueCodec } from '../value/index.ts';
 
 /** The first character of an error's key. References never start with it. */
@@ -13,13 +13,13 @@ const fields = ['job', 'node', 'shard', 'ref', 'detail', 'trace', 'retryAfter', 
  * Sends Muster's own errors with all their fields, so that a job catches the same error as any other caller. The value
  * codec alone keeps only name, message and code.
  */
-export function errorHook(refs: RefHook): RefHook {
+export function errorHook(refs: RefHook, limits: Partial<ValueLimits> = {}): RefHook {
   const hook: RefHook = {
     ...refs,
     encode: (value) => (value instanceof ClusterError ? mark + textOf(value, codec) : refs.encode(value)),
     decode: (key) => (key.startsWith(mark) ? errorOf(key.slice(mark.length), codec) : refs.decode(key)),
   };
-  const codec = new ValueCodec({ refs: hook });
+  const codec = new ValueCodec({ refs: hook, limits });
   return hook;
 }
 

@@ -26,6 +26,8 @@ const one = Uint8Array.of(1);
  * fails; before that, its messages fail.
  */
 export class ActorTask extends RunningTask {
+  key = '';
+  readonly concurrent: readonly string[];
   readonly #options: ActorOptions<unknown, unknown>;
   readonly #gate: Gate = new Gate();
   readonly #messages: Set<RunningTask> = new Set();
@@ -49,6 +51,7 @@ export class ActorTask extends RunningTask {
   constructor(order: RunOptions, options: ActorOptions<unknown, unknown>) {
     super(order);
     this.#options = options;
+    this.concurrent = [...(options.concurrent ?? [])];
     if (options.durable === true) this.#durable = new DurableState(this, options);
   }
 
@@ -65,6 +68,7 @@ export class ActorTask extends RunningTask {
   #make(): unknown {
     const { init, restore } = this.#options;
     const { key, snapshot } = this.args as ActorArgs;
+    this.key = key;
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);

@@ -22,6 +22,9 @@ export interface HostedTask {
 
 /** An actor, as its messages see it. */
 export interface HostedActor extends HostedTask {
+  readonly key: string;
+  /** The names of its concurrent handlers. */
+  readonly concurrent: readonly string[];
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
   record(by: HostedTask, events: readonly unknown[]): void;
   /** The actor fails because of an uncaught error. */
@@ -40,7 +43,7 @@ export interface Host {
   readonly codec: ValueCodec;
   /** For data without a receiver, such as log lines. Owned and borrowed objects are refused. */
   readonly plainCodec: ValueCodec;
-  /** For snapshots of durable actors, without a size limit. */
+  /** For snapshots and event lists of durable actors, without a size limit. */
   readonly snapshotCodec: ValueCodec;
   readonly store: Store;
   readonly locals: Locals;

@@ -1,7 +1,9 @@
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
+import type { AskFrame } from './ask-frame.ts';
 import { joinAsk, splitAsk } from './ask-frame.ts';
+import { fetchPieces, fitsWhole, sendPieces } from './pieces.ts';
 
 /**
  * Requests to the agent. With `ask`, the job waits and lends its slot to other jobs; with `ask-aside`, it does not
@@ -11,8 +13,10 @@ export type AskOperation = 'ask' | 'ask-aside';
 
 /** The functions of a job that its requests need. */
 export interface ChildPort {
-  /** For arguments and answers. */
+  readonly argsCodec: ValueCodec;
+  /** For options and answers, which may contain many values. */
   readonly codec: ValueCodec;
+  readonly holds: ChildBegin['holds'];
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
   readonly ending: () => AbortSignal;
@@ -46,6 +50,8 @@ export class ChildCall {
   readonly #callbacks: Callbacks;
   #forget: (() => void) | undefined;
   #stop: ((error: ClusterError) => void) | undefined;
+  /** A large answer is being fetched. Later answers wait for it, so that notices stay in order. */
+  #fetching: Promise<unknown> | undefined;
   #over = false;
 
   constructor(port: ChildPort, number: number, target: ChildTarget, options: Options) {
@@ -77,16 +83,35 @@ export class ChildCall {
       options: { ...said, ...(left !== undefined && { timeout: left }) },
       news,
       explain: explain !== undefined,
+      pieces: true,
+      holds: this.#port.holds,
     };
-    const body = handOver(() => this.#port.codec.pack(args, 'args'));
+    const body = handOver(() => this.#port.argsCodec.pack(args, 'args'));
     this.#endWith(signal, this.#port.ending());
-    const answer = this.#ask(begin, body);
-    if (news.progress || news.log) void this.#receiveNotices();
+    return this.#await(this.#start(begin, body));
+  }
+
+  async #start(begin: ChildBegin, body: Uint8Array): Promise<ChildReply> {
+    const { codec } = this.#port;
+    let head: Uint8Array = empty;
+    try {
+      head = handOver(() => codec.pack(begin, 'options'));
+      if (!fitsWhole({ head, body })) {
+        await sendPieces(this.#aside, this.#number, head, codec);
+        this.#assertOpen();
+        head = codec.pack({ do: 'begin-pieces', request: this.#number } satisfies ChildAsk);
+      }
+    } catch (error) {
+      for (const unsent of [head, body]) takeBack(unsent);
+      throw error;
+    }
+    const answer = this.#exchange('ask', { head, body });
+    if (begin.news.progress || begin.news.log) void this.#receiveNotices();
     return answer;
   }
 
   more(): Promise<ChildReply> {
-    return this.#ask({ do: 'more', request: this.#number });
+    return this.#await(this.#send('ask', { do: 'more', request: this.#number }));
   }
 
   /** Cancels the request. May be called twice. */
@@ -96,10 +121,10 @@ export class ChildCall {
     this.#send('ask-aside', { do: 'leave', request: this.#number }).catch(nothing);
   }
 
-  async #ask(ask: ChildAsk, body?: Uint8Array): Promise<ChildReply> {
+  async #await(answer: Promise<ChildReply>): Promise<ChildReply> {
     const stopped = new Promise<never>((_, reject) => (this.#stop = reject));
     try {
-      const answered = await Promise.race([this.#send('ask', ask, body), stopped]);
+      const answered = await Promise.race([answer, stopped]);
       const { head } = answered;
       if ('notices' in head) for (const notice of head.notices ?? []) this.#notify(notice);
       if (head.is === 'error') throw head.error;
@@ -112,19 +137,33 @@ export class ChildCall {
     }
   }
 
-  async #send(operation: AskOperation, ask: ChildAsk, body: Uint8Array = empty): Promise<ChildReply> {
-    const { codec } = this.#port;
-    const answer = splitAsk(await this.#port.ask(operation, this.#packed(ask, body)));
-    return { head: codec.unpack(answer.head) as ChildAnswer, body: answer.body };
+  async #send(operation: AskOperation, ask: ChildAsk): Promise<ChildReply> {
+    return this.#exchange(operation, { head: this.#port.codec.pack(ask), body: empty });
   }
 
-  #packed(ask: ChildAsk, body: Uint8Array): Uint8Array {
-    try {
-      return joinAsk({ head: handOver(() => this.#port.codec.pack(ask, 'options')), body });
-    } catch (error) {
-      takeBack(body);
-      throw error;
-    }
+  /** Returns the whole answer, however it travels. */
+  async #exchange(operation: AskOperation, frame: AskFrame): Promise<ChildReply> {
+    const reply = this.#read(splitAsk(await this.#port.ask(operation, joinAsk(frame))));
+    if (this.#fetching !== undefined) await this.#fetching;
+    if (reply.head.is !== 'large') return reply;
+    const whole = fetchPieces(this.#aside, this.#number, reply.head);
+    this.#fetching = whole.then(nothing, nothing);
+    return this.#read(await whole);
+  }
+
+  /** For pieces, which the coordinator answers at once. */
+  readonly #aside = async (ask: ChildAsk, body: Uint8Array = empty): Promise<ChildReply> => {
+    this.#assertOpen();
+    const frame = joinAsk({ head: this.#port.codec.pack(ask), body });
+    return this.#read(splitAsk(await this.#port.ask('ask-aside', frame)));
+  };
+
+  #assertOpen(): void {
+    if (this.#over) throw new ClusterError('closed', 'The request is over.', { job: this.job });
+  }
+
+  #read({ head, body }: AskFrame): ChildReply {
+    return { head: this.#port.codec.unpack(head) as ChildAnswer, body };
   }
 
   #finish(head: ChildAnswer): void {

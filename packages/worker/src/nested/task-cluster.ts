@@ -1,5 +1,5 @@
-import type { RefHook } from '@muster/rexi';
-import { ClusterError, errorHook, ValueCodec } from '@muster/rexi';
+import type { ChildBegin, RefHook } from '@muster/rexi';
+import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import { holdingHook, refHook } from '@muster/store';
 import type { HostedTask } from '../executor/host.ts';
 import { JobCluster } from './job-cluster.ts';
@@ -18,8 +18,11 @@ export class TaskCluster {
       ...refHook(host.store),
       decode: (key) => host.store.ref(key),
     };
+    const holding = holdingHook(refs, (held) => this.#held.push(held));
     this.cluster = new JobCluster({
-      codec: new ValueCodec({ refs: errorHook(holdingHook(refs, (held) => this.#held.push(held))) }),
+      argsCodec: new ValueCodec({ refs: errorHook(holding) }),
+      codec: gatheredCodec(holding),
+      holds: heldBy(task),
       ask(operation, payload) {
         if (task.state !== 'ended') return whileRunning(task, host.ask(task, operation, payload));
         const text =
@@ -37,6 +40,13 @@ export class TaskCluster {
   close(): void {
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
+}
+
+/** The actor that handles no other message while this one runs. The coordinator finds cycles of calls with that. */
+function heldBy({ actor, job }: HostedTask): ChildBegin['holds'] {
+  if (actor === undefined || job.actor?.concurrent !== false) return undefined;
+  const { kind } = job.actor;
+  return { kind, key: actor.key, handler: job.name.slice(kind.length + 1), concurrent: actor.concurrent };
 }
 
 /** The answer while the job runs. Afterwards the promise stays pending, because nobody should handle it. */

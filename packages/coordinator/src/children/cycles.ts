@@ -1,0 +1,90 @@
+import { ClusterError } from '@muster/rexi';
+import type { ChildRequest } from './child-request.ts';
+import type { Parent, Parents } from './parents.ts';
+import { nameOf } from './parents.ts';
+
+/** One job waits for another through a request. */
+interface Step {
+  readonly from: Parent;
+  readonly request: ChildRequest;
+  readonly to: Parent;
+  /** True: the request waits in the mailbox of the actor that `to` holds. False: `to` runs for the request. */
+  readonly isQueued: boolean;
+}
+
+/** An error names at most so many calls at each end of a cycle. */
+const maxNamed = 6;
+
+/**
+ * Ends each cycle of waiting jobs that this wait has closed, by failing its newest message that waits in a mailbox. Later
+ * waits are left to their own checks.
+ */
+export function breakCycles(parents: Parents, parent: Parent, wait: number): void {
+  for (let cycle = find(parents, parent, wait); cycle !== undefined; cycle = find(parents, parent, wait)) {
+    // Jobs and their children form a tree, so each cycle leads through a mailbox.
+    const last = cycle
+      .filter(({ isQueued }) => isQueued)
+      .reduce((one, other) => ((other.request.wait ?? 0) > (one.request.wait ?? 0) ? other : one));
+    const after = cycle.indexOf(last) + 1;
+    last.request.fail(errorFor(last, [...cycle.slice(after), ...cycle.slice(0, after - 1)]));
+  }
+}
+
+/** The shortest way from a job back to itself that begins with this wait. */
+function find(parents: Parents, start: Parent, wait: number): Step[] | undefined {
+  const reached = new Map<Parent, Step | undefined>([[start, undefined]]);
+  for (const from of reached.keys()) {
+    for (const request of from.requests.values()) {
+      if (request.wait === undefined || (from === start ? request.wait !== wait : request.wait > wait)) continue;
+      for (const step of stepsOf(parents, from, request)) {
+        if (step.to === start) return wayTo(step, reached);
+        if (!reached.has(step.to)) reached.set(step.to, step);
+      }
+    }
+  }
+  return undefined;
+}
+
+function wayTo(last: Step, reached: ReadonlyMap<Parent, Step | undefined>): Step[] {
+  const way = [last];
+  for (let step = reached.get(last.from); step !== undefined; step = reached.get(step.from)) way.push(step);
+  return way.toReversed();
+}
+
+function* stepsOf(parents: Parents, from: Parent, request: ChildRequest): Generator<Step> {
+  const { job, actor } = request.target;
+  for (const { node, counters } of request.casts) {
+    for (const counter of counters) {
+      if (!node.isOpen(counter)) continue;
+      const running = parents.find(node, counter);
+      const holder = actor && parents.holderOf(node, actor);
+      if (running !== undefined) yield { from, request, to: running, isQueued: false };
+      // Messages start in the order of their counters. An earlier one has had its turn, and its reply is under way.
+      else if (holder !== undefined && holder.counter < counter && holder.holds?.concurrent.includes(job) === false)
+        yield { from, request, to: holder, isQueued: true };
+    }
+  }
+}
+
+/** The code is one that all released nodes know. They would report a new one as a protocol error. */
+function errorFor(last: Step, before: readonly Step[]): ClusterError {
+  const calls = before.map(
+    ({ request, to, isQueued }) => calledBy(request) + (isQueued ? ` (behind ${heldBy(to)})` : ''),
+  );
+  const all = [heldBy(last.to), ...calls, calledBy(last.request)];
+  const named = all.length > 2 * maxNamed ? [...all.slice(0, maxNamed), '…', ...all.slice(-maxNamed)] : all;
+  const { job, actor } = last.request.target;
+  return new ClusterError(
+    'bad_options',
+    `Deadlock: these calls wait for each other in a cycle: ${named.join(' → ')}. An actor handles one message at a time; pass the data in the arguments, or list a handler in "concurrent".`,
+    { job: `${actor?.kind}.${job}`, detail: 'cycle' },
+  );
+}
+
+function calledBy({ target: { job, actor } }: ChildRequest): string {
+  return actor === undefined ? job : `${nameOf(actor)}.${job}`;
+}
+
+function heldBy({ holds }: Parent): string {
+  return holds === undefined ? '' : `${nameOf(holds)}.${holds.handler}`;
+}

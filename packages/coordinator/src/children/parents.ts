@@ -1,0 +1,83 @@
+import type { ChildBegin } from '@muster/rexi';
+import type { ClusterNode } from '../session/node.ts';
+import type { ChildRequest } from './child-request.ts';
+import { Pieces } from './pieces.ts';
+
+/** A running job that has made requests. */
+export class Parent {
+  readonly node: ClusterNode;
+  readonly counter: number;
+  /** Its open requests, by the ids that it chose. */
+  readonly requests: Map<number, ChildRequest> = new Map();
+  readonly pieces: Pieces = new Pieces();
+  /** Whether it can fetch answers in pieces. */
+  fetches = false;
+  holds: ChildBegin['holds'];
+
+  constructor(node: ClusterNode, counter: number) {
+    this.node = node;
+    this.counter = counter;
+  }
+}
+
+interface OfNode {
+  readonly byCounter: Map<number, Parent>;
+  readonly byActor: Map<string, Parent>;
+}
+
+/** The running jobs that have made requests, and the actors that they hold. */
+export class Parents {
+  readonly #nodes: WeakMap<ClusterNode, OfNode> = new WeakMap();
+  #holders = 0;
+
+  get holdActors(): boolean {
+    return this.#holders > 0;
+  }
+
+  find(node: ClusterNode, counter: number): Parent | undefined {
+    return this.#nodes.get(node)?.byCounter.get(counter);
+  }
+
+  holderOf(node: ClusterNode, actor: NonNullable<ChildBegin['actor']>): Parent | undefined {
+    return this.#nodes.get(node)?.byActor.get(nameOf(actor));
+  }
+
+  /** The parent for a running job. Its requests are cancelled when it ends. */
+  of(node: ClusterNode, counter: number): Parent {
+    const known = this.find(node, counter);
+    if (known !== undefined) return known;
+    const parent = new Parent(node, counter);
+    this.#at(node).byCounter.set(counter, parent);
+    void node.whenOver(counter).then(() => this.#ended(parent));
+    return parent;
+  }
+
+  hold(parent: Parent, holds: ChildBegin['holds']): void {
+    if (holds === undefined || parent.holds !== undefined) return;
+    parent.holds = holds;
+    this.#holders += 1;
+    // A message can start before the reply of the previous one has arrived here.
+    const previous = this.holderOf(parent.node, holds);
+    if (previous === undefined || previous.counter < parent.counter)
+      this.#at(parent.node).byActor.set(nameOf(holds), parent);
+  }
+
+  #ended(parent: Parent): void {
+    const { node, counter, holds, requests } = parent;
+    const { byCounter, byActor } = this.#at(node);
+    byCounter.delete(counter);
+    if (holds !== undefined) this.#holders -= 1;
+    if (holds !== undefined && this.holderOf(node, holds) === parent) byActor.delete(nameOf(holds));
+    for (const request of requests.values()) request.cancel('The job that made this request has ended.');
+  }
+
+  #at(node: ClusterNode): OfNode {
+    const own = this.#nodes.get(node) ?? { byCounter: new Map(), byActor: new Map() };
+    this.#nodes.set(node, own);
+    return own;
+  }
+}
+
+export function nameOf({ kind, key }: NonNullable<ChildBegin['actor']>): string {
+  return `${kind}/${key}`;
+}

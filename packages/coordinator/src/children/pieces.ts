@@ -1,0 +1,47 @@
+import { CloseCode, ProtocolError } from '@muster/rexi';
+
+/** Heads and answers of one job's requests that no message can carry. They travel piece by piece, at the job's pace. */
+export class Pieces {
+  readonly #arriving: Map<number, { bytes: number; readonly pieces: Uint8Array[] }> = new Map();
+  readonly #leaving: Map<number, { readonly request: number; readonly rest: Uint8Array[] }> = new Map();
+  #answers = 0;
+
+  /** Keeps a piece of a request's head. @throws ProtocolError if it is none, or the head exceeds `max` bytes */
+  add(request: number, piece: unknown, max: number): void {
+    const head = this.#arriving.get(request) ?? { bytes: 0, pieces: [] };
+    if (!(piece instanceof Uint8Array) || head.bytes + piece.length > max)
+      throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid piece of a request of a job.');
+    head.bytes += piece.length;
+    head.pieces.push(piece);
+    this.#arriving.set(request, head);
+  }
+
+  /** Returns the head that has arrived, and forgets it. */
+  take(request: number): Uint8Array {
+    const { pieces = [] } = this.#arriving.get(request) ?? {};
+    this.#arriving.delete(request);
+    return Buffer.concat(pieces);
+  }
+
+  /** Keeps an answer until the job has fetched it. Returns its number. */
+  offer(request: number, head: Uint8Array, body: Uint8Array): number {
+    this.#answers += 1;
+    this.#leaving.set(this.#answers, { request, rest: body.length === 0 ? [head] : [head, body] });
+    return this.#answers;
+  }
+
+  /** The next bytes of an answer, at most `max`. Undefined: there are none. */
+  next(answer: number, max: number): Uint8Array | undefined {
+    const { rest = [] } = this.#leaving.get(answer) ?? {};
+    const first = rest.shift();
+    if (first !== undefined && first.length > max) rest.unshift(first.subarray(max));
+    if (rest.length === 0) this.#leaving.delete(answer);
+    return first?.subarray(0, max);
+  }
+
+  /** The job has cancelled the request. */
+  drop(request: number): void {
+    this.#arriving.delete(request);
+    for (const [answer, kept] of this.#leaving) if (kept.request === request) this.#leaving.delete(answer);
+  }
+}

@@ -1,0 +1,12 @@
+/**
+ * How many items from `start` on fit into `room` together. At least one, if there is any, so that an item which is too
+ * large alone fails alone.
+ */
+export function fitting<T>(items: readonly T[], room: number, sizeOf: (item: T) => number, start = 0): number {
+  let used = 0;
+  for (let at = start; at < items.length; at += 1) {
+    used += sizeOf(items[at] as T);
+    if (used > room) return Math.max(1, at - start);
+  }
+  return items.length - start;
+}

@@ -1,0 +1,58 @@
+import type { ChildAnswer, ChildAsk, ValueCodec } from '@muster/rexi';
+import { ClusterError, guard, valueLimits } from '@muster/rexi';
+import type { AskFrame } from './ask-frame.ts';
+
+/** Sends one `ask` and returns its answer. */
+type Exchange = (
+  ask: ChildAsk,
+  body?: Uint8Array,
+) => Promise<{ readonly head: ChildAnswer; readonly body: Uint8Array }>;
+
+const pieceBytes = 4 * 2 ** 20;
+
+/** A head of this size fits into a message beside any arguments. */
+const smallHead = 32_768;
+
+/** Whether one message can carry it, and the head passes as one value. */
+export function fitsWhole({ head, body }: AskFrame): boolean {
+  if (head.length + body.length > valueLimits.bytes + smallHead) return false;
+  try {
+    guard(head, valueLimits);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Sends the head of a request ahead of it. @throws ClusterError `version_mismatch` */
+export async function sendPieces(
+  exchange: Exchange,
+  request: number,
+  head: Uint8Array,
+  codec: ValueCodec,
+): Promise<void> {
+  for (let at = 0; at < head.length; at += pieceBytes) {
+    const answer = await exchange({ do: 'piece', request }, codec.pack(head.subarray(at, at + pieceBytes)));
+    if (answer.head.is === 'piece') continue;
+    throw new ClusterError(
+      'version_mismatch',
+      `The options of this request (${head.length} bytes) exceed the limits of one value, and the coordinator is too old to take them in pieces; upgrade it, or pass fewer parts.`,
+    );
+  }
+}
+
+/** Fetches an answer that no message can carry. */
+export async function fetchPieces(
+  exchange: Exchange,
+  request: number,
+  { answer, head, body }: Extract<ChildAnswer, { is: 'large' }>,
+): Promise<AskFrame> {
+  const whole = Buffer.allocUnsafe(head + body);
+  for (let at = 0; at < whole.length;) {
+    const piece = await exchange({ do: 'fetch', request, answer });
+    if (piece.head.is !== 'piece') throw new ClusterError('closed', 'The request is over.');
+    whole.set(piece.body, at);
+    at += piece.body.length;
+  }
+  return { head: whole.subarray(0, head), body: whole.subarray(head) };
+}
