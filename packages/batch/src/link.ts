@@ -70,7 +70,7 @@ const passing: ReadonlySet<ErrorCode> = new Set([
   'lease_lost',
 ]);
 const defaultTimeout = 30_000;
-/** Calls of one message. */
+/** Calls of one message, at most. */
 const mostOps = 500;
 /** After so long, a waiting caller asks again, so that a node that drains need not wait for longer. */
 const parkMs = 5_000;
@@ -94,6 +94,8 @@ export class CatalogLink {
   #queue: Queued[] = [];
   /** Calls of other processes have other numbers. */
   #lastKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
+  /** Calls of the next message. Fewer after one that was too large, until the queue is empty. */
+  #most = mostOps;
   #isBusy = false;
   #isPlanned = false;
 
@@ -145,7 +147,7 @@ export class CatalogLink {
       if (signal?.aborted) throw cancelled(signal);
       try {
         const args = { op: call, ms: Math.min(left, parkMs) };
-        answer = accepted<O>(await this.#catalog.call('wait', args, { signal }));
+        answer = accepted<O>(await this.#catalog.call('wait', args, { signal, timeout: Infinity }));
         [call, pause] = [op, 10];
       } catch (error) {
         if (signal?.aborted) throw cancelled(signal);
@@ -179,7 +181,8 @@ export class CatalogLink {
 
   #send(): void {
     if (this.#isBusy || this.#queue.length === 0) return;
-    const sent = this.#queue.splice(0, mostOps);
+    const sent = this.#queue.splice(0, this.#most);
+    if (this.#queue.length === 0) this.#most = mostOps;
     this.#isBusy = true;
     const next = (): void => {
       this.#isBusy = false;
@@ -189,14 +192,23 @@ export class CatalogLink {
       .call(
         'ask',
         sent.map(({ op }) => op),
+        { timeout: Infinity },
       )
       .then(
         (answers) => sent.forEach(({ resolve }, at) => resolve((answers as Answer[])[at] as Answer)),
-        (error: unknown) => sent.forEach(({ reject }) => reject(error)),
+        (error: unknown) => this.#failed(sent, error),
       )
       // If calls wait, callers that have an answer now can join them with their next one.
       .finally(() => (this.#queue.length === 0 ? next() : this.clock.soon(next)))
       .catch(() => undefined);
+  }
+
+  /** If calls or their answers cannot travel together, they are sent again in smaller groups, so that each fails only by itself. */
+  #failed(sent: readonly Queued[], error: unknown): void {
+    if (sent.length === 1 || !(error instanceof ClusterError && error.code === 'not_serializable'))
+      return sent.forEach(({ reject }) => reject(error));
+    this.#most = Math.ceil(sent.length / 2);
+    this.#queue.unshift(...sent.map((call) => ({ ...call, op: again(call.op) })));
   }
 }
 

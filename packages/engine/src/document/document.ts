@@ -1,3 +1,4 @@
+import { readPage } from '../pages.ts';
 import type { Entropy } from '@muster/rexi';
 import { systemEntropy } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
@@ -92,8 +93,10 @@ export class Document extends Reader {
       const top = await transaction.get(ref);
       if (top === undefined) throw new EngineError('not_found', { detail: `there is no node ${idOf(ref)}` });
       const made = new Map([[top.id, plain(top)]]);
+      let most = page;
       for (let after: string | undefined; ;) {
-        const nodes = await transaction.descendants(top, { count: page, after });
+        const { items: nodes, count } = await readPage(most, (count) => transaction.descendants(top, { count, after }));
+        most = count;
         for (const node of nodes) {
           const parent = made.get(node.parent);
           if (node.id === volatileId || parent === undefined) continue;
@@ -102,7 +105,7 @@ export class Document extends Reader {
           parent.children.push(copy);
         }
         after = nodes.at(-1)?.id;
-        if (nodes.length < page) return made.get(top.id) ?? plain(top);
+        if (nodes.length < count) return made.get(top.id) ?? plain(top);
       }
     } finally {
       await transaction.abort();

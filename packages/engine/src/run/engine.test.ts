@@ -196,3 +196,23 @@ describe('An engine', () => {
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
   });
 });
+
+it('Every request of a run has a timeout of its own, so that the default of the cluster handle ends none', async () => {
+  const { cluster } = world();
+  const timeouts = new Set<number | undefined>();
+  const noted = <Options extends { readonly timeout?: number | undefined }>(options?: Options) => {
+    timeouts.add(options?.timeout);
+    return options;
+  };
+  const watched: EngineCluster = {
+    call: (job, args, options) => cluster.call(job, args, noted(options)),
+    actor: (kind, key) => ({
+      call: (handler, args, options) => cluster.actor(kind, key).call(handler, args, noted(options)),
+      stream: (handler, args, options) => cluster.actor(kind, key).stream(handler, args, noted(options)),
+    }),
+  };
+  const engine = new Engine(watched, { run: 'timeouts' });
+  engine.register('hello', { job: 'say', args: { text: 'hello' } });
+  await engine.execute().done;
+  expect([timeouts.has(Infinity), timeouts.has(undefined)]).toEqual([true, false]);
+});

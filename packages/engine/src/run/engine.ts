@@ -248,7 +248,7 @@ export class Engine extends Run {
     const run: ListedRun = { name: this.run, status, by, time: wallClock(), ...command };
     const list = this.#cluster.actor(runsKind, listKey);
     const patience = new Promise<void>((resolve) => void this.#clock.after(listMs, resolve));
-    await Promise.race([list.call('list', run).catch(() => undefined), patience]);
+    await Promise.race([list.call('list', run, { timeout: Infinity }).catch(() => undefined), patience]);
   }
 
   /** @throws EngineError `bad_options` with what is wrong with the arguments of a checkpoint; then nothing runs */
@@ -266,7 +266,7 @@ export class Engine extends Run {
     const found = await Promise.all(
       [...byJob].map(async ([job, users]) => {
         const order: CheckpointOrder = { do: 'describe', args: users.map(({ args }) => args) };
-        const { code, problems } = (await this.#cluster.call(job, order)) as Description;
+        const { code, problems } = (await this.#cluster.call(job, order, { timeout: Infinity })) as Description;
         for (const [at, problem] of problems.entries())
           if (problem !== undefined) throw bad(`the arguments of "${users[at]?.name}": ${problem}`);
         return [job, code] as const;

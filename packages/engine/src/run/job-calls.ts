@@ -4,7 +4,6 @@ import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator
 import type { CheckpointOrder, FailureText, Notice, Outcome } from './checkpoint.ts';
 import type { JobLine, LogLine } from './lines.ts';
 import type { WithActors } from './owner-client.ts';
-import { linesAtOnce } from './spool.ts';
 import { wallClock } from '../wall-clock.ts';
 
 /** The part of a cluster handle that the engine uses. */
@@ -64,7 +63,13 @@ export class JobCalls {
       lines.node = plan.parts.flatMap(({ copies }) => copies).at(-1)?.node ?? lines.node;
     };
     try {
-      const outcome = (await this.#cluster.call(job, order, { signal, onProgress, explain, retry })) as Outcome;
+      const outcome = (await this.#cluster.call(job, order, {
+        signal,
+        onProgress,
+        explain,
+        retry,
+        timeout: Infinity,
+      })) as Outcome;
       await lines.last(outcome.lines);
       if (outcome.error === undefined) return { is: 'done', outcome, node: lines.node };
       this.#complain(lines, outcome.error);
@@ -136,7 +141,7 @@ class LineReader {
   /** The job has ended in whatever way: all that its node still has. */
   async rest(patience?: number): Promise<void> {
     await this.#reading;
-    if (this.node !== '') while ((await this.#read(true, patience)) === linesAtOnce);
+    if (this.node !== '') while ((await this.#read(true, patience)) > 0);
   }
 
   async #read(isLast: boolean, timeout: number = 10_000): Promise<number> {

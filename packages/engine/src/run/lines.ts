@@ -1,4 +1,5 @@
 /** The log of a run: one list of lines from all processes, with a position each. */
+import { fitting } from '@muster/rexi';
 
 export const levels = ['debug', 'info', 'warn', 'error'] as const;
 export type Level = (typeof levels)[number];
@@ -39,8 +40,18 @@ export interface LineFilter {
   readonly level?: Level | undefined;
 }
 
+export const defaultLines = 1_000;
+
 /** The most lines that a run keeps. The oldest go first. */
 export const mostLines = 100_000;
+
+/** Lines and bytes that share a message, at most. A longer line travels alone. */
+const atOnce = { lines: 5_000, bytes: 2 ** 20 };
+
+/** How many of the first lines share a message. */
+export function linesAtOnce(lines: readonly JobLine[]): number {
+  return fitting(lines.slice(0, atOnce.lines), atOnce.bytes, (line) => Buffer.byteLength(JSON.stringify(line)));
+}
 
 /** Keeps the newest lines. Removing in steps makes it cheap. */
 export class Lines {
@@ -73,7 +84,7 @@ export class Lines {
     this.#first += surplus;
   }
 
-  read({ after = 0, count = 1_000, checkpoint, level = 'debug' }: LineFilter): RunLine[] {
+  read({ after = 0, count = defaultLines, checkpoint, level = 'debug' }: LineFilter): RunLine[] {
     const found: RunLine[] = [];
     for (let at = Math.max(0, after + 1 - this.#first); at < this.#lines.length && found.length < count; at += 1) {
       const line = this.#lines[at];

@@ -5,10 +5,15 @@ import type { Answer, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
 import { explained, valueOf } from './reply.ts';
 
+interface Bounds {
+  readonly signal?: AbortSignal;
+  readonly timeout?: number;
+}
+
 /** An actor, as services and jobs address it. */
 export interface ActorLike {
-  call(handler: string, args?: unknown, options?: { readonly signal?: AbortSignal }): Promise<unknown>;
-  stream(handler: string, args?: unknown, options?: { readonly signal?: AbortSignal }): AsyncIterable<unknown>;
+  call(handler: string, args?: unknown, options?: Bounds): Promise<unknown>;
+  stream(handler: string, args?: unknown, options?: Bounds): AsyncIterable<unknown>;
 }
 
 /** A handle with which the owner of a run can be addressed: a cluster, or a job's handle on it. */
@@ -23,7 +28,10 @@ export const runsKind = 'runs';
 const pauseMs = 50;
 const attempts = 200;
 
-/** Sends messages to the owner of one run, again if the owner was lost. All of them may arrive twice. */
+/**
+ * Sends messages to the owner of one run, again if the owner was lost. All of them may arrive twice. A run may take hours, so the default
+ * timeout of the cluster handle does not apply.
+ */
 export class OwnerClient implements DocumentPort {
   readonly #actor: ActorLike;
   readonly #clock: Clock;
@@ -37,7 +45,7 @@ export class OwnerClient implements DocumentPort {
   async call(handler: string, args?: unknown): Promise<{ readonly value: unknown } | { readonly again: true }> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return valueOf(await this.#actor.call(handler, args));
+        return valueOf(await this.#actor.call(handler, args, { timeout: Infinity }));
       } catch (error) {
         if (!isPassing(error) || attempt === attempts) throw explained(error);
         await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve));
@@ -52,7 +60,7 @@ export class OwnerClient implements DocumentPort {
   }
 
   stream(handler: string, args: unknown, signal: AbortSignal): AsyncIterable<unknown> {
-    return this.#actor.stream(handler, args, { signal });
+    return this.#actor.stream(handler, args, { signal, timeout: Infinity });
   }
 
   async ask(question: Question, draft?: Draft): Promise<Answer> {

@@ -1,9 +1,15 @@
 import type { Clock } from '@muster/rexi';
-import { describe, expect, it } from 'vitest';
-import type { JobLine, LogLine } from './lines.ts';
+import { ValueCodec } from '@muster/rexi';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { JobLine, LineFilter, LogLine } from './lines.ts';
 import { Lines, mostLines } from './lines.ts';
 import { RunLog } from './run-log.ts';
 import { RunState } from './run-state.ts';
+import { Run } from './run.ts';
+import { readSpool, Spool } from './spool.ts';
 
 const line = (number: number, checkpoint = 'a', level: JobLine['level'] = 'info'): LogLine => ({
   ...{ number, checkpoint, level, message: `${checkpoint} ${number}` },
@@ -70,4 +76,37 @@ it('The state of a run refuses what a later version has stored', () => {
   );
   const kept = { ...new RunState().keep(), version: 2 } as unknown as ReturnType<RunState['keep']>;
   expect(() => new RunState(kept)).toThrow('Upgrade the node.');
+});
+
+describe('Long lines of a run', () => {
+  const long = (number: number): LogLine => ({ ...line(number), message: 'x'.repeat(400_000) });
+
+  it('share a message only as far as their bytes allow', async () => {
+    const sent: number[][] = [];
+    const log = new RunLog(never, async (lines) => void sent.push(numbers(lines)));
+    log.add([1, 2, 3, 4, 5].map(long));
+    expect(await log.drain()).toEqual([]);
+    expect(sent).toEqual([[1, 2], [3, 4], [5]]);
+  });
+
+  it('are all read from their spool, some at a time', async () => {
+    const dir = mkdtempSync(join(tmpdir(), 'muster-spool-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const attempt = { run: 'r', checkpoint: 'a', fence: 1, attempt: 1 };
+    const spool = new Spool(dir, attempt, () => undefined);
+    for (let n = 1; n <= 5; n += 1) spool.write('info', long(n).message);
+    const read = [spool.end()];
+    for (const after of [0, 2, 4, 5]) read.push(await readSpool(dir, attempt, after, true));
+    expect(read.map((lines) => lines.map(({ number }) => number))).toEqual([[4, 5], [1, 2], [3, 4], [5], []]);
+  });
+
+  it('are returned in full by `log`, although no answer can carry them together', async () => {
+    const kept = new Lines(Array.from({ length: 50 }, (_, n) => long(n + 1)));
+    const codec = new ValueCodec();
+    const call = async (_: string, filter: unknown) =>
+      codec.unpack(codec.pack({ is: 'value', value: kept.read(filter as LineFilter) }));
+    const run = new Run({ actor: () => ({ call, stream: () => expect.unreachable() }) }, { run: 'r' });
+    expect(numbers(await run.log())).toEqual(numbers(kept.all()));
+    expect(numbers(await run.log({ after: 2, count: 45 }))).toEqual(numbers(kept.all().slice(2, 47)));
+  });
 });

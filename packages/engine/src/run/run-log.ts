@@ -1,10 +1,9 @@
 import type { Clock, Timer } from '@muster/rexi';
 import type { Level, LogLine } from './lines.ts';
-import { isAtLeast } from './lines.ts';
+import { isAtLeast, linesAtOnce } from './lines.ts';
 
 /** Milliseconds after which lines are sent to the owner of the run. */
 const flushMs = 100;
-const mostAtOnce = 5_000;
 
 /** Collects the lines of all jobs of an execution, in order, on their way to the owner of the run. */
 export class RunLog {
@@ -35,9 +34,13 @@ export class RunLog {
     return kept;
   }
 
-  /** Takes all lines that were not sent, for a message that has them anyway. Those under way arrive first. */
+  /**
+   * Takes all lines that were not sent, for a message that has them anyway. Those under way arrive first, and so do those that it cannot
+   * carry. @throws whatever sending has thrown
+   */
   async drain(): Promise<readonly LogLine[]> {
     await this.#sending.catch(() => undefined);
+    while (linesAtOnce(this.#lines) < this.#lines.length) await this.flush();
     return this.#lines.splice(0);
   }
 
@@ -56,7 +59,7 @@ export class RunLog {
 
   async #flush(): Promise<void> {
     while (this.#lines.length > 0) {
-      const lines = this.#lines.splice(0, mostAtOnce);
+      const lines = this.#lines.splice(0, linesAtOnce(this.#lines));
       try {
         await this.#send(lines);
       } catch (error) {

@@ -5,6 +5,8 @@ import { aName, bad } from '../plan/registration.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
+import { readPage } from '../pages.ts';
+import { defaultLines } from './lines.ts';
 import { OwnerClient } from './owner-client.ts';
 import { valueOf } from './reply.ts';
 import type { ListedRun } from './run-state.ts';
@@ -57,7 +59,17 @@ export class Run {
 
   /** Lines of all checkpoints, from all nodes. @throws EngineError */
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
-    return (await this.client.value('lines', filter)) as RunLine[];
+    const { count: wanted = defaultLines } = filter;
+    let lines: RunLine[] = [];
+    for (let most = wanted; ;) {
+      const after = lines.at(-1)?.position ?? filter.after;
+      const read = (count: number): Promise<RunLine[]> =>
+        this.client.value('lines', { ...filter, after, count }) as Promise<RunLine[]>;
+      const page = await readPage(Math.min(most, wanted - lines.length), read);
+      lines = [...lines, ...page.items];
+      most = page.count;
+      if (!(page.items.length >= most && lines.length < wanted)) return lines;
+    }
   }
 
   /** The errors of the run: who, where, and what to do. */

@@ -3,6 +3,7 @@ import { actor } from '@muster/worker/jobs';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
 import type { LineFilter, LogLine } from './lines.ts';
+import { linesAtOnce } from './lines.ts';
 import type { Order, RunView } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { reply } from './reply.ts';
@@ -115,7 +116,8 @@ export const runs: Actor = actor({
     async *tail({ state, wakeUp }: LiveRun, filter: LineFilter, { signal }: Context) {
       let { after = 0 } = filter;
       while (!signal.aborted) {
-        const lines = state.lines.read({ ...filter, after });
+        const found = state.lines.read({ ...filter, after });
+        const lines = found.slice(0, linesAtOnce(found));
         after = lines.at(-1)?.position ?? state.lines.end;
         if (lines.length > 0) yield reply(() => lines);
         else await wakeUp.next(signal);

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { inspect } from 'node:util';
 import { wallClock } from '../wall-clock.ts';
 import type { JobLine, Level } from './lines.ts';
+import { linesAtOnce } from './lines.ts';
 
 /** Which attempt wrote the lines. */
 export interface Attempt {
@@ -22,8 +23,8 @@ export interface Attempt {
 const mostKept = 200;
 /** Milliseconds after a line, before the engine hears that there are more. */
 const noticeMs = 100;
-/** The most lines in one answer. */
-export const linesAtOnce = 5_000;
+/** The most lines that are parsed for one answer. */
+const mostRead = 5_000;
 
 export class Spool {
   readonly #path: string;
@@ -57,7 +58,7 @@ export class Spool {
     if (this.#file === undefined) return [];
     writeSync(this.#file, `${ended}\n`);
     closeSync(this.#file);
-    const kept = this.#kept.slice(-mostKept);
+    const kept = this.#kept.slice(-linesAtOnce(this.#kept.slice(-mostKept).toReversed()));
     if (kept.length === this.#count) rmSync(this.#path, { force: true });
     return kept;
   }
@@ -74,7 +75,7 @@ function begin(path: string): number {
   return file;
 }
 
-/** The lines behind a number, as far as they are written. `isLast`: the writer has ended, so wait for that, and remove the file. */
+/** The next lines behind a number, as far as they are written. `isLast`: the writer has ended, so wait for that, and remove the file. */
 export async function readSpool(
   dataDir: string,
   attempt: Attempt,
@@ -85,12 +86,14 @@ export async function readSpool(
   for (let waited = 0; ; waited += noticeMs) {
     const texts = textsOf(path);
     const isOver = texts.at(-1) === ended || !isAlive(Number(texts[0]));
-    const lines = texts.slice(1 + after, 1 + after + linesAtOnce).filter((text) => text !== ended);
-    if (!isLast || lines.length === linesAtOnce) return lines.map((text) => JSON.parse(text) as JobLine);
+    const rest = texts.slice(1 + after).filter((text) => text !== ended);
+    const read = rest.slice(0, mostRead).map((text) => JSON.parse(text) as JobLine);
+    const lines = read.slice(0, linesAtOnce(read));
+    if (!isLast || lines.length < rest.length) return lines;
     // A killed process lives for a moment.
     if (isOver || waited > 5_000) {
       rmSync(path, { force: true });
-      return lines.map((text) => JSON.parse(text) as JobLine);
+      return lines;
     }
     await new Promise<void>((resolve) => void systemClock.after(noticeMs, resolve));
   }

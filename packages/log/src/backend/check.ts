@@ -19,8 +19,8 @@ export function checkAppend(values: readonly Uint8Array[], options: AppendOption
   checkOptions(options, { after: position }, { of: 'append' });
   if (!Array.isArray(values) || values.length === 0)
     throw bad(`append takes a list of one or more values; got ${Array.isArray(values) ? 'none' : shown(values)}.`);
-  const wrong: unknown = values.find((value) => !(value instanceof Uint8Array));
-  if (wrong !== undefined) throw bad(`append takes values that are bytes (Uint8Array); got ${shown(wrong)}.`);
+  const wrong = values.findIndex((value) => !(value instanceof Uint8Array));
+  if (wrong >= 0) throw bad(`append takes values that are bytes (Uint8Array); got ${shown(values[wrong])}.`);
 }
 
 /** @throws ClusterError `bad_options` */

@@ -164,7 +164,7 @@ export class BackendConnector implements Connector {
   }
 
   async getBatch(keys: readonly string[], options: CallOptions = {}): Promise<Reply<Uint8Array | undefined>[]> {
-    const ids = keys.map((key) => this.#idOf(key));
+    const ids = Array.from(keys, (key) => this.#idOf(key));
     const known = ids.filter((id) => id !== undefined);
     const about = { store: this.name, isBatch: true };
     const outcomes = await this.call(options, about, (signal) => this.#readMany(known, signal));

@@ -50,19 +50,19 @@ export class HeldEvents implements ExecutorEvents {
 
   reply(task: number, value: Uint8Array, keys: readonly string[]): void {
     this.#hold((events) => events.reply(task, value, keys));
-    this.#options.handlerEnded();
+    this.#handlerEnded();
   }
 
   last(task: number, value: Uint8Array, keys: readonly string[]): void {
     this.#hold((events) => events.last(task, value, keys));
-    this.#options.handlerEnded();
+    this.#handlerEnded();
   }
 
   failed(task: number, failure: Failure): void {
     // This comes first, because no message may start in a crashed actor.
     this.#options.failed(failure);
     this.#hold((events) => events.failed(task, failure));
-    this.#options.handlerEnded();
+    this.#handlerEnded();
   }
 
   stopped(task: number): void {
@@ -87,6 +87,13 @@ export class HeldEvents implements ExecutorEvents {
   exited(cause: string, fault: Fault): void {
     this.#isGone = true;
     this.#options.events.exited(cause, fault);
+  }
+
+  /** If the log is slower than the callers, they wait in the mailbox. */
+  #handlerEnded(): void {
+    const { journal, handlerEnded } = this.#options;
+    if (journal.isBehind) journal.whenSaved(handlerEnded);
+    else handlerEnded();
   }
 
   #hold(say: (events: ExecutorEvents) => void): void {

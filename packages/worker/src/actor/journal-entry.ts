@@ -27,6 +27,9 @@ const journalVersion = 1;
 /** Size of a piece in bytes. Several fit into one append. */
 export const pieceBytes: number = 256 * 1024;
 
+/** Maximum size of one list of events in bytes. It has to fit beside others that wait for the log. */
+export const maxListBytes: number = 48 * 1024 * 1024;
+
 export interface Entry {
   readonly kind: EntryKind;
   readonly bytes: Uint8Array;

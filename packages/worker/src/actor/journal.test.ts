@@ -1,6 +1,8 @@
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it, vi } from 'vitest';
+import type { ExecutorEvents } from '../executor/executor.ts';
 import { Replay } from '../executor/replay.ts';
+import { HeldEvents } from './held-events.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { entryKinds, packEntry, pieceBytes, readPage } from './journal-entry.ts';
@@ -113,4 +115,19 @@ describe('the log of a durable actor', () => {
     await expect(journal.append(packEntry(entryKinds.life))).rejects.toThrow('no part of a snapshot');
     expect(await replayed()).toEqual(['init']);
   });
+});
+
+it('The next message of a durable actor starts at once, unless many bytes wait for the log', async () => {
+  const { journal, saved } = await lives()('a');
+  const handlerEnded = vi.fn();
+  const events = { reply: ignored } as unknown as ExecutorEvents;
+  const reply = (size: number): void => {
+    journal.record(new Uint8Array(size), ignored);
+    new HeldEvents({ events, journal, failed: ignored, handlerEnded }).reply(1, bytes('x'), []);
+  };
+  reply(10_000_000);
+  reply(10_000_000);
+  expect(handlerEnded).toHaveBeenCalledTimes(1);
+  await saved();
+  expect(handlerEnded).toHaveBeenCalledTimes(2);
 });

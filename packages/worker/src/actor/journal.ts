@@ -2,7 +2,7 @@ import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
 import { InvalidMessage } from '../wire/invalid-message.ts';
 import type { EntryKind } from './journal-entry.ts';
-import { cut, entryKinds, lifeEntry, packPage, pieceBytes, readEntry } from './journal-entry.ts';
+import { cut, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
 
 /** Why nothing more can be recorded. */
 export interface JournalLoss {
@@ -22,8 +22,8 @@ export interface JournalOptions {
 }
 
 /**
- * Maximum size of events that wait for the log. Callers wait too, so only an actor that records without callers reaches
- * it.
+ * Maximum size of events that wait for the log. The next message waits too (`isBehind`), so only messages that record
+ * this much at once, or an actor that records without callers, reach it.
  */
 const maxWaiting = 64 * 1024 * 1024;
 /** Number of pieces per append. */
@@ -114,6 +114,11 @@ export class Journal {
   /** Whether nothing is waiting, so that output can be sent at once. */
   get isSaved(): boolean {
     return this.#isLost || (this.#saved === this.#last && this.#held.length === 0);
+  }
+
+  /** Whether so much waits for the log that the next message should not start yet. */
+  get isBehind(): boolean {
+    return this.#waitingBytes > maxWaiting - maxListBytes;
   }
 
   /** Calls `run` when everything that was recorded until now is durable or lost. */

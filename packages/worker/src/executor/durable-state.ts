@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../actor/actor.ts';
-import { entryKinds, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
+import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
 import type { HostedActor, HostedTask } from './host.ts';
 import { Replay } from './replay.ts';
 
@@ -65,7 +65,7 @@ export class DurableState {
     if (by.state === 'ended' || this.#actor.state === 'ended')
       throw new ClusterError('closed', 'The message has ended and cannot record more events.');
     const { host } = this.#actor;
-    const packed = host.plainCodec.pack(events, 'event');
+    const packed = this.#pack(events);
     try {
       // Applies the decoded events, like a later replay, and not the handler's objects, so that differences show at
       // once.
@@ -76,6 +76,17 @@ export class DurableState {
     }
     this.#recorded += 1;
     host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
+  }
+
+  /** The limits of a value apply to each event. */
+  #pack(events: readonly unknown[]): Uint8Array {
+    const { plainCodec, snapshotCodec } = this.#actor.host;
+    if (events.length <= 1) return plainCodec.pack(events, 'event');
+    for (const [at, event] of events.entries()) plainCodec.snapshot(event, `event[${at}]`);
+    const packed = snapshotCodec.pack(events, 'event');
+    if (packed.length <= maxListBytes) return packed;
+    const text = `Events that are recorded together may have at most ${maxListBytes} bytes; got ${packed.length}. Record them in several messages.`;
+    throw new ClusterError('not_serializable', text, { detail: 'event' });
   }
 
   /**
@@ -112,7 +123,7 @@ export class DurableState {
 
   #apply(state: unknown, packed: Uint8Array): void {
     const { apply } = this.#options;
-    const events = this.#actor.host.plainCodec.unpack(packed) as readonly unknown[];
+    const events = this.#actor.host.snapshotCodec.unpack(packed) as readonly unknown[];
     for (const event of events) apply?.(state, event as never);
   }
 }
