@@ -10,7 +10,7 @@ import type { CopyReason } from '../explain/request-plan.ts';
 import type { RequestSpec, GatherStats } from './request-spec.ts';
 import type { Incarnation } from '../members/incarnation.ts';
 import type { Part, PartAttempt } from './part.ts';
-import { partBytes } from '../session/casts.ts';
+import { partBytes, roomForParts } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { PlanEffect } from './attempt-plan.ts';
 import type { NoticeSource } from '../api/request.ts';
@@ -266,7 +266,7 @@ export class Attempts {
     const { args, inlineUpTo, priority } = this.#spec;
     const { trace, deadline } = this.#options;
     const spec = { job: this.castAs, args, inlineUpTo, trace, priority, deadline };
-    const room = node.roomForParts(spec);
+    const room = roomForParts(spec, node, this.#in.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
       const counters = node.cast(spec, some);

@@ -91,3 +91,11 @@ export class ScatterError extends ClusterError {
     this.retryable = parts.every(({ error }) => error.retryable);
   }
 }
+
+export function asClusterError(error: unknown, job: string): ClusterError {
+  if (error instanceof ClusterError) return error;
+  return new ClusterError('protocol_error', `The request failed inside the coordinator: ${String(error)}`, {
+    job,
+    cause: error,
+  });
+}

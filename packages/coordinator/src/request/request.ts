@@ -6,7 +6,7 @@ import { Reservation } from '../limits/reservation.ts';
 import { Attempts } from './attempts.ts';
 import { canCover, Covering } from './covering.ts';
 import type { MissingPart } from './exit-error.ts';
-import { areLasting, retold, ScatterError } from './exit-error.ts';
+import { areLasting, asClusterError, retold, ScatterError } from './exit-error.ts';
 import { PlanRecord } from '../explain/plan-record.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { printable } from '../explain/request-plan.ts';
@@ -610,12 +610,4 @@ export class Request<T> {
 
 function isRead(attempt: PartAttempt): boolean {
   return !attempt.hasRows && !attempt.part.hasRows;
-}
-
-function asClusterError(error: unknown, job: string): ClusterError {
-  if (error instanceof ClusterError) return error;
-  return new ClusterError('protocol_error', `The request failed inside the coordinator: ${String(error)}`, {
-    job,
-    cause: error,
-  });
 }

@@ -1,4 +1,4 @@
-import type { Cast, CastTrace, ClusterError, Exit, Last, Message, Reply, Rows } from '@muster/rexi';
+import type { Capability, Cast, CastTrace, ClusterError, Exit, Last, Message, Reply, Rows } from '@muster/rexi';
 import { CloseCode, ProtocolError, SerialMap } from '@muster/rexi';
 
 export interface CastSpec {
@@ -25,7 +25,25 @@ export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
 }
 
 /** Bytes of a cast beside its arguments and parts, at most. */
-export const castBytes = 2_048;
+const castBytes = 2_048;
+
+/** A node, as far as it decides on the form of a cast. */
+interface Receiver {
+  supports(name: Capability): boolean;
+}
+
+/** Whether the arguments travel in a message of their own. `message`: the bytes of the largest one. */
+export function argsFollow(spec: CastSpec, node: Receiver, message: number): boolean {
+  const { length } = spec.args;
+  // What no message can carry is sent whole, which throws before anything was registered.
+  const isLarge = length > mostArgs && length <= message - castBytes;
+  return isLarge && !staysInOrder(spec) && node.supports('late-arguments');
+}
+
+/** Bytes that the parts of one cast may have together. */
+export function roomForParts(spec: CastSpec, node: Receiver, message: number): number {
+  return message - castBytes - (argsFollow(spec, node, message) ? 0 : spec.args.length);
+}
 
 /** Bytes that a part takes in a cast. */
 export function partBytes({ shard }: { readonly shard: Uint8Array }): number {

@@ -12,7 +12,7 @@ import type {
 import { Channel, CloseCode, ClusterError, formatRef, lateAttempts, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { CastHandler, CastSpec } from './casts.ts';
-import { castBytes, castMessage, Casts, mostArgs, staysInOrder } from './casts.ts';
+import { argsFollow, castMessage, Casts } from './casts.ts';
 import { Dialler } from './dialler.ts';
 import { Doubt } from './doubt.ts';
 import { Kills } from './kills.ts';
@@ -74,8 +74,6 @@ export class ClusterNode {
   readonly circuit: Circuit = new Circuit(() => this.#sendCircuit());
   readonly #kills: Kills;
   #channel: Channel | undefined;
-  /** Bytes of arguments that will follow casts which still wait in this channel. */
-  #following = { bytes: 0 };
   #session = 0;
   #accepted = false;
   readonly #doubt: Doubt = new Doubt();
@@ -165,7 +163,7 @@ export class ClusterNode {
 
   /** Bytes of casts and requests that are waiting because the node has not read earlier ones. */
   get queued(): number {
-    return this.#channel === undefined ? 0 : this.#channel.bodyWaiting + this.#following.bytes;
+    return this.#channel === undefined ? 0 : this.#channel.bodyWaiting + this.#channel.following;
   }
 
   /** Whether the node reads nothing and its queue is full. */
@@ -203,13 +201,13 @@ export class ClusterNode {
    * @throws ClusterError `not_serializable` for a cast that exceeds the message size.
    */
   cast(spec: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
-    const { clock, guardian } = this.#options;
+    const { clock, constants, guardian } = this.#options;
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
     const counters = counted.map(({ counter }) => counter);
     const { args } = spec;
-    const follow = this.#argsFollow(spec);
+    const follow = argsFollow(spec, this, constants.message);
     const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);
     const atHandOver = (): Message => {
       this.#kills.sending(counters);
@@ -217,13 +215,8 @@ export class ClusterNode {
       const later = castMessage(spec, counted, clock.now(), follow);
       return later.timeLeft === message.timeLeft ? message : later;
     };
-    const following = this.#following;
-    const sendArgs = (): void => {
-      following.bytes -= args.length;
-      this.#sendArgs(counters, args);
-    };
-    this.#channel?.send(message, atHandOver, follow ? sendArgs : undefined);
-    if (follow) following.bytes += args.length;
+    if (follow) this.#channel?.send(message, atHandOver, () => this.#sendArgs(counters, args), args.length);
+    else this.#channel?.send(message, atHandOver);
     parts.forEach(({ handler }, i) => this.#casts.add(counters[i] ?? 0, handler));
     // The node is waiting for work. But large arguments would take the link before the other casts of this turn.
     if (this.#casts.size === parts.length && !follow) this.#channel?.hurry();
@@ -235,18 +228,6 @@ export class ClusterNode {
     }));
     failpoint('after-cast');
     return counters;
-  }
-
-  /** Bytes that the parts of one cast may have together. */
-  roomForParts(spec: CastSpec): number {
-    return this.#options.constants.message - castBytes - (this.#argsFollow(spec) ? 0 : spec.args.length);
-  }
-
-  #argsFollow(spec: CastSpec): boolean {
-    const { length } = spec.args;
-    // What no message can carry is sent whole, which throws before anything was registered.
-    const isLarge = length > mostArgs && length <= this.#options.constants.message - castBytes;
-    return isLarge && !staysInOrder(spec) && this.supports('late-arguments');
   }
 
   #sendArgs(counters: readonly number[], args: Uint8Array): void {
@@ -455,7 +436,6 @@ export class ClusterNode {
         },
       },
     });
-    this.#following = { bytes: 0 };
     return (this.#channel = channel);
   }
 

@@ -73,6 +73,7 @@ export class Channel {
   #flushing = false;
   /** Messages since the last flush. */
   #sends = 0;
+  #following = 0;
   /** Whether the last flush sent one message. Then the next one is probably alone as well, and leaves before the end of the turn. */
   #isCalm = true;
   #closing = false;
@@ -198,6 +199,11 @@ export class Channel {
     return this.#outbox.waiting('body');
   }
 
+  /** Bytes that will be sent when the messages before them have left. */
+  get following(): number {
+    return this.#following;
+  }
+
   /** How long the peer has read none of the sent body bytes, in ms. 0: it has read everything. */
   get unreadFor(): number {
     return this.#outbox.inFlight === 0 ? 0 : this.#clock.now() - this.#readAt;
@@ -207,11 +213,11 @@ export class Channel {
    * Sends a message. It is delivered unless the end of the channel is reported. Rows are copied or taken on loan, so that their
    * memory can be used again at once. `atHandOver` is asked for the message again when its first byte is sent: the same one, or one of the same size.
    * Fields and optional messages that the peer does not support are left out. `sent` is called when the last byte was
-   * handed over.
+   * handed over; `following`: the bytes that it will send then.
    * @throws ClusterError `not_serializable` for a message that exceeds the peer's limit; `version_mismatch` for a
    * required message that the peer does not know: check `peer.supports` first.
    */
-  send(message: Message, atHandOver?: () => Message, sent?: () => void): void {
+  send(message: Message, atHandOver?: () => Message, sent?: () => void, following = 0): void {
     if (this.#closing || this.#ended) return;
     const { supports } = this.peer;
     const { type } = message;
@@ -228,7 +234,9 @@ export class Channel {
         return latest === message ? parts : encodeMessage(latest, supports);
       });
     const isBorrowed = type === 'rows';
-    this.#outbox.push(lane, parts, { atHandOver: again, sent, flow: flowOf(message), isBorrowed });
+    const whenSent = following === 0 ? sent : (): void => ((this.#following -= following), sent?.());
+    this.#outbox.push(lane, parts, { atHandOver: again, sent: whenSent, flow: flowOf(message), isBorrowed });
+    this.#following += following;
     if (lane === 'control' && this.#controlWaiting > this.#constants.controlQueue) {
       this.#cut(CloseCode.overflow, 'the control queue is full, because the peer does not read');
       return;
