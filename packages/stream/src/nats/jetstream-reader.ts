@@ -1,14 +1,17 @@
 import { ClusterError, type Timer } from '@muster/rexi';
+import type { StreamInfo } from '@nats-io/jetstream';
 import type { Msg, Subscription as NatsSubscription } from '@nats-io/transport-node';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { pause } from '../pause.ts';
 import type { Nats } from './connection.ts';
-import { ackWait, type Places } from './places.ts';
+import { ackWait, isLog, type Places } from './places.ts';
+import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
   readonly nats: Nats;
   readonly places: Places;
   readonly topic: string;
+  readonly stream: StreamInfo | undefined;
   readonly group: string;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
@@ -22,6 +25,8 @@ interface Held extends Delivery {
   readonly reply: string;
   readonly place: number;
   readonly hasObject: boolean;
+  /** How often the connection had been lost when it came. */
+  readonly losses: number;
 }
 
 /** Milliseconds for which a request for messages stays with the server. */
@@ -46,12 +51,18 @@ export class JetStreamReader implements Subscription {
   /** The server may have forgotten messages: it was away, or this reader has just come. */
   #mayMiss = true;
   #isClosed = false;
-  #wasLost = false;
+  #losses = 0;
   #forget: (() => void) | undefined;
   #sweep: Timer | undefined;
+  /** Undefined: the server deletes the messages of this topic. */
+  readonly #trimmer: Trimmer | undefined;
+  #remove: ((deliveries: readonly Delivery[]) => void) | undefined;
 
   constructor(options: JetStreamReaderOptions) {
+    const { nats, places, topic, group, stream } = options;
     this.#options = options;
+    const trimming = { clock: nats.clock, places, topic, group, remover: () => this.#remove };
+    this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream?.created) : undefined;
   }
 
   async start(): Promise<void> {
@@ -60,7 +71,11 @@ export class JetStreamReader implements Subscription {
       await nats.listen(inbox, (message) => this.#hear(message)),
       await nats.listen(places.changes(topic), () => this.#look()),
     ];
-    this.#forget = nats.onLoss(() => (this.#wasLost = this.#mayMiss = true));
+    this.#forget = nats.onLoss(() => {
+      this.#losses += 1;
+      this.#mayMiss = true;
+      this.#trimmer?.forget();
+    });
     this.#live();
   }
 
@@ -92,19 +107,45 @@ export class JetStreamReader implements Subscription {
     const forgotten = held.filter(({ reply }) => reply === '');
     await Promise.all(forgotten.map(({ place }) => this.#patiently(() => places.remove(topic, place))));
     const objects = held.filter(({ hasObject, reply }) => hasObject && reply !== '');
-    for (const { hasObject, reply } of held) if (!hasObject && reply !== '') nats.connection.publish(reply, ack);
-    // The server answers when it has deleted what nobody else needs.
-    await Promise.all(objects.map(({ reply }) => this.#patiently(() => nats.connection.request(reply, ack))));
-    if (objects.length < held.length) await this.#patiently(() => nats.flush());
+    const plain = held.filter(({ hasObject, reply }) => !hasObject && reply !== '');
+    const counted = this.#acknowledgeTogether(plain);
+    // Who else needs an object is asked when the server has counted this acknowledgement.
+    await Promise.all([
+      counted,
+      ...objects.map(({ reply }) => this.#patiently(() => nats.connection.request(reply, ack))),
+    ]);
     for (const { position } of held) this.#held.delete(position);
+    if (this.#trimmer) return this.#trim(this.#trimmer, held);
     const left = await Promise.all(objects.map(({ place }) => this.#patiently(() => places.has(topic, place))));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
   }
 
+  /** The server counts them in order, but later than it answers a flush. So the last one asks for an answer. */
+  async #acknowledgeTogether(all: readonly Held[]): Promise<void> {
+    const { nats } = this.#options;
+    const last = all.at(-1);
+    if (last === undefined) return;
+    for (const { reply } of all.slice(0, -1)) nats.connection.publish(reply, ack);
+    // Without an answer they may be lost, and the server delivers their messages again.
+    await nats.connection.request(last.reply, ack).catch(() => this.#patiently(() => nats.flush()));
+  }
+
+  /** Objects go at once. Other messages wait a moment, and go together. */
+  async #trim(trimmer: Trimmer, acknowledged: readonly Held[]): Promise<readonly Delivery[]> {
+    for (const held of acknowledged)
+      if (held.losses === this.#losses) trimmer.done(held.place, held.hasObject ? held : undefined);
+    const objects = acknowledged.filter(({ hasObject }) => hasObject);
+    if (objects.length > 0) return trimmer.take(objects);
+    trimmer.soon();
+    return [];
+  }
+
   onAbandoned(remove: (deliveries: readonly Delivery[]) => void): void {
     const { nats, places, topic } = this.#options;
+    this.#remove = remove;
     const look = async (): Promise<void> => {
       this.#sweep = nats.clock.after(sweep, () => void look().catch(() => {})); // The next look may succeed.
+      this.#trimmer?.soon(); // A reader may have died before its pass.
       const left = await places.abandoned(topic);
       if (left.length > 0 && !this.#isClosed) remove(left);
     };
@@ -137,6 +178,7 @@ export class JetStreamReader implements Subscription {
     if (this.#isClosed) return [];
     const { ended, nats } = this.#options;
     try {
+      if (this.#trimmer) return await this.#trimLast(this.#trimmer, removeGroup);
       return removeGroup ? await this.#leave() : [];
     } catch {
       return []; // The server is away, and forgets this reader by itself.
@@ -153,6 +195,17 @@ export class JetStreamReader implements Subscription {
       ended();
       this.#wake?.();
     }
+  }
+
+  async #trimLast(trimmer: Trimmer, removeGroup: boolean): Promise<readonly Delivery[]> {
+    const { places, topic, group } = this.#options;
+    await trimmer.stop();
+    if (removeGroup) await places.removeGroup(topic, group);
+    const taken = await trimmer.take();
+    const spent = await places.spent(topic).catch(() => []);
+    // Two passes may have met the same message.
+    const recorded = new Set(spent.map(({ place }) => place));
+    return [...taken.filter(({ place }) => !recorded.has(place)), ...spent].sort((a, b) => a.place - b.place);
   }
 
   /** Reads the rest, forgets the group, and finds what the server has deleted with it. */
@@ -202,6 +255,7 @@ export class JetStreamReader implements Subscription {
       bytes: data,
       attempt: Number(facts[4 + at]),
       hasObject: subject.endsWith('.object'),
+      losses: this.#losses,
     };
     if (this.#isClosed) return;
     this.#offer(held);
@@ -217,9 +271,10 @@ export class JetStreamReader implements Subscription {
   async #recall(): Promise<void> {
     const { places, topic } = this.#options;
     this.#mayMiss = false;
+    if (this.#trimmer) return;
     for (const message of await places.forgotten(topic))
       if (!this.#held.has(`${message.place}`))
-        this.#offer({ ...message, reply: '', position: `${message.place}`, attempt: 2 });
+        this.#offer({ ...message, reply: '', position: `${message.place}`, attempt: 2, losses: this.#losses });
   }
 
   /** Nothing is on its way: what was asked for is asked for again, unless the topic is over. */
@@ -235,7 +290,7 @@ export class JetStreamReader implements Subscription {
     if (!(await places.isOver(topic))) return false;
     const info = await places.consumer(topic, group);
     if (info?.num_pending === 0 && info.num_ack_pending === 0) {
-      if (this.#wasLost) await this.#recall();
+      if (this.#losses > 0) await this.#recall();
       return this.#waiting.length === 0;
     }
     // The rest is in work, here or at other members, who may hand it back.

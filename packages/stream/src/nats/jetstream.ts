@@ -1,4 +1,4 @@
-import type { JetStreamManager } from '@nats-io/jetstream';
+import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
 import { checkOptions, ClusterError, oneOf, systemEntropy, type Rules } from '@muster/rexi';
 import { IdSource } from '@muster/store';
 import { importPeer } from '@muster/store/clients';
@@ -16,8 +16,10 @@ import { pause } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
-import { Places } from './places.ts';
+import { isLog, Places } from './places.ts';
 import { PublishAcks } from './publish-acks.ts';
+import { Trimmer } from './trimmer.ts';
+import { warn } from '../warn.ts';
 
 export interface JetStreamEventsOptions extends NatsEventsOptions {
   /** Copies of each event, when a topic is made. Default 1. */
@@ -37,10 +39,12 @@ interface Known {
   readonly behind: number;
   /** So many messages fit before the stream must be looked at again. */
   room: number;
+  /** Its stream at the last look. */
+  stream: StreamInfo | undefined;
 }
 
 /**
- * Stores events in NATS JetStream: a stream for each topic, a durable consumer for each group. The server deletes an event when all
+ * Stores events in NATS JetStream: a stream for each topic, a durable consumer for each group. An event is deleted when all
  * groups have acknowledged it.
  * @throws ClusterError `bad_options`, also if a client is not installed; `unavailable` if no server answers
  */
@@ -69,6 +73,9 @@ class JetStream implements DurablePublisher, Subscriber {
   readonly #ids = new IdSource(systemEntropy);
   readonly #topics = new Map<string, Promise<Known>>();
   readonly #readers = new Set<JetStreamReader>();
+  /** For the topics that this process has published to. */
+  readonly #trimmers = new Map<string, Trimmer>();
+  readonly #warned = new Set<string>();
   /** By topic and producer: the numbers of its drafts, and whether their events are still to come. */
   readonly #drafts = new Map<string, Map<number, boolean>>();
 
@@ -118,12 +125,15 @@ class JetStream implements DurablePublisher, Subscriber {
         fitting,
         producer,
       );
-      // A message that is gone already has had its readers, who remove its object as well, or none.
       const objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
-      const isThere = await Promise.all(objects.map(({ place }) => this.#places.has(topic, place)));
-      unread.push(...objects.filter((_, at) => !isThere[at]).map(({ message }) => message));
+      const isNeeded = await this.#areNeeded(
+        topic,
+        known,
+        objects.map(({ place }) => place),
+      );
+      unread.push(...objects.filter((_, at) => !isNeeded[at]).map(({ message }) => message));
       for (const { draft } of fitting) if (draft !== undefined) this.#draftsOf(topic, producer).set(draft, false);
     }
     return unread;
@@ -147,13 +157,14 @@ class JetStream implements DurablePublisher, Subscriber {
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
-    await this.#topic(topic);
+    const known = await this.#topic(topic);
     const consumer = group ?? this.#ids.next();
     await this.#places.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
       nats: this.#nats,
       places: this.#places,
       topic,
+      stream: (await this.#places.info(topic)) ?? known.stream,
       group: consumer,
       isTemporary: group === undefined,
       inbox: `_INBOX.${this.#ids.next()}`,
@@ -166,7 +177,46 @@ class JetStream implements DurablePublisher, Subscriber {
 
   async close(): Promise<void> {
     await Promise.all([...this.#readers].map((reader) => reader.close()));
+    const trimmers = [...this.#trimmers.values()];
+    this.#trimmers.clear();
+    await Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave()));
     await this.#nats.close();
+  }
+
+  /** For messages with objects that were just published: false if no reader will get them any more. */
+  async #areNeeded(topic: string, { stream }: Known, objects: readonly number[]): Promise<readonly boolean[]> {
+    // A message that is gone already has had its readers, who remove its object as well, or none.
+    if (!isLog(stream)) return Promise.all(objects.map((place) => this.#places.has(topic, place)));
+    const trimmer = this.#trimmer(topic);
+    trimmer.soon();
+    const mayBeUnread = objects.length > 0 && (await this.#places.info(topic))?.state.consumer_count === 0;
+    if (!mayBeUnread) return objects.map(() => true);
+    const unread = await trimmer.take();
+    const own = new Set(objects);
+    await this.#places.spend(
+      topic,
+      unread.filter(({ place }) => !own.has(place)),
+    );
+    const gone = new Set(unread.map(({ place }) => place));
+    return objects.map((place) => !gone.has(place));
+  }
+
+  #trimmer(topic: string): Trimmer {
+    const trimmer = this.#trimmers.get(topic) ?? new Trimmer({ clock: this.#nats.clock, places: this.#places, topic });
+    this.#trimmers.set(topic, trimmer);
+    return trimmer;
+  }
+
+  async #haveTopic(topic: string): Promise<StreamInfo | undefined> {
+    const stream = await this.#places.haveTopic(topic);
+    if (stream === undefined || isLog(stream) || this.#warned.has(topic)) return stream;
+    this.#warned.add(topic);
+    const { name, retention } = stream.config;
+    warn(
+      `The topic "${topic}" has the retention "${retention}", with which nats-server 2.9 can lose events when it restarts. ` +
+        `Stop its producers, let all groups finish, stop them, and delete the stream ${name}. The topic is then made anew.`,
+    );
+    return stream;
   }
 
   #draftsOf(topic: string, producer: string): Map<number, boolean> {
@@ -180,7 +230,7 @@ class JetStream implements DurablePublisher, Subscriber {
   #topic(topic: string, behind?: number): Promise<Known> {
     const known = behind === undefined ? this.#topics.get(topic) : undefined;
     if (known) return known;
-    const made = this.#places.haveTopic(topic).then((): Known => ({ behind: behind ?? 10_000, room: 0 }));
+    const made = this.#haveTopic(topic).then((stream): Known => ({ behind: behind ?? 10_000, room: 0, stream }));
     this.#topics.set(topic, made);
     made.catch(() => this.#topics.delete(topic));
     return made;
@@ -189,9 +239,12 @@ class JetStream implements DurablePublisher, Subscriber {
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
   async #room(topic: string, known: Known, signal: AbortSignal | undefined): Promise<void> {
     for (let wait = 5; known.room <= 0; wait = Math.min(2 * wait, 200)) {
-      const info = await this.#places.info(topic);
-      if (info === undefined) await this.#places.haveTopic(topic); // The server has lost what it stored.
-      known.room = Math.ceil((known.behind - (info?.state.messages ?? 0)) / 2);
+      known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
+      const stored = known.stream?.state.messages ?? 0;
+      // A log may have acknowledged messages, also behind a slow one, where they cannot be deleted yet.
+      const isFull = stored >= known.behind && isLog(known.stream);
+      const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
+      known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
       await pause(this.#nats.clock, wait, signal);
     }

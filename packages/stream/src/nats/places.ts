@@ -15,6 +15,28 @@ export const ackWait = 10_000;
 /** Milliseconds after which a producer counts as dead that was not heard and has not ended its topic. */
 const producerLife = 3_600_000;
 
+/** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
+const spent = '=spent';
+/** How JetStream refuses to delete a message that is gone. */
+const deleted = new Set([10_043, 10_057]);
+const nameInUse = 10_058;
+
+/** A message of a stream. */
+export interface Stored extends Delivery {
+  readonly place: number;
+}
+
+/** A stream, and the state of all its consumers at a later time. */
+export interface Survey {
+  readonly stream: StreamInfo;
+  readonly consumers: readonly ConsumerInfo[];
+}
+
+/** Whether Muster deletes the messages of this stream. From others, the server deletes what has no interest. */
+export function isLog(stream: StreamInfo | undefined): boolean {
+  return stream?.config.retention === 'limits';
+}
+
 interface Forgotten {
   readonly place: number;
   readonly bytes: Uint8Array;
@@ -24,12 +46,12 @@ interface Forgotten {
 /**
  * What a topic is in JetStream.
  *
- *     stream PREFIX-events-TOPIC        subjects PREFIX.events.TOPIC.value and .object; deletes what all its
- *                                       consumers have acknowledged
+ *     stream PREFIX-events-TOPIC        subjects PREFIX.events.TOPIC.value and .object; see `Trimmer`
  *     its consumers                     one for each group, and one for each reader without a group, which expires with that
  *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
  *                                       PREFIX.producers.TOPIC.=over: some producer has
+ *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
  */
 export class Places {
   readonly #nats: Nats;
@@ -63,11 +85,12 @@ export class Places {
     });
   }
 
-  async haveTopic(topic: string): Promise<void> {
-    await this.#haveStream({
+  async haveTopic(topic: string): Promise<StreamInfo | undefined> {
+    return this.#haveStream({
       name: this.stream(topic),
       subjects: [`${this.#nats.prefix}.events.${this.#nats.token(topic)}.*`],
-      retention: 'interest',
+      // With `interest`, a server of 2.9 that shuts down drops messages when it has stopped their consumers.
+      retention: 'limits',
       allow_direct: true,
     });
   }
@@ -76,9 +99,12 @@ export class Places {
   async haveGroup(topic: string, group: string, from: From, isTemporary: boolean = false): Promise<void> {
     const name = this.group(group);
     if (!isTemporary && (await this.consumer(topic, group))) return;
+    // By default, a temporary consumer of a log lives on one server, and ends with it.
+    const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     await this.#asked(() =>
       this.#manager.consumers.add(this.stream(topic), {
         ...(isTemporary ? { name, inactive_threshold: 6 * ackWait * ms } : { durable_name: name }),
+        ...(replicas !== undefined && { num_replicas: replicas }),
         ack_policy: 'explicit',
         ack_wait: ackWait * ms,
         max_ack_pending: 100_000,
@@ -99,14 +125,71 @@ export class Places {
     return this.#asked(() => this.#manager.streams.info(this.stream(topic)));
   }
 
-  /** Whether the stream still has the message at a place: some group has not acknowledged it. */
+  /**
+   * Asks the leaders of a log and of its consumers. Undefined: it is no log, or the list may lack a consumer, as when a
+   * server is away or shuts down.
+   */
+  async survey(topic: string): Promise<Survey | undefined> {
+    const stream = await this.info(topic);
+    if (stream === undefined || !isLog(stream)) return undefined;
+    const consumers = await this.#asked(async () => {
+      const all: ConsumerInfo[] = [];
+      for await (const one of this.#manager.consumers.list(this.stream(topic))) all.push(one);
+      return all;
+    });
+    const later = await this.info(topic);
+    const isWhole = (info: StreamInfo | undefined): boolean =>
+      info?.created === stream.created && info.state.consumer_count === consumers?.length && hasLeader(info);
+    return consumers?.every(hasLeader) && isWhole(stream) && isWhole(later) ? { stream, consumers } : undefined;
+  }
+
+  /** The first message from a place on that names an object, according to the leader. */
+  async nextObject(topic: string, from: number): Promise<Stored | undefined> {
+    const ask = { seq: from, next_by_subj: this.subject(topic, true) };
+    const found = await this.#asked(() => this.#manager.streams.getMessage(this.stream(topic), ask));
+    return found ? { place: found.seq, position: `${found.seq}`, bytes: found.data, attempt: 1 } : undefined;
+  }
+
+  /**
+   * Deletes messages one by one. A purge would be faster, but with it a server of 2.9 forgets which later messages its
+   * consumers have not acknowledged, and never delivers them again.
+   */
+  async removeAll(topic: string, all: readonly number[]): Promise<void> {
+    const [stream, last] = [this.stream(topic), all.at(-1)];
+    if (last === undefined) return;
+    await this.#asked(async () => {
+      // Only the last request gets an answer. The next pass finds what the others have left.
+      for (const place of all.slice(0, -1))
+        this.#nats.connection.publish(`$JS.API.STREAM.MSG.DELETE.${stream}`, `{"seq":${place},"no_erase":true}`);
+      await this.#manager.streams.deleteMessage(stream, last, false).catch((error: { readonly code?: number }) => {
+        if (!deleted.has(error.code ?? 0)) throw error;
+      });
+    });
+  }
+
+  /** Records objects that no consumer needs, for a reader that removes them. */
+  async spend(topic: string, objects: readonly Stored[]): Promise<void> {
+    await Promise.all(objects.map(({ place, bytes }) => this.#record(topic, `${spent}.${place}`, bytes)));
+  }
+
+  /** What `spend` has recorded. The positions are the names that `forgetDraft` takes. */
+  async spent(topic: string): Promise<readonly Stored[]> {
+    const names = await this.#drafts(topic, spent);
+    const messages = await Promise.all(names.map((name) => this.#recorded(topic, name)));
+    return names.flatMap((position, at) => {
+      const bytes = messages[at]?.data;
+      return bytes ? [{ place: Number(position.slice(spent.length + 1)), position, bytes, attempt: 1 }] : [];
+    });
+  }
+
+  /** Whether a stream that is no log still has the message at a place: some group has not acknowledged it. */
   async has(topic: string, place: number): Promise<boolean> {
     const found = await this.#asked(() => this.#manager.direct.getMessage(this.stream(topic), { seq: place }));
     return (found ?? undefined) !== undefined;
   }
 
   /**
-   * Messages that JetStream has not deleted, though it counts them as acknowledged by all groups. After a crash, servers of 2.9 do so with
+   * Messages that JetStream has not deleted from a stream that is no log, though it counts them as acknowledged by all groups. After a crash, servers of 2.9 do so with
    * messages that were on their way to a consumer.
    */
   async forgotten(topic: string): Promise<readonly Forgotten[]> {
@@ -151,11 +234,7 @@ export class Places {
    * `forgetDraft` takes.
    */
   async abandoned(topic: string): Promise<readonly Delivery[]> {
-    const front = this.#producer(topic, '');
-    const info = await this.#asked(() =>
-      this.#manager.streams.info(this.#registry, { subjects_filter: `${front}*.*` }),
-    );
-    const drafts = Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
+    const drafts = await this.#drafts(topic, '*');
     const left: Delivery[] = [];
     for (const producer of new Set(drafts.map(producerOf))) {
       const registration = await this.#recorded(topic, producer);
@@ -183,6 +262,14 @@ export class Places {
     const info = await this.#asked(() => this.#manager.streams.info(this.#registry, { subjects_filter: filter }));
     const found = Object.keys(info?.state.subjects ?? {});
     return found.length === 1 && found[0] === this.#producer(topic, '=over');
+  }
+
+  async #drafts(topic: string, producer: string): Promise<string[]> {
+    const front = this.#producer(topic, '');
+    const info = await this.#asked(() =>
+      this.#manager.streams.info(this.#registry, { subjects_filter: `${front}${producer}.*` }),
+    );
+    return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
   }
 
   async #recorded(topic: string, name: string): Promise<StoredMsg | undefined> {
@@ -214,10 +301,15 @@ export class Places {
     await this.#asked(() => this.#nats.connection.request(this.#producer(topic, name), bytes));
   }
 
-  async #haveStream(config: Partial<StreamConfig> & { readonly name: string }): Promise<void> {
-    const known = await this.#asked(() => this.#manager.streams.info(config.name));
-    if (known) return;
-    await this.#asked(() => this.#manager.streams.add({ ...this.#kept, ...config }));
+  async #haveStream(config: Partial<StreamConfig> & { readonly name: string }): Promise<StreamInfo | undefined> {
+    const { streams } = this.#manager;
+    const add = (): Promise<StreamInfo> =>
+      streams.add({ ...this.#kept, ...config }).catch((error: { readonly code?: number }) => {
+        // Another process has made it meanwhile, with other settings.
+        if (error.code === nameInUse) return streams.info(config.name);
+        throw error;
+      });
+    return (await this.#asked(() => streams.info(config.name))) ?? this.#asked(add);
   }
 
   /** Undefined if there is no such thing. @throws ClusterError `unavailable` */
@@ -233,6 +325,11 @@ export class Places {
       throw new ClusterError('bad_options', text, { cause });
     }
   }
+}
+
+/** Without a leader, any replica answers with what it knows. */
+function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
+  return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
 
 function isRecent({ time }: StoredMsg): boolean {

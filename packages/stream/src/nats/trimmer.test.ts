@@ -1,0 +1,167 @@
+import { jetstream, jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
+import { connect, type NatsConnection } from '@nats-io/transport-node';
+import { MemoryConnector, Store } from '@muster/store';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { lacks, poll, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
+import { StreamConsumer } from '../consumer/stream-consumer.ts';
+import { StreamProducer } from '../producer/stream-producer.ts';
+import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
+import { Nats } from './connection.ts';
+import { jetStream } from './index.ts';
+import { Places } from './places.ts';
+import { Trimmer } from './trimmer.ts';
+
+const producer = 'one';
+
+describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 }, () => {
+  let server: TestServer;
+  let connection: NatsConnection;
+  let manager: JetStreamManager;
+  beforeAll(async () => {
+    server = await startNats();
+    connection = await connect({ servers: server.url });
+    manager = await jetstreamManager(connection);
+  });
+  afterAll(async () => {
+    await connection.close();
+    await server.stop();
+  });
+
+  async function open(url = server.url): ReturnType<typeof jetStream> {
+    const events = await jetStream({ servers: [url] });
+    onTestFinished(() => events.close());
+    return events;
+  }
+  const stored = async (topic: string): Promise<number> =>
+    (await manager.streams.info(`muster-events-${topic}`)).state.messages;
+  const keeps = (topic: string, count: number): Promise<unknown> =>
+    poll(async () => (await stored(topic)) === count || undefined);
+  function values(): { readonly store: Store; readonly connector: MemoryConnector } {
+    const connector = new MemoryConnector();
+    return { connector, store: new Store({ name: 'values', connector }) };
+  }
+
+  it('loses no event of two groups in orderly restarts of its server', async () => {
+    const own = await startNats();
+    onTestFinished(() => own.stop());
+    const events = await open(own.url);
+    const groups = ['a', 'b'];
+    const sender = new StreamProducer({ publisher: events, groups });
+    await sender.open('restarts');
+    const reading = groups.map(async (group) => {
+      const seen = new Set<number>();
+      const consumer = await StreamConsumer.open<number>({ subscriber: events, topic: 'restarts', group });
+      for await (const n of consumer.values()) seen.add(n);
+      return seen.size;
+    });
+    const state = { sent: 0, isOver: false };
+    const sending = (async () => {
+      for (; !state.isOver; state.sent += 1) await sender.send('restarts', state.sent);
+    })();
+    for (let round = 0; round < 4; round += 1) {
+      const goal = state.sent + 40;
+      await poll(() => state.sent >= goal || undefined);
+      await own.kill('SIGTERM');
+      await own.revive();
+    }
+    state.isOver = true;
+    await sending;
+    await sender.close();
+    expect(await Promise.all(reading)).toEqual([state.sent, state.sent]);
+  });
+
+  it('deletes what its slowest group has passed, and delivers again what that still holds', async () => {
+    const events = await open();
+    const [fast, slow] = [
+      await events.subscribe('slow', { group: 'a' }),
+      await events.subscribe('slow', { group: 'b' }),
+    ];
+    await events.publish('slow', messages(1, 6), { producer });
+    await acknowledge(fast, await take(fast, 6));
+    await acknowledge(slow, (await take(slow, 6)).slice(0, 2));
+    await keeps('slow', 4);
+    await slow.close();
+    const next = await events.subscribe('slow', { group: 'b' });
+    const rest = await take(next, 4);
+    expect(bytesOf(rest).toSorted((a, b) => a - b)).toEqual([3, 4, 5, 6]);
+    await acknowledge(next, rest);
+    await keeps('slow', 0);
+  });
+
+  it('lets producers go on while all its groups hold one old event', async () => {
+    const events = await open();
+    await events.open('held', { groups: ['a', 'b'], behind: 10 });
+    const publishing = events.publish('held', messages(1, 40), { producer });
+    const readers = await Promise.all(['a', 'b'].map((group) => events.subscribe('held', { group })));
+    const firsts = await Promise.all(
+      readers.map(async (reader) => {
+        const first = await take(reader, 1);
+        for (let n = 2; n <= 40; n += 1) await acknowledge(reader, await take(reader, 1));
+        return first;
+      }),
+    );
+    expect(await publishing).toEqual([]);
+    await Promise.all(readers.map((reader, at) => acknowledge(reader, firsts[at] ?? [])));
+    await keeps('held', 0);
+  });
+
+  it('keeps no earlier event for a group that has begun later', async () => {
+    const events = await open();
+    const early = await events.subscribe('late', { group: 'early' });
+    await events.publish('late', messages(1, 3), { producer });
+    await events.open('late', { groups: ['late'] });
+    await events.publish('late', messages(4, 5), { producer });
+    await acknowledge(early, await take(early, 5));
+    await keeps('late', 2);
+    expect(bytesOf(await take(await events.subscribe('late', { group: 'late' }), 2))).toEqual([4, 5]);
+  });
+
+  it('deletes nothing while the list of its groups lacks one', async () => {
+    const events = await open();
+    await events.open('unlisted', { groups: ['a'] });
+    await events.publish('unlisted', messages(1, 3), { producer });
+    const nats = await Nats.open({ servers: [server.url] });
+    onTestFinished(() => nats.close());
+    const forgetful = await jetstreamManager(nats.connection);
+    vi.spyOn(forgetful.consumers, 'list').mockReturnValue([] as never);
+    const places = new Places(nats, forgetful, {});
+    const trimmer = new Trimmer({ clock: nats.clock, places, topic: 'unlisted' });
+    await trimmer.leave();
+    await trimmer.stop();
+    expect(await stored('unlisted')).toBe(3);
+  });
+
+  it('is trimmed by its producer for readers that only acknowledge, and the next consumer removes the values', async () => {
+    const [events, { store, connector }] = [await open(), values()];
+    const sender = new StreamProducer({ publisher: events, store, groups: ['a'], behind: 4, inlineUpTo: 10 });
+    await sender.open('bare');
+    const sending = (async () => {
+      for (let n = 0; n < 12; n += 1) await sender.send('bare', Buffer.alloc(100, n));
+    })();
+    const bare = await jetstream(connection).consumers.get('muster-events-bare', 'a');
+    for (let n = 0; n < 12; n += 1) await (await bare.next())?.ackAck();
+    await sending;
+    await keeps('bare', 0);
+    await (await StreamConsumer.open({ subscriber: events, topic: 'bare', group: 'a', store })).close();
+    expect(connector.count).toBe(0);
+  });
+
+  it('goes on with one warning if an earlier release has made it, and its values still go', async () => {
+    const config = { name: 'muster-events-old', subjects: ['muster.events.old.*'], allow_direct: true };
+    await manager.streams.add({ ...config, retention: 'interest' });
+    const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warned.mockRestore());
+    const [events, { store, connector }] = [await open(), values()];
+    const sender = new StreamProducer({ publisher: events, store, groups: ['a'], inlineUpTo: 10 });
+    for (const n of [1, 2, 3]) await sender.send('old', Buffer.alloc(100, n));
+    await sender.close();
+    const consumer = await StreamConsumer.open<Buffer>({ subscriber: events, topic: 'old', group: 'a', store });
+    const seen: unknown[] = [];
+    for await (const value of consumer.values()) seen.push(value[0]);
+    await consumer.close();
+    expect([seen, connector.count, await stored('old')]).toEqual([[1, 2, 3], 0, 0]);
+    expect(warned.mock.calls.filter(([, type]) => (type as unknown) === 'MusterStreamWarning')).toEqual([
+      [expect.stringMatching(/"old".*can lose events.*delete the stream muster-events-old/), 'MusterStreamWarning'],
+    ]);
+  });
+});

@@ -1,0 +1,196 @@
+import type { ConsumerInfo } from '@nats-io/jetstream';
+import type { Clock, Timer } from '@muster/rexi';
+import type { Places, Stored, Survey } from './places.ts';
+
+/** Removes the objects of deleted messages. */
+type Remove = (objects: readonly Stored[]) => void;
+
+export interface TrimmerOptions {
+  readonly clock: Clock;
+  readonly places: Places;
+  readonly topic: string;
+  /** The consumer of a reader. Absent for a producer. */
+  readonly group?: string;
+  /** Gets the objects that a pass in the background has freed. Undefined: they are left to any reader of the topic. */
+  readonly remover?: () => Remove | undefined;
+}
+
+/** Milliseconds before a pass in the background. It doubles while passes find nothing. */
+const delays = { reader: 50, producer: 1_000, max: 8_000 };
+/** Messages that are deleted together. Servers drop requests if too many wait. */
+const chunk = 512;
+
+/**
+ * Deletes the messages of a topic that all its consumers have acknowledged. Readers do so after their acknowledgements.
+ * Producers do it too, for topics without readers, and for readers of a release that leaves it to the server.
+ */
+export class Trimmer {
+  readonly #options: TrimmerOptions;
+  /** Messages that the own consumer has acknowledged, with those that name an object. Its position may be before them. */
+  readonly #done = new Map<number, Stored | undefined>();
+  /** Objects whose messages were being deleted when a pass failed. */
+  readonly #doubtful = new Map<number, Stored>();
+  /** When the stream was made to which these places belong. */
+  #created: string | undefined;
+  /** Messages before this place were gone at the last pass. */
+  #first = 0;
+  /** The position of the slowest consumer at the last pass. */
+  #passed = 0;
+  /** Whether a later pass may find something. */
+  #isDue = false;
+  #running: Promise<unknown> = Promise.resolve();
+  #timer: Timer | undefined;
+  #delay = 0;
+  #isClosed = false;
+
+  constructor(options: TrimmerOptions, created?: string) {
+    this.#options = options;
+    this.#created = created;
+  }
+
+  /** The own consumer has acknowledged a message. */
+  done(place: number, object: Stored | undefined): void {
+    this.#done.set(place, object);
+  }
+
+  /** The server was away. It may have lost acknowledgements, or given the same places to other messages. */
+  forget(): void {
+    this.#done.clear();
+  }
+
+  /** Plans a pass in the background. */
+  soon(): void {
+    const delay = this.#options.group === undefined ? delays.producer : delays.reader;
+    this.#isDue = true;
+    if (this.#timer === undefined || this.#delay > delay) this.#plan(delay);
+  }
+
+  /**
+   * Returns the objects of the deleted messages, which the caller must remove. After an error, a later pass goes on.
+   * Objects that were just `acknowledged` are also returned if another pass was faster, which may not have removed them.
+   */
+  async take(acknowledged: readonly Stored[] = []): Promise<readonly Stored[]> {
+    const taken = new Map<number, Stored>();
+    const keep: Remove = (objects) => objects.forEach((object) => taken.set(object.place, object));
+    if (await this.#pass(keep)) keep(acknowledged.filter(({ place }) => place < this.#first));
+    return [...taken.values()].sort((a, b) => a.place - b.place);
+  }
+
+  /** Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, if known. */
+  async leave(): Promise<number | undefined> {
+    const survey = await this.#pass(undefined);
+    return survey && Math.max(0, ...survey.consumers.map((one) => one.num_pending + one.num_ack_pending));
+  }
+
+  /** Ends the passes in the background. Returns whether another one was due. */
+  async stop(): Promise<boolean> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#running;
+    return this.#isDue;
+  }
+
+  #plan(delay: number): void {
+    this.#timer?.cancel();
+    if (this.#isClosed) return;
+    this.#delay = delay;
+    this.#timer = this.#options.clock.after(delay, () => {
+      this.#timer = undefined;
+      const { remover, group } = this.#options;
+      // A producer stays one pass behind, so that readers come first, which can remove objects at once.
+      void this.#pass(remover?.(), group === undefined ? this.#passed : Infinity);
+    });
+  }
+
+  /** One pass at a time. Without `remove`, objects are left to the readers. Undefined: it has failed. */
+  #pass(remove: Remove | undefined, upTo = Infinity): Promise<Survey | undefined> {
+    const pass = this.#running.then(async () => {
+      this.#isDue = false;
+      const survey = await this.#trim(remove, upTo).catch(() => undefined);
+      const isLeft = this.#options.group === undefined ? survey?.stream.state.messages !== 0 : this.#done.size > 0;
+      this.#isDue ||= survey === undefined || isLeft;
+      if (this.#isDue && this.#timer === undefined)
+        this.#plan(Math.min(Math.max(2 * this.#delay, delays.reader), delays.max));
+      return survey;
+    });
+    return (this.#running = pass);
+  }
+
+  async #trim(remove: Remove | undefined, upTo: number): Promise<Survey | undefined> {
+    const { places, topic, group } = this.#options;
+    const survey = await places.survey(topic);
+    if (survey === undefined) return undefined;
+    const { stream, consumers } = survey;
+    if (stream.created !== this.#created) this.forget();
+    this.#created = stream.created;
+    this.#first = stream.state.first_seq;
+    for (const place of this.#done.keys()) if (place < this.#first) this.#done.delete(place);
+    const passedBy = (some: readonly ConsumerInfo[]): number =>
+      Math.min(stream.state.last_seq, ...some.map(positionOf));
+    this.#passed = passedBy(consumers);
+    await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
+    const others = passedBy(consumers.filter(({ name }) => group === undefined || name !== places.group(group)));
+    const ahead = [...this.#done.keys()].filter((place) => place <= others);
+    for (let at = 0; at < ahead.length; at += chunk) {
+      // The server may have been away during this pass.
+      const some = ahead.slice(at, at + chunk).filter((place) => this.#done.has(place));
+      await this.#delete(some, remove);
+    }
+    await this.#settleDoubts(remove);
+    return survey;
+  }
+
+  async #deleteUpTo(last: number, remove: Remove | undefined): Promise<void> {
+    const { places, topic } = this.#options;
+    for (let first = Math.max(1, this.#first); first <= last;) {
+      const all = Array.from({ length: Math.min(chunk, last - first + 1) }, (_, at) => first + at);
+      await this.#delete(all, remove);
+      first += chunk;
+      // Skips what has gone meanwhile, or long ago behind one slow event.
+      if (first <= last) first = Math.max(first, (await places.info(topic))?.state.first_seq ?? Infinity);
+    }
+  }
+
+  /** Objects are noted before their messages go, and removed afterwards. */
+  async #delete(all: readonly number[], remove: Remove | undefined): Promise<void> {
+    const { places, topic } = this.#options;
+    const objects = await this.#objectsAmong(all);
+    if (remove) for (const object of objects) this.#doubtful.set(object.place, object);
+    else await places.spend(topic, objects);
+    await places.removeAll(topic, all);
+    for (const place of all) this.#done.delete(place);
+    for (const { place } of objects) this.#doubtful.delete(place);
+    if (objects.length > 0) remove?.(objects);
+  }
+
+  /** Asks the server only about messages that the own consumer has not seen. */
+  async #objectsAmong(all: readonly number[]): Promise<Stored[]> {
+    const objects: Stored[] = [];
+    let next: Stored | undefined;
+    let unknownFrom = 0;
+    for (const place of all) {
+      if (!this.#done.has(place) && place >= unknownFrom) {
+        next = await this.#options.places.nextObject(this.#options.topic, place);
+        unknownFrom = (next?.place ?? Infinity) + 1;
+      }
+      const object = this.#done.get(place) ?? (next?.place === place ? next : undefined);
+      if (object) objects.push(object);
+    }
+    return objects;
+  }
+
+  async #settleDoubts(remove: Remove | undefined): Promise<void> {
+    const { places, topic } = this.#options;
+    for (const [place, object] of this.#doubtful) {
+      const isGone = (await places.nextObject(topic, place))?.place !== place;
+      if (isGone && remove) remove([object]);
+      else if (isGone) await places.spend(topic, [object]);
+      this.#doubtful.delete(place);
+    }
+  }
+}
+
+/** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */
+function positionOf({ ack_floor: floor, delivered }: ConsumerInfo): number {
+  return delivered.consumer_seq === 0 ? delivered.stream_seq : floor.stream_seq;
+}
