@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import Module from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -6,7 +7,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
-let loaded: { readonly service: readonly string[]; readonly executor: readonly string[] };
+let loaded: { readonly service: readonly string[]; readonly executor: readonly string[]; readonly compiled: number };
 
 beforeAll(async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [script], { timeout: 60_000 });
@@ -17,6 +18,10 @@ describe('a process that starts', () => {
   it('loads nothing for connections if it is an executor', () => {
     expect(loaded.executor).toContain('net');
     expect(loaded.executor.filter((name) => ['crypto', 'http', 'tls'].includes(name))).toEqual([]);
+  });
+
+  it('leaves its compiled code to the next executor, where Node can do that', () => {
+    expect(loaded.compiled > 0).toBe('flushCompileCache' in Module);
   });
 
   it('loads no node with its servers if it is a service', () => {

@@ -39,8 +39,8 @@ export function strays(lab: Started): string[] {
   const expected = new Set([...agents, ...executors, ...coordinators, ...theirs]);
   const processes = processesWith(lab.mark).filter(({ pid }) => !expected.has(pid));
   const files = lab.workers.flatMap(({ dataDir }) => scratchOf(dataDir).flatMap(filesBelow));
-  // Nodes keep their jobs modules as they were loaded, and the addon of their executors.
-  const scratch = files.filter((file) => !/\/imprint-|\/executor\.node$/.test(file));
+  // Nodes keep their jobs modules as they were loaded, and the addon and compiled code of their executors.
+  const scratch = files.filter((file) => !/\/imprint-|\/compiled\/|\/executor\.node$/.test(file));
   const ports = [...lab.workers.filter(({ ending }) => ending === undefined), ...lab.proxies].map(({ port }) => port);
   const crowded = ports.filter((port) => socketsOn(new Set([port])).length !== lab.socketsAt(port));
   return [

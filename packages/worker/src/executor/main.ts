@@ -4,14 +4,16 @@
  */
 import { loadAddon } from '../addon/load-addon.ts';
 import { keptRoot } from '../imprint/own-build.ts';
+import { useCompiled } from './compile-cache.ts';
 import { ignoreSignals } from './ignore-signals.ts';
 import { startWatchdog } from '../watchdog/watchdog.ts';
 
 ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
-const [scratch, addon] = process.argv.splice(2);
+const [scratch, addon = '', compiled = ''] = process.argv.splice(2);
 if (scratch !== undefined) process.chdir(scratch);
-const watchdog = startWatchdog({ hasAddon: addon !== undefined && loadAddon(addon) });
+const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon) });
+if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');
 // Behind all modules of ours: each that is loaded later costs two threads some time.
 if (keptRoot !== undefined) (await import('../imprint/follow-build.ts')).followBuild();

@@ -13,6 +13,7 @@ import { Intervals } from './intervals.ts';
 import { startLazyValues } from './lazy-values.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { LeftoverCheck } from './leftover-check.ts';
+import { keepCompiled } from './compile-cache.ts';
 import { countLines } from './count-lines.ts';
 import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
@@ -117,6 +118,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     const unkept = anew ? await keep(imprint, entry) : '';
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
     const lazies = waits ? startLazyValues(systemClock, requestPipe, codecs) : undefined;
+    keepCompiled();
     formatsWritten(); // Reads the environment now, so that no job seems to have read it.
     leftovers.setBaseline();
     await warmUp({ node, dataDir, clock: systemClock, turn, quiet: leftovers });

@@ -97,6 +97,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       mark,
       cwd,
       addon: this.#addon,
+      // The node waits for the first executor, which would only lose time by filling it.
+      compiled: id === 1 ? undefined : join(this.#life.scratch, 'compiled'),
       env: { names, secrets },
       execArgv,
       make,

@@ -22,6 +22,8 @@ export interface SpawnOptions {
   readonly cwd: string;
   /** The path of its addon, see `writeAddon`. */
   readonly addon: string | undefined;
+  /** The folder in which executors share compiled code. */
+  readonly compiled: string | undefined;
   readonly env: EnvironmentRules;
   readonly execArgv: readonly string[];
   readonly make: Make;
@@ -59,10 +61,11 @@ export const executorModule: string = new URL('../executor/main.js', import.meta
  * over the wire is guarded by the codec instead.
  * @throws the system's error where no process can be had.
  */
-export function spawnExecutor({ pair, main, mark, cwd, addon, env, execArgv, make }: SpawnOptions): Promise<Spawned> {
+export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
+  const { pair, main, mark, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
   const directory = startDirectory(cwd);
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
-  const [command, ...args] = commandOf([...options, main, cwd, ...(addon === undefined ? [] : [addon])], make);
+  const [command, ...args] = commandOf([...options, main, cwd, addon, compiled], make);
   const child = spawn(command, args, {
     cwd: directory,
     env: { ...environmentOfJobs(process.env, directory, env), [markerName]: mark },
