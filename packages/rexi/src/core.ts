@@ -8,6 +8,7 @@ export * from './errors.ts';
 export * from './formats.ts';
 export * from './message/layout.ts';
 export * from './nested/error-hook.ts';
+export * from './nested/gathered.ts';
 export * from './nested/job-waits.ts';
 export * from './read-memory.ts';
 export * from './reduction/groups.ts';

@@ -46,7 +46,7 @@ function sockets(lab: Started, running: boolean): string[] {
 function files(lab: Started): string[] {
   const ended = lab.agents.every(({ ending }) => ending !== undefined);
   const scratch = [...new Set(lab.agents.map(({ dataDir }) => dataDir))].flatMap(scratchOf);
-  // Running nodes keep copies of their jobs modules, and the addon of their executors.
+  // Running nodes keep copies of their jobs modules, and the addon and compiled code of their executors.
   const kept = /\/imprint-|\/compiled\/|\/executor\.node$/;
   const left = ended ? scratch : scratch.flatMap(filesBelow).filter((path) => !kept.test(path));
   return [...filesBelow(lab.temporary), ...left].map((path) => `file ${path}`);
