@@ -46,8 +46,9 @@ export default defineConfig({
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'],
           setupFiles,
-          testTimeout: 20_000,
-          hookTimeout: 20_000,
+          // Only for what hangs: some compute for seconds, and a busy machine makes a minute of that.
+          testTimeout: 90_000,
+          hookTimeout: 90_000,
           // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
           isolate: false,
           maxWorkers: processors,
@@ -58,7 +59,8 @@ export default defineConfig({
       ...sideBySide.map((name) => ({
         test: { ...folder(name), maxWorkers: processors + 2, sequence: { groupOrder: 1 } },
       })),
-      { test: { ...folder('timing'), fileParallelism: false, sequence: { groupOrder: 2 } } },
+      // One for each processor, and nothing beside them.
+      { test: { ...folder('timing'), maxWorkers: processors, sequence: { groupOrder: 2 } } },
     ],
   },
 });

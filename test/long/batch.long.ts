@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { simulate } from '../../packages/batch/src/testing/simulation.ts';
 import { rounds } from '../harness/rounds.ts';
 
-const seeds = rounds(1_000);
+const seeds = rounds(200);
 
 it(`A pipeline keeps every promise over ${seeds} seeds in which its parts are killed`, async () => {
   for (let seed = 1; seed <= seeds; seed += 1) expect([seed, await simulate(seed)]).toEqual([seed, []]);

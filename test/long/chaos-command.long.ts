@@ -68,7 +68,7 @@ describe('The command', () => {
     const { code, out } = await chaos('--scenario', 'batch-catalog-killed', '--seed', '7');
     expect(out).toMatch(/^batch-catalog-killed +1 +[01] .*catalog/m);
     expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
-    const planted = await chaos('--planted', '--scenario', 'batch-catalog-killed', '--seed', '7');
+    const planted = await chaos('--planted', '--seed', '7');
     expect(planted.out).toContain('batch-catalog-killed (seed 7): caught: the catalog forgets');
     expect(planted.out).toContain('after it had acknowledged it');
     expect(planted.code).toBe(0);

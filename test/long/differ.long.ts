@@ -1,18 +1,16 @@
 import { Differ, toldFailedSeed } from '@muster/testkit/differ';
 import { expect, it } from 'vitest';
+import { rounds } from '../harness/rounds.ts';
 
-/** Milliseconds for which programs are drawn, others each time. */
-const time = 600_000;
+/** The same programs each time, so that a failure comes from a change. `npm run differ` draws others. */
+const [from, count] = [1_000, rounds(400)];
 
-it('Programs come to the same on a cluster as in plain JavaScript', async () => {
+it(`${count} programs come to the same on a cluster as in plain JavaScript`, async () => {
   await using differ = new Differ();
-  const from = Date.now() % 1e9;
   const failures: string[] = [];
-  let seed = from;
-  for (const end = performance.now() + time; performance.now() < end; seed += 1) {
+  for (let seed = from; seed < from + count; seed += 1) {
     const failure = await differ.trySeed(seed);
     if (failure !== undefined) failures.push(toldFailedSeed(failure));
   }
-  console.log(`${seed - from} programs from seed ${from} on`);
   expect(failures.join('\n\n')).toBe('');
 });

@@ -2,12 +2,13 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
+import { threads } from '../harness/rounds.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
 
 describe('The checker of the simulation', () => {
   it('catches every planted bug', async () => {
-    const words = ['--conditions=@muster/failpoints', command, '--planted'];
+    const words = ['--conditions=@muster/failpoints', command, '--planted', ...threads];
     // A bug that nobody caught makes the command fail, and the error then has what it printed.
     const { stdout } = await promisify(execFile)(process.execPath, words, { maxBuffer: 2 ** 26 });
     const [, caught, planted] = /(\d+) of (\d+) planted bugs caught/.exec(stdout) ?? [];

@@ -511,6 +511,6 @@ export const skipped: readonly Skipped[] = [
     why: 'tested one by one in test/timing/misbehaving-jobs.e2e.ts',
   },
   { name: 'crash loops under supervisors', why: "tested under virtual time in the supervisor's tests" },
-  { name: 'readers that stop reading', why: 'their cost is measured in test/timing/memory.e2e.ts' },
+  { name: 'readers that stop reading', why: 'their cost is measured in test/behaviour/memory.e2e.ts' },
   { name: 'connectors whose disk is full, or whose writer dies', why: "tested in the file connector's tests" },
 ];
