@@ -142,7 +142,8 @@ async function perform(
     log: (message, fields, level = 'info') => spool.write(level, message, fields),
     progress: (percent, text) => ctx.progress({ percent, ...(text !== undefined && { text }) } satisfies Notice),
     ping: () => ctx.ping(),
-    local: (key, load) => ctx.local(key, load),
+    local: (key, load, options) => ctx.local(key, load, options),
+    dropLocal: (key) => ctx.dropLocal(key),
   };
   try {
     const value = await run(args, context);

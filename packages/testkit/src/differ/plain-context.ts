@@ -1,5 +1,6 @@
 import { MemoryConnector, Store } from '@muster/store';
 import type { JobContext } from '@muster/worker/jobs';
+import { internals } from '@muster/worker/testing';
 import { tmpdir } from 'node:os';
 import { copyOf } from './copy.ts';
 
@@ -8,7 +9,8 @@ type Given = Pick<JobContext, 'shard' | 'node' | 'part' | 'signal'>;
 /** The job context in this process. It has the same fields as on a node, as far as possible. */
 export function plainContext(given: Given): JobContext {
   const store = new Store({ name: 'plain', connector: new MemoryConnector() });
-  const kept = new Map<string, Promise<unknown>>();
+  const locals = new internals.Locals();
+  const user = { title: 'the job', isOver: false };
   return {
     ...given,
     ref: '0000000000000000-1',
@@ -24,10 +26,7 @@ export function plainContext(given: Given): JobContext {
     get cluster(): never {
       throw new Error('There is no cluster here; compare only jobs that do not use ctx.cluster.');
     },
-    local: <T>(key: string, load: () => T | Promise<T>) => {
-      const found = kept.get(key) ?? Promise.resolve().then(load);
-      kept.set(key, found);
-      return found as Promise<T>;
-    },
+    local: (key, load, options) => locals.get(user, key, load, options),
+    dropLocal: (key) => locals.drop(user, key),
   };
 }

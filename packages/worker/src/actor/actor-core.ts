@@ -52,6 +52,8 @@ export class ActorCore<M extends Letter> {
   #failed: { readonly until: number; readonly cause: string } | undefined;
   /** Whether it must not become idle, although it gets no messages. */
   #held = false;
+  /** Whether it should start again in another process. */
+  #moves = false;
 
   constructor(rules: ActorRules) {
     this.#rules = rules;
@@ -124,6 +126,7 @@ export class ActorCore<M extends Letter> {
   crashed(cause: string): ActorEffect<M>[] {
     if (this.#phase !== 'ready') return [];
     this.#phase = 'restarting';
+    this.#moves = false;
     this.#idleSince = undefined;
     if (this.#rules.waiting === 'keep') return [];
     return this.#mailbox.empty().map((message) => refuse(message, { code: 'executor_lost', detail: 'crashed', cause }));
@@ -148,11 +151,22 @@ export class ActorCore<M extends Letter> {
     return [...refused, ...this.#next(now)];
   }
 
+  /**
+   * Starts the actor again as soon as no message is running. Until then messages begin as usual, since a running one may wait for them.
+   * While it is held, it stays: the other actor of a link would end with it.
+   */
+  move(now: number): ActorEffect<M>[] {
+    this.#moves = true;
+    return this.#next(now);
+  }
+
   /** The actor and its supervisor have ended. `cause`: the error, if that was not intended. */
   over(cause: string | undefined, now: number): ActorEffect<M>[] {
+    const hasMoved = this.#moves && this.#ending === 'reloaded';
     this.#phase = 'terminated';
     this.#ending = undefined;
-    if (cause === undefined) return this.#restartOrForget();
+    this.#moves = false;
+    if (cause === undefined) return this.#restartOrForget(hasMoved);
     this.#failed = { until: now + this.#rules.withinMs, cause };
     return this.#mailbox.empty().map((message) => refuse(message, { code: 'unavailable', detail: 'gave up', cause }));
   }
@@ -168,13 +182,14 @@ export class ActorCore<M extends Letter> {
     return this.#next(now);
   }
 
-  #restartOrForget(): ActorEffect<M>[] {
-    if (this.running === 0 && this.#mailbox.length === 0) return [{ do: 'forget' }];
+  #restartOrForget(isNeeded: boolean = false): ActorEffect<M>[] {
+    if (!isNeeded && this.running === 0 && this.#mailbox.length === 0) return [{ do: 'forget' }];
     this.#phase = 'starting';
     return [{ do: 'start' }];
   }
 
   #next(now: number): ActorEffect<M>[] {
+    if (this.#moves && this.#phase === 'ready' && this.running === 0 && !this.#held) this.#ending ??= 'reloaded';
     const effects = [...this.#turns()];
     const isIdle = this.#phase === 'ready' && this.running === 0 && this.waiting === 0 && !this.#held;
     this.#idleSince = isIdle ? now : undefined;

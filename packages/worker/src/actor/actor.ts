@@ -10,8 +10,8 @@ export const actorMark: unique symbol = Symbol.for('muster.actor');
 
 /**
  * Why an actor ends. `crashed`: an error. `idle`: it got no messages for a while. `closing`: its node drains or closes.
- * `moved`: another node runs it from now on. `linked`: a linked actor has ended. `reloaded`: it restarts with a new
- * jobs module.
+ * `moved`: another node runs it from now on. `linked`: a linked actor has ended. `reloaded`: it restarts in another
+ * process, because there is a new jobs module or its process is replaced.
  */
 export type ActorEnd = 'crashed' | 'idle' | 'closing' | 'moved' | 'linked' | 'reloaded';
 

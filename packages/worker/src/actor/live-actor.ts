@@ -338,6 +338,15 @@ export class LiveActor {
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);
     this.#perform(this.#core.up(this.#now));
+    if (this.keeps) this.#follow(instance);
+  }
+
+  /** If its process is replaced, it continues in another one, from its snapshot or its log. */
+  #follow(instance: Instance): void {
+    const withdraw = this.#options.executors.whenReplaced?.(instance.executor, () => {
+      if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
+    });
+    void instance.ended.then(withdraw, withdraw);
   }
 
   #run(message: Message): void {

@@ -66,6 +66,8 @@ export interface Usage {
   readonly processes: number;
   /** Whether the kernel has killed one of the processes because of the running job's memory limit. Default: no. */
   readonly starved?: boolean;
+  /** Whether its main thread runs, or waits for a processor. Default: no. */
+  readonly isRunnable?: boolean;
 }
 
 /** Why an executor has ended: it was `killed`, it has `died`, or its only job exceeded a limit. */
@@ -161,6 +163,10 @@ export interface Executor {
   readonly isolation: Isolation;
   /** It was killed or has died, and accepts no tasks. A task that is started now is lost. */
   readonly ending: boolean;
+  /** Grows while its jobs take steps, even if its event loop does not get to read an abort. Absent: that is unknown. */
+  readonly steps?: number;
+  /** The same for the jobs that were not aborted. */
+  readonly progress?: number;
   run(task: Task, events: ExecutorEvents): void;
   /**
    * Starts a stream. At most `window` may be unacknowledged, except for a single larger row. A second call enlarges the
@@ -252,6 +258,13 @@ export interface Executors {
    * soon. The returned function withdraws the offer. Absent: offers are ignored.
    */
   offer?(executor: Executor, give: () => void): () => void;
+  /**
+   * A task can continue in another executor. `move` is called once if this one is being replaced, and the task should then end. The
+   * returned function withdraws that. Absent: none is replaced while it has tasks.
+   */
+  whenReplaced?(executor: Executor, move: () => void): () => void;
+  /** The executor takes no new task, and ends with its last one that was not aborted. */
+  replace?(executor: Executor, why: string): void;
   /** The incarnation has ended. Its shared executors, which are unused or killed by now, are replaced. */
   retire(incarnation: string): void;
   /**

@@ -2,13 +2,16 @@ import type { Clock, ValueCodec } from '@muster/rexi';
 import type { Store } from '@muster/store';
 import type { MessageContext } from '../actor/actor.ts';
 import type { LoadedJob } from '../job/load.ts';
+import type { Holder } from './job-contexts.ts';
 import type { Locals } from './locals.ts';
 import type { Notices } from './notices.ts';
 import type { Turn } from './turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 
 /** A running job, as its context and the executor see it. */
-export interface HostedTask {
+export interface HostedTask extends Holder {
+  /** What it starts belongs to it, or to its actor. */
+  readonly holder: Holder;
   readonly id: number;
   readonly host: Host;
   readonly job: LoadedJob;
@@ -55,6 +58,8 @@ export interface Host {
   flush(): void;
   /** Runs code of the job in its own async context, so that uncaught errors can be assigned to it. */
   inside<T>(task: HostedTask, run: () => T): T;
+  /** A job has got on, which shows that the process is not blocked. */
+  step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */
   as<T>(task: HostedTask, run: () => T): T;
   /** Whether too much output waits for the socket. Then `again` is called when there is room. */

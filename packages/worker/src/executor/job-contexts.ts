@@ -1,9 +1,19 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 
+/** What timers, requests and programs belong to: a job, an actor, or a value of `ctx.local`. */
+export interface Holder {
+  /** For the log: `the job "search"`. */
+  readonly title: string;
+  readonly isOver: boolean;
+  /** It stays loaded between jobs. Default: no. */
+  readonly isKept?: boolean;
+}
+
 /** The job that code runs for. */
 export interface Owner {
   readonly id: number;
   readonly host: object;
+  readonly holder?: Holder;
   /** Its async context. A field, because a map with weak keys would cost more than the rest of a short job. */
   scope: AsyncResource | undefined;
 }
@@ -11,12 +21,23 @@ export interface Owner {
 /** The owner of resources that outlive jobs: those of the jobs module, and of values that `ctx.local` has loaded. */
 export const noJob: unique symbol = Symbol('everybody');
 
+/** Code whose errors are those of `owner`, while what it starts belongs to `holder`. */
+class Delegation {
+  readonly owner: Owner | typeof noJob | undefined;
+  readonly holder: Holder;
+
+  constructor(owner: Owner | typeof noJob | undefined, holder: Holder) {
+    this.owner = owner;
+    this.holder = holder;
+  }
+}
+
 const kind = 'MusterJob';
 /** Avoids a finalizer for each resource. */
 const manual = { requireManualDestroy: true };
 /** Created before any user code runs, so that its context contains no stores of users. */
 const clean = new AsyncResource(kind, manual);
-const owners: AsyncLocalStorage<Owner | typeof noJob> = new AsyncLocalStorage();
+const owners: AsyncLocalStorage<Owner | typeof noJob | Delegation> = new AsyncLocalStorage();
 
 /**
  * Before Node 24, an active AsyncLocalStorage costs 0.7 µs per promise, and `enterWith` changes the current resource.
@@ -39,7 +60,7 @@ export function trackMicrotasks(): void {
       try {
         callback();
       } catch (error) {
-        thrown = { error, owner: owners.getStore() };
+        thrown = { error, owner: currentOwner() };
         throw error;
       }
     });
@@ -53,7 +74,28 @@ export function asNoJob<T>(run: () => T): T {
 
 /** Whether the current code belongs to no job. */
 export function isNoJob(): boolean {
-  return owners.getStore() === noJob;
+  return currentOwner() === noJob;
+}
+
+/** Runs code that belongs to a value that stays loaded, and to no job. */
+export function asLoaded<T>(value: Holder, run: () => T): T {
+  return owners.run(new Delegation(noJob, value), run);
+}
+
+/** What `run` starts belongs to `holder`. Its errors are still those of the current job. */
+export function onBehalfOf<T>(holder: Holder, run: () => T): T {
+  return owners.run(new Delegation(currentOwner(), holder), run);
+}
+
+/** Undefined: the current code belongs to the jobs module, or that is unknown. */
+export function currentHolder(): Holder | undefined {
+  const store = owners.getStore();
+  return store === noJob ? undefined : store?.holder;
+}
+
+function currentOwner(): Owner | typeof noJob | undefined {
+  const store = owners.getStore();
+  return store instanceof Delegation ? store.owner : store;
 }
 
 /** Stops tracking promises until the next job starts. The owner of those created meanwhile is unknown. */
@@ -73,7 +115,7 @@ export class JobContexts {
 
   /** The job that the current code belongs to, if known. */
   get owner(): Owner | typeof noJob | undefined {
-    return this.#now ?? owners.getStore();
+    return this.#now ?? currentOwner();
   }
 
   /** The job that caused this error, if known. Must be called while the error is being reported. */
@@ -82,7 +124,7 @@ export class JobContexts {
     // Work that started before tracking was stopped still has its owner, which is visible after tracking is active
     // again.
     owners.run(noJob, noop);
-    return owners.getStore();
+    return currentOwner();
   }
 
   /** Runs code of the job in its context, with the changes that its code made to it. */

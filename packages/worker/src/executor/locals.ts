@@ -1,25 +1,96 @@
-import { asNoJob } from './job-contexts.ts';
+import { aFunction, checkOptions } from '@muster/rexi';
+import type { LocalOptions } from '../job/context.ts';
+import type { Holder } from './job-contexts.ts';
+import { asLoaded } from './job-contexts.ts';
 
-/** Values that jobs have loaded for later jobs. Each key is loaded once at a time, and failed loads are not kept. */
+const rules = { valid: aFunction, close: aFunction };
+const none = {};
+
+/** A value with everything that its load has opened. */
+interface Local extends Holder {
+  isOver: boolean;
+  readonly value: Promise<unknown>;
+  readonly close: ((value: never) => unknown) | undefined;
+  /** Running jobs and actors that have got it. */
+  readonly users: Set<Holder>;
+  state: 'current' | 'dropped' | 'closed';
+}
+
+/**
+ * Values that jobs have loaded for later jobs. Each key is loaded once at a time, and failed loads are not kept. A dropped value is
+ * closed when the other jobs that have got it have ended.
+ */
 export class Locals {
   readonly #keeping: <T>(load: () => Promise<T>) => Promise<T>;
-  readonly #loads: Map<string, Promise<unknown>> = new Map();
+  readonly #all: Map<string, Local> = new Map();
+  readonly #used: Map<Holder, Set<Local>> = new Map();
 
   /** `keeping` runs each load, so that its open resources may stay. Default: no check. */
   constructor(keeping: <T>(load: () => Promise<T>) => Promise<T> = (load) => load()) {
     this.#keeping = keeping;
   }
 
-  async get<T>(key: string, load: () => T | Promise<T>): Promise<T> {
-    const known = this.#loads.get(key);
-    if (known !== undefined) return known as Promise<T>;
-    const loading = this.#keeping(() => asNoJob(async () => load()));
-    this.#loads.set(key, loading);
-    try {
-      return await loading;
-    } catch (error) {
-      this.#loads.delete(key);
-      throw error;
+  /** A value that this call has loaded itself is not asked whether it is valid, so that it never loads twice. */
+  async get<T>(user: Holder, key: string, load: () => T | Promise<T>, options: LocalOptions<T> = none): Promise<T> {
+    if (options !== none) checkOptions(options, rules, { of: 'ctx.local' });
+    for (let known = this.#all.get(key); known !== undefined; known = this.#all.get(key)) {
+      const value = (await this.#use(user, known)) as T;
+      if (options.valid === undefined || (await options.valid(value))) return value;
+      await this.#drop(user, key, known);
     }
+    return (await this.#use(user, this.#load(key, load, options))) as T;
+  }
+
+  async drop(user: Holder, key: string): Promise<void> {
+    const known = this.#all.get(key);
+    if (known !== undefined) await this.#drop(user, key, known);
+  }
+
+  /** A job or actor has ended. */
+  ended(user: Holder): void {
+    const used = this.#used.size === 0 ? undefined : this.#used.get(user);
+    if (used === undefined) return;
+    this.#used.delete(user);
+    for (const local of used) void this.#leave(user, local);
+  }
+
+  #load<T>(key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
+    const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false };
+    const value = this.#keeping(() => asLoaded(holder, async () => load()));
+    const local: Local = Object.assign(holder, { value, close, users: new Set<Holder>(), state: 'current' as const });
+    this.#all.set(key, local);
+    value.catch(() => {
+      if (this.#all.get(key) === local) this.#all.delete(key);
+      local.isOver = true;
+    });
+    return local;
+  }
+
+  #use(user: Holder, local: Local): Promise<unknown> {
+    if (!user.isOver) {
+      local.users.add(user);
+      this.#used.set(user, (this.#used.get(user) ?? new Set()).add(local));
+    }
+    return local.value;
+  }
+
+  #drop(user: Holder, key: string, local: Local): Promise<void> {
+    if (this.#all.get(key) === local) this.#all.delete(key);
+    this.#used.get(user)?.delete(local);
+    if (local.state === 'current') local.state = 'dropped';
+    return this.#leave(user, local);
+  }
+
+  async #leave(user: Holder, local: Local): Promise<void> {
+    local.users.delete(user);
+    if (local.state !== 'dropped' || local.users.size > 0) return;
+    local.state = 'closed';
+    try {
+      const value = await local.value;
+      await asLoaded(local, () => local.close?.(value as never));
+    } catch {
+      // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
+    }
+    local.isOver = true;
   }
 }

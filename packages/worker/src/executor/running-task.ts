@@ -6,6 +6,7 @@ import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
 import type { Failure } from './executor.ts';
 import type { Host, HostedActor, HostedTask } from './host.ts';
+import type { Holder } from './job-contexts.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
 import type { FromExecutor, Run } from '../wire/messages.ts';
@@ -58,6 +59,18 @@ export abstract class RunningTask implements HostedTask {
     this.job = job;
     this.args = args;
     this.context = new TaskContext(this, message);
+  }
+
+  get holder(): Holder {
+    return this.actor ?? this;
+  }
+
+  get title(): string {
+    return `${this.job.actor === undefined ? 'the job' : 'an actor of the kind'} "${this.job.name}"`;
+  }
+
+  get isOver(): boolean {
+    return this.state === 'ended';
   }
 
   /** Reports besides its rows and value. */

@@ -6,7 +6,7 @@ import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
 import { ActorTask } from './actor-task.ts';
 import { agentConnector } from './agent-connector.ts';
-import type { Owner } from './job-contexts.ts';
+import type { Holder, Owner } from './job-contexts.ts';
 import { JobContexts, noJob } from './job-contexts.ts';
 import type { Blame } from './blame.ts';
 import { blaming } from './blame.ts';
@@ -15,7 +15,7 @@ import { failure, thrown } from './failure.ts';
 import { FunctionTask } from './function-task.ts';
 import { maxObjectBytes } from '../wire/inbox.ts';
 import { HeldObjects } from './held-objects.ts';
-import type { Host } from './host.ts';
+import type { Host, HostedTask } from './host.ts';
 import { Validation } from './validation.ts';
 import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
@@ -23,7 +23,7 @@ import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
 import { PartArgs } from './part-args.ts';
 import { Counts } from './counts.ts';
-import type { LeftoverCheck } from './leftover-check.ts';
+import type { LeftoverCheck, Tenants } from './leftovers/leftover-check.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
 import { StreamTask } from './stream-task.ts';
@@ -46,10 +46,14 @@ export interface RuntimeOptions {
 }
 
 /** Checks whether a job has left something behind. The optional functions are only needed if anyone uses the result. */
-export type LeftoverChecker = Pick<LeftoverCheck, 'check'> & Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections'>>;
+export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
+  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended'>>;
 
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
+
+/** While its turn goes on, an executor with several jobs tells its agent at this interval in ms that it is not blocked. */
+const busyMs = 50;
 
 /** Objects are sent between nodes in chunks, and can be larger than messages. Here, their limit is the frame size. */
 const objectLimits = { bytes: maxObjectBytes, items: 2 ** 26 };
@@ -58,7 +62,7 @@ const objectLimits = { bytes: maxObjectBytes, items: 2 ** 26 };
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
 
 /** The runtime of an executor: its tasks and what they share. */
-export class Runtime implements Host {
+export class Runtime implements Host, Tenants {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
@@ -89,6 +93,10 @@ export class Runtime implements Host {
   readonly #sharedConnections: WeakSet<Owner> = new WeakSet();
   /** Number of turns of the single running stream. */
   #turns = 0;
+  /** When the agent was last told that the executor is busy. */
+  #busyAt = 0;
+  /** Whether a job that was not aborted has taken a step since. */
+  #hasProgress = false;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
@@ -180,7 +188,32 @@ export class Runtime implements Host {
     if (typeof blame === 'object' && blame.job instanceof RunningTask) blame.job.print(lines);
   }
 
+  get isIdle(): boolean {
+    return this.#tasks.size + this.#validations.size === 0;
+  }
+
+  get untracked(): Holder | undefined {
+    const only = this.running;
+    return only !== undefined && this.contexts.wasUntracked(only) ? only.holder : undefined;
+  }
+
+  /** Many short steps can make a turn so long that an abort is not read in time. Without a sign, the agent would kill all jobs here. */
+  step(task?: HostedTask): void {
+    if (this.#tasks.size < 2) return;
+    if (!this.#hasProgress) {
+      const owner = task ?? this.contexts.owner;
+      this.#hasProgress =
+        owner instanceof RunningTask && owner.state !== 'aborting' && (owner === task || !owner.isOver);
+    }
+    if (this.clock.now() - this.#busyAt < busyMs) return;
+    this.#busyAt = this.clock.now();
+    this.send({ type: 'busy', progress: this.#hasProgress });
+    this.#hasProgress = false;
+    this.flush();
+  }
+
   inside<T>(task: RunningTask, run: () => T): T {
+    this.step(task);
     const isLone = task instanceof StreamTask && this.#tasks.size === 1;
     this.#turns = isLone ? this.#turns + 1 : 0;
     if (this.#turns > maxTrackedTurns) this.contexts.stopTrackingOf(task);
@@ -195,6 +228,10 @@ export class Runtime implements Host {
     this.#tasks.delete(task.id);
     this.#heldObjects.end(task.id);
     this.#counts.over();
+    this.locals.ended(task);
+    // What a message starts belongs to its actor.
+    if (task.actor === undefined) this.#quiet.ended?.(task.alone);
+    this.step(task);
     this.#turns = 0;
     if (this.contexts.wasUntracked(task)) this.#hasUntracked = true;
     // After the job's remaining work in this turn, and written together with its end.

@@ -5,22 +5,23 @@ import { loadAsBefore } from '../imprint/load.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from '../nested/outside-waits.ts';
-import { trackMicrotasks, asNoJob, isNoJob, stopTracking } from './job-contexts.ts';
+import { trackMicrotasks, asNoJob, stopTracking } from './job-contexts.ts';
 import { DirectSink } from './direct-sink.ts';
 import { described } from './failure.ts';
 import { Inbox, maxFrameBytes } from '../wire/inbox.ts';
-import { Intervals } from './intervals.ts';
 import { startLazyValues } from './lazy-values.ts';
 import { Outbox } from '../wire/outbox.ts';
-import { LeftoverCheck } from './leftover-check.ts';
 import { keepCompiled } from './compile-cache.ts';
+import { LeftoverCheck } from './leftovers/leftover-check.ts';
 import { countLines } from './count-lines.ts';
 import { warmUp } from './warm-up.ts';
 import { Runtime } from './runtime.ts';
-import { Surroundings } from './surroundings.ts';
+import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { Turn } from './turn.ts';
+import { findDescendants } from '../reaper/tree-killer.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
+import { ownTree } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init } from '../wire/messages.ts';
 import { announced } from '../wire/capabilities.ts';
 import { codecsFor } from '../wire/message-codec.ts';
@@ -46,12 +47,15 @@ const options = { fd: agentPipe, readable: true, writable: true, onread };
 const socket = new Socket(options).pause();
 const turn = new Turn(systemClock);
 const outbox = new Outbox(new DirectSink(socket, agentPipe), turn.flush, maxUnusedSlabs);
+const tree = ownTree();
 const leftovers = new LeftoverCheck({
   clock: systemClock,
   turn,
   isWriting: () => socket.writableLength > 0,
   surroundings: new Surroundings(),
-  intervals: new Intervals(isNoJob),
+  tenants: () => runtime,
+  descendants: () => findDescendants(tree),
+  found: (why) => send({ type: 'fit', verdict: 'spoiled', why }),
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;
@@ -110,6 +114,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     // The watchdog must run before user code, which may block this thread.
     await watching;
     watchOutput();
+    leftovers.follow([socket, process.stdout, process.stderr]);
     // Without symbolic links, so that the loaded module stays the same when a link changes.
     const entry = anew ? import.meta.resolve(jobs) : jobs;
     const loaded = asNoJob(() => (anew ? (import(entry) as Promise<object>) : loadAsBefore(jobs, imprint)));

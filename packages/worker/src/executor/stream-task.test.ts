@@ -35,6 +35,7 @@ class Rig {
       turn: new Turn(clock),
       codec: this.codec,
       send: (word: FromExecutor) => this.#hear(word),
+      step: () => undefined,
       inside: (_task: unknown, run: () => unknown) => run(),
       congested: () => false,
       ended: () => void (this.ends += 1),

@@ -133,6 +133,7 @@ export class StreamTask extends RunningTask {
     else if (this.#fullBatches < batchesPerTurn && !this.host.turn.isOverAfterStep())
       return isFilling ? this.#next() : this.#pull();
     this.#fullBatches = 0;
+    this.host.step(this);
     this.host.turn.next(this.#continuePulling);
   };
 

@@ -131,8 +131,13 @@ export class TaskContext implements MessageContext<unknown> {
   }
 
   get local(): JobContext['local'] {
-    const { host } = this.#task;
-    return (key, load) => host.locals.get(key, load);
+    const { host, holder } = this.#task;
+    return (key, load, options) => host.locals.get(holder, key, load, options);
+  }
+
+  get dropLocal(): JobContext['dropLocal'] {
+    const { host, holder } = this.#task;
+    return (key) => host.locals.drop(holder, key);
   }
 
   /** Aborts the signal, also if it is created later. */

@@ -20,6 +20,9 @@ export class GuestRuntime extends Runtime {
     this.#ran = options.ran;
   }
 
+  /** Nobody can kill the agent for a job. */
+  override step(): void {}
+
   override inside<T>(task: RunningTask, run: () => T): T {
     const from = this.clock.now();
     try {

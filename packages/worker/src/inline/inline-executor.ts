@@ -141,8 +141,7 @@ export class InlineExecutor implements Executor {
   };
 
   #handle(message: FromExecutor, now: number): void {
-    if (message.type === 'loaded' || message.type === 'broken' || message.type === 'fit' || message.type === 'counted')
-      return;
+    if (!('task' in message)) return;
     const running = isEnd(message) ? this.#forget(message.task, now) : this.#running.get(message.task);
     if (running === undefined) {
       if (message.type === 'request') this.answer(message.request, false, jobOver);

@@ -54,6 +54,14 @@ export class WithInline implements Executors {
     return this.#others.offer?.(executor, give) ?? (() => undefined);
   }
 
+  whenReplaced(executor: Executor, move: () => void): () => void {
+    return this.#others.whenReplaced?.(executor, move) ?? (() => undefined);
+  }
+
+  replace(executor: Executor, why: string): void {
+    this.#others.replace?.(executor, why);
+  }
+
   retire(incarnation: string): void {
     this.#others.retire(incarnation);
   }

@@ -87,9 +87,24 @@ export interface JobContext<Jobs = any> {
   ping(): void;
   /**
    * Loads something once per process and keeps it for later jobs there. Simultaneous calls share one load; a failed one is not kept. All jobs
-   * see the same object, so do not change it.
+   * see the same object, so do not change it. What `load` opens, starts or sets may stay.
    * @example
    * const model = await ctx.local('model', () => readFile('model.bin'));
    */
-  local<T>(key: string, load: () => T | Promise<T>): Promise<T>;
+  local<T>(key: string, load: () => T | Promise<T>, options?: LocalOptions<T>): Promise<T>;
+  /**
+   * Forgets a value of `local` in this process, so that the next call loads it again. Its `close` runs now, or when the other jobs that
+   * have got the value have ended.
+   * @example
+   * await ctx.dropLocal('model');
+   */
+  dropLocal(key: string): Promise<void>;
+}
+
+/** How a value of `ctx.local` is replaced. */
+export interface LocalOptions<T> {
+  /** Asked before a value that was loaded earlier is returned. If it says no, the value is dropped and loaded again. Default: yes. */
+  readonly valid?: (value: T) => boolean | Promise<boolean>;
+  /** Closes the value after it was dropped. Its errors are ignored. It does not run when the process ends. Default: nothing. */
+  readonly close?: (value: T) => unknown;
 }

@@ -48,6 +48,8 @@ export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
   isolation: Isolation = 'shared';
   used = false;
+  steps = 0;
+  progress = 0;
   #tree: ProcessTree;
   /** Undefined: only regular checks enforce its memory limit. */
   #memory: MemoryGroup | undefined;
@@ -295,6 +297,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'loaded' || message.type === 'broken') return this.#handleLoaded(message);
     if (message.type === 'fit') return this.#handleFit(message.verdict, message.why);
     if (message.type === 'counted') return this.#keeper.counted?.(message.growth);
+    if (message.type === 'busy') return this.#handleBusy(message.progress);
     const events = this.#events.get(message.task);
     if (events !== undefined) return this.#dispatch(events, message);
     // Code that a job has left behind may still send requests for it.
@@ -308,6 +311,11 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'broken') return this.#keeper.broken(message.message, message.stack);
     this.#codecs = codecsFor(message.understands);
     this.#keeper.loaded(readEntries(message.jobs), message.unkept.slice(0, 256));
+  }
+
+  #handleBusy(progress: boolean): void {
+    this.steps += 1;
+    if (progress) this.progress += 1;
   }
 
   #handleFit(verdict: Verdict, why: string): void {

@@ -52,6 +52,9 @@ export interface ExecutorSource<E extends PooledExecutor = PooledExecutor> {
 export class PoolSlot implements Slot {
   state: Slot['state'] = { is: 'starting' };
   spoiled = false;
+  isReplaced = false;
+  /** Callbacks of tasks that can continue in another executor. */
+  readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;
   idleSince = 0;
   /** When it must be idle after its latest job. Undefined: no timer watches that. */

@@ -81,6 +81,9 @@ class World {
     };
   }
 
+  /** Shared executors with leftovers. Others may take their places. */
+  readonly #spoiled: Set<FakeExecutor> = new Set();
+
   async take(it: Step): Promise<void> {
     switch (it.do) {
       case 'acquire':
@@ -111,7 +114,8 @@ class World {
 
   check(): void {
     const { bench } = this;
-    this.must('there are no more executors than allowed', bench.pool.size <= limits.executors);
+    const replaced = Math.min(limits.executors, bench.all.filter((one) => this.#spoiled.has(one)).length);
+    this.must('there are no more executors than allowed', bench.pool.size <= limits.executors + replaced);
     for (const executor of bench.all) {
       const here = this.users.filter((user) => user.executor === executor);
       const alone = here.length <= 1 || here.every(({ isolation }) => isolation === 'shared');
@@ -223,6 +227,7 @@ class World {
     user.executor = undefined;
     user.told = 'done';
     this.bench.pool.release(executor);
+    if (user.isolation === 'shared') this.#spoiled.add(executor);
     executor.keeper.fit(user.isolation === 'exclusive' ? 'forked' : 'spoiled', 'a job left a process behind');
   }
 }

@@ -11,7 +11,7 @@ import { oneLine } from '../log/one-line.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import type { Limits, ExecutorRequest } from './slots.ts';
-import { choose, willBeFree, executorsFor, isIdle, isSuspended, findSlot, tasksOf } from './slots.ts';
+import { choose, willBeFree, executorsFor, isBeyondLimit, isIdle, findSlot, tasksOf } from './slots.ts';
 import { Starts } from './starts.ts';
 import { Suspensions } from './suspensions.ts';
 import { Trial } from './trial.ts';
@@ -187,7 +187,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Number of executors that may be added. Negative for a moment after a suspended one resumes. */
   get #room(): number {
     const { executors } = this.#settings.limits;
-    return executors - this.#slots.size + [...this.#slots].filter(isSuspended).length;
+    return executors - this.#slots.size + [...this.#slots].filter(isBeyondLimit).length;
   }
 
   /** Starts the first executor. The others follow after it has loaded the module. */
@@ -267,6 +267,18 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     slot?.offers.add(give);
     if (this.#waiters.size > 0) this.#fill();
     return () => void slot?.offers.delete(give);
+  }
+
+  whenReplaced(executor: Executor, move: () => void): () => void {
+    const slot = this.#bySlot.get(executor);
+    slot?.moves.add(move);
+    if (slot?.isReplaced === true) this.#settings.clock.soon(() => this.#move(slot));
+    return () => void slot?.moves.delete(move);
+  }
+
+  replace(executor: Executor, why: string): void {
+    const slot = this.#bySlot.get(executor);
+    if (slot !== undefined && !slot.spoiled) this.#fit(slot, 'spoiled', why);
   }
 
   retire(incarnation: string): void {
@@ -458,6 +470,21 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     }
     if (slot.state.is === 'settling') this.#settled(slot);
     else if (slot.spoiled) this.#endIfDone(slot);
+    if (verdict === 'spoiled' && slot.state.is === 'shared') this.#replace(slot);
+  }
+
+  /** Its other jobs may run for hours, and new ones must not be refused for that long. So there may be twice as many executors. */
+  #replace(slot: PoolSlot): void {
+    if ([...this.#slots].filter(({ isReplaced }) => isReplaced).length >= this.#settings.limits.executors) return;
+    slot.isReplaced = true;
+    this.#move(slot);
+    this.#serve();
+  }
+
+  #move({ moves }: PoolSlot): void {
+    const waiting = [...moves];
+    moves.clear();
+    for (const move of waiting) move();
   }
 
   /** Its job has ended. It is reused if the job left nothing behind. */

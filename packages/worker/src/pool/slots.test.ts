@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { Locals } from '../executor/locals.ts';
 import { Restarts } from './restarts.ts';
 import type { Choice, Slot, SlotState, ExecutorRequest } from './slots.ts';
 import { choose as chooseBeside } from './slots.ts';
@@ -127,24 +126,5 @@ describe('restarts', () => {
       return restarts.hopeless;
     };
     expect([0, 0, 50, 99, 100, 150, 300].map(failAt)).toEqual([false, false, false, false, false, false, true]);
-  });
-});
-
-describe('values that jobs keep in their executor', () => {
-  it('are loaded once, even by simultaneous callers', async () => {
-    const locals = new Locals();
-    let loads = 0;
-    const load = async (): Promise<number> => (loads += 1);
-    expect(await Promise.all([locals.get('k', load), locals.get('k', load)])).toEqual([1, 1]);
-    expect(await locals.get('k', load)).toBe(1);
-  });
-
-  it('are loaded again after a failed load', async () => {
-    const locals = new Locals();
-    const failing = (): number => {
-      throw new Error('no');
-    };
-    await expect(locals.get('k', failing)).rejects.toThrow('no');
-    expect(await locals.get('k', () => 2)).toBe(2);
   });
 });

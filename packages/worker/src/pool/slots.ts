@@ -24,6 +24,8 @@ export interface Slot {
   readonly make: string;
   /** It accepts no more jobs. */
   spoiled: boolean;
+  /** It was spoiled while it had shared jobs, which may run for long. Another executor has its place. Default: no. */
+  readonly isReplaced?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
   readonly aborted: number;
   /** All jobs in it were asked to end. */
@@ -176,7 +178,12 @@ function isTaken({ state }: Slot): boolean {
 }
 
 function isWorking(slot: Slot): boolean {
-  return isTaken(slot) && !isSuspended(slot);
+  return isTaken(slot) && !isBeyondLimit(slot);
+}
+
+/** Whether it does not count towards the maximum number of executors. */
+export function isBeyondLimit(slot: Slot): boolean {
+  return slot.isReplaced === true || isSuspended(slot);
 }
 
 export function tasksOf({ state }: Slot): number {

@@ -37,6 +37,7 @@ export class UsageMeter {
       memory: all.reduce((sum, { resident }) => sum + resident, 0),
       cpu: all.reduce((sum, { cpuSeconds: computed }) => sum + computed, 0),
       processes: company.length,
+      isRunnable: own.state === 'R',
       get ownMemory() {
         const parts = all.map((stat) => ownMemoryOf(stat.pid));
         return parts.includes(undefined) ? undefined : parts.reduce<number>((sum, part = 0) => sum + part, 0);

@@ -21,12 +21,16 @@ const resourceLimits = { maxOldGenerationSizeMb: 32, maxYoungGenerationSizeMb: 8
  * has died too. The addon has such a thread. Without it, this is a worker thread, which takes 8 MiB more.
  */
 export function startWatchdog({ hasAddon }: { readonly hasAddon: boolean }): Watchdog {
-  const { pid } = process;
-  const marker = `${markerName}=${process.env[markerName] ?? ''}`;
-  const tree: ProcessTree = { pid, start: startOf(pid), marker };
+  const tree = ownTree();
   const killProcess = (): void => killOwnTree(tree);
   const watching = hasAddon ? Promise.resolve() : startWorker(tree, killProcess);
   return { watching, killProcess };
+}
+
+/** This executor. Must be called before user code, which may change the environment. */
+export function ownTree(): ProcessTree {
+  const { pid } = process;
+  return { pid, start: startOf(pid), marker: `${markerName}=${process.env[markerName] ?? ''}` };
 }
 
 function startWorker(tree: ProcessTree, killProcess: () => void): Promise<void> {

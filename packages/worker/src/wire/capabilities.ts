@@ -5,10 +5,11 @@
  * Each side lists its capabilities in its first message. Both then use the common ones. A capability is never removed,
  * and never changes its meaning.
  */
-const capabilities: { readonly heard: string; readonly counts: string } = {
+const capabilities: { readonly heard: string; readonly counts: string; readonly busy: string } = {
   heard: 'The executor answers an abort with `heard` if the task has not ended at once.',
   counts:
     'The agent asks with `count` what libraries have counted in the executor, which answers with `counted` when it likes.',
+  busy: 'An executor with several jobs says `busy` from time to time while their code takes steps, even within one turn.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -2,7 +2,7 @@ import type { ExecutorEvents, Failure, Task } from '../executor/executor.ts';
 import type { FromExecutor, Run } from './messages.ts';
 
 /** The messages about one task. */
-export type TaskMessage = Exclude<FromExecutor, { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' }>;
+export type TaskMessage = Exclude<FromExecutor, { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' }>;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 
 /** The message that starts a task. `alone`: no other task is in its executor. */

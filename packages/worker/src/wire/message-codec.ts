@@ -82,6 +82,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
   fit: { fields: { verdict: oneOf('clean', 'forked', 'spoiled'), why: text } },
   heard: { since: 'heard', fields: { task: u48 } },
   counted: { since: 'counts', fields: { growth: text } },
+  busy: { since: 'busy', fields: { progress: flag } },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

@@ -201,6 +201,13 @@ export interface Counted {
   readonly growth: string;
 }
 
+/** The executor's jobs take steps, so it is not blocked, although it may not have read an abort yet. */
+export interface Busy {
+  readonly type: 'busy';
+  /** Whether one of these steps was of a job that was not aborted. */
+  readonly progress: boolean;
+}
+
 export type FromExecutor =
   | Loaded
   | Broken
@@ -217,4 +224,5 @@ export type FromExecutor =
   | Request
   | Fit
   | Heard
-  | Counted;
+  | Counted
+  | Busy;

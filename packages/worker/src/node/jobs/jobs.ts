@@ -149,6 +149,7 @@ export class Jobs {
       killGrace: constants.killGrace,
       hasNeighbours: (job) => this.#placing.hasNeighbours(job),
       kill: (job, why) => this.#killExecutor(job, why),
+      replace: (executor, why) => executors.replace?.(executor, why),
     });
     this.parents = new Parents({ executors, lanes });
     this.#placing = new Placing({
@@ -371,10 +372,7 @@ export class Jobs {
    * period. `surely`: even if other jobs run beside it.
    */
   end(job: Job, grace: number, reason: Reason | undefined, surely: boolean = grace === 0): void {
-    if (job.state === 'dying') {
-      if (grace === 0) this.#killExecutor(job, 'kill');
-      return;
-    }
+    if (job.state === 'dying') return this.stopping.askAgain(job, grace, surely);
     if (reason !== undefined) this.#exits.send(job.session, job.counter, job.task, reason);
     const cause = reason ?? (this.#isOverdue(job) ? overdue : undefined);
     if (cause !== undefined && recorded.has(cause.code)) this.#exits.note(job, cause);

@@ -31,6 +31,23 @@ const leave = (b: JobsBench, grace = 250): Promise<unknown> =>
   b.jobs.kill(b.session, { type: 'kill', confirm: 0, grace, counters: [1] });
 const exits = (b: JobsBench): Message[] => b.sent.filter(({ type }) => type === 'exit');
 
+/** Time passes, while the executor reports steps of its jobs every 100 ms. */
+async function passWith(b: JobsBench, counter: 'steps' | 'progress', ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += 100) {
+    Object.assign(b.executors.executors[0] ?? {}, { [counter]: passed });
+    await b.clock.pass(100);
+  }
+}
+
+it('An executor that has not read an abort lives while its jobs take steps, and ends soon after the last one', async () => {
+  const b = await beside('spins', 'long');
+  await leave(b);
+  await passWith(b, 'steps', 3_000);
+  expect(exits(b)).toEqual([]);
+  await b.clock.pass(500);
+  expect(b.said(2)[0]).toMatch(/^exit executor_lost blocked event loop/);
+});
+
 describe('Cancelling a job that is idle and shares its executor', () => {
   it.each([0, 250])('lets the other jobs finish, and then ends the executor (grace %i ms)', async (grace) => {
     const b = await beside('waits', 'neighbour');
@@ -42,7 +59,7 @@ describe('Cancelling a job that is idle and shares its executor', () => {
     expect([b.executors.executors, b.jobs.all]).toEqual([[], []]);
   });
 
-  it('ends the executor after 5 s, even if other jobs still run', async () => {
+  it('ends the executor after 5 s in which the other jobs made no progress', async () => {
     const b = await beside('waits', 'long');
     await leave(b);
     await b.clock.pass(4_990);
@@ -50,6 +67,24 @@ describe('Cancelling a job that is idle and shares its executor', () => {
     await b.clock.pass(10);
     expect([b.said(2).length, b.jobs.all]).toEqual([1, []]);
     expect(b.said(2)[0]).toMatch(/^exit executor_lost patience of /);
+  });
+
+  it('spares other jobs for as long as they make progress, and ends the executor with the last one', async () => {
+    const b = await beside('waits', 'long');
+    await leave(b);
+    await passWith(b, 'progress', 59_900);
+    expect([b.executors.executors.length, exits(b)]).toEqual([1, []]);
+    await b.clock.pass(200);
+    expect([exits(b), b.executors.executors, b.jobs.all]).toEqual([[], [], []]);
+  });
+
+  it('ends the executor within the grace once somebody waits for the end of the job', async () => {
+    const b = await beside('waits', 'long');
+    await leave(b);
+    await passWith(b, 'progress', 8_000);
+    const confirmed = await b.kill(1);
+    await b.clock.pass(250);
+    expect([confirmed, b.jobs.all]).toEqual([['killed'], []]);
   });
 
   it('does not wait for other cancelled jobs', async () => {

@@ -3,18 +3,18 @@ import type { Executor } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
 
 /**
- * How long a job may ignore the request to end while other jobs run in its executor, in ms. It reports nothing any
- * more, and no new jobs start there.
+ * How long a job may ignore the request to end while the other jobs in its executor make no progress, in ms. It reports
+ * nothing any more, and no new jobs start there.
  */
 export const lingerTime = 5_000;
 
 /**
- * An executor without an answer that uses more CPU seconds than this per grace period is blocked, not just waiting for
- * a CPU.
+ * An executor without an answer that uses more CPU seconds than this without a step of a job is blocked, not just busy or
+ * waiting for a CPU.
  */
 const busySeconds = 0.05;
 
-/** Number of grace periods for an executor that used no CPU, because the machine may be busy. */
+/** Number of grace periods for an executor that sleeps without an answer, as in a synchronous call. */
 const maxGraces = 4;
 
 /** How a job must end. */
@@ -37,12 +37,14 @@ export interface StoppingOptions {
   readonly hasNeighbours: (job: Job) => boolean;
   /** Kills the job's executor. */
   readonly kill: (job: Job, why: string) => void;
+  /** The executor has a job that may never end, so another one must take its place. */
+  readonly replace: (executor: Executor, why: string) => void;
 }
 
 /**
  * Jobs that were asked to end. A job without neighbours is killed after its grace period. A job with neighbours may
  * just be waiting. It does no harm while the executor's event loop runs, so it stays until the other jobs have ended,
- * or until `lingerTime`.
+ * or have made no progress for `lingerTime`.
  */
 export class Stopping {
   readonly #options: StoppingOptions;
@@ -50,6 +52,8 @@ export class Stopping {
   readonly #heard: WeakSet<Job> = new WeakSet();
   /** Jobs that have exceeded their grace period. */
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
+  /** Jobs that must end even if their neighbours do. */
+  readonly #sure: WeakSet<Job> = new WeakSet();
 
   constructor(options: StoppingOptions) {
     this.#options = options;
@@ -59,19 +63,17 @@ export class Stopping {
   ask(job: Job, executor: Executor, { grace, reason, surely }: StopOptions, hasBegun: boolean): void {
     const { clock, killGrace, hasNeighbours } = this.#options;
     const asked = clock.now();
-    let gracesLeft = maxGraces;
-    let computed = executor.usage()?.cpu;
+    const isBlocked = blockWatch(executor);
+    if (surely) this.#sure.add(job);
     const look = (): void => {
       if (!hasNeighbours(job)) return this.#kill(job, 'grace');
-      const before = computed;
-      computed = executor.usage()?.cpu;
-      const isStarved =
-        before !== undefined && computed !== undefined && computed - before < busySeconds && (gracesLeft -= 1) > 0;
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
-      if (!hasBegun || (!surely && !this.#heard.has(job) && isStarved)) job.wait = clock.after(killGrace, look);
-      else if (surely) this.#kill(job, 'grace');
-      else if (!this.#heard.has(job)) this.#kill(job, 'blocked event loop');
-      else this.#linger(job, executor, asked + Math.max(lingerTime, killGrace) - clock.now());
+      if (!hasBegun) job.wait = clock.after(killGrace, look);
+      else if (this.#sure.has(job)) this.#kill(job, 'grace');
+      else if (this.#heard.has(job)) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
+      else if (isBlocked()) this.#kill(job, 'blocked event loop');
+      else if (clock.now() - asked < lingerTime) job.wait = clock.after(killGrace, look);
+      else this.#linger(job, executor, clock.now() + lingerTime);
     };
     job.wait = clock.after(grace === 0 ? killGrace : grace, look);
     executor.abort(job.task.id, reason);
@@ -80,6 +82,16 @@ export class Stopping {
   /** The job's executor has confirmed the request to end. */
   heard(job: Job): void {
     this.#heard.add(job);
+  }
+
+  /** A job that was asked before is ended again, perhaps more strictly. */
+  askAgain(job: Job, grace: number, surely: boolean): void {
+    if (grace === 0) return this.#kill(job, 'kill');
+    if (!surely || this.#sure.has(job)) return;
+    this.#sure.add(job);
+    if (job.executor === undefined || this.#lingering.get(job.executor)?.has(job) !== true) return;
+    job.wait?.cancel();
+    job.wait = this.#options.clock.after(grace, () => this.#kill(job, 'grace'));
   }
 
   /** The job has left its executor. If no other job needs it any more, the executor is killed. */
@@ -94,13 +106,35 @@ export class Stopping {
     if (one !== undefined && !this.#options.hasNeighbours(one)) this.#kill(one, 'end beside');
   }
 
-  #linger(job: Job, executor: Executor, ms: number): void {
+  #linger(job: Job, executor: Executor, until: number): void {
+    const { clock, replace } = this.#options;
+    const { progress } = executor;
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
-    job.wait = this.#options.clock.after(Math.max(0, ms), () => this.#kill(job, 'patience'));
+    job.wait = clock.after(until - clock.now(), () => {
+      // A message blocks its actor's mailbox, and an inline job has no process to end with.
+      const mayStay = job.entry.actor === undefined && executor.isolation !== 'inline';
+      if (!mayStay || executor.progress === progress) return this.#kill(job, 'patience');
+      replace(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
+      this.#linger(job, executor, clock.now() + lingerTime);
+    });
   }
 
   #kill(job: Job, why: string): void {
     this.#options.kill(job, why);
   }
+}
+
+/** Returns a function that is called after each grace period, and says whether the executor is blocked. */
+function blockWatch(executor: Executor): () => boolean {
+  let last = { steps: executor.steps, cpu: executor.usage()?.cpu, graces: 0 };
+  return () => {
+    const usage = executor.usage();
+    if (executor.steps !== last.steps) {
+      last = { steps: executor.steps, cpu: usage?.cpu, graces: 0 };
+      return false;
+    }
+    if (usage === undefined || last.cpu === undefined || usage.cpu - last.cpu >= busySeconds) return true;
+    return usage.isRunnable !== true && (last.graces += 1) >= maxGraces;
+  };
 }

@@ -62,6 +62,19 @@ export class Surroundings {
     this.#isMaskWritten = this.#isOtherUser = false;
   }
 
+  /** Loads a value that stays. What changes meanwhile belongs there too; what a job has changed before does not. */
+  async keeping<T>(load: () => Promise<T>): Promise<T> {
+    const [variables, start, mask] = [{ ...this.#env }, directory(), process.umask()];
+    const value = await load();
+    const settled = JSON.parse(this.#variables) as NodeJS.ProcessEnv;
+    for (const name of Object.keys({ ...variables, ...this.#env }))
+      if (variables[name] !== this.#env[name]) settled[name] = this.#env[name];
+    this.#variables = JSON.stringify(settled);
+    if (directory() !== start) this.#directory = directory();
+    if (process.umask() !== mask) this.#mask = process.umask();
+    return value;
+  }
+
   /** Whether anything is not as it was when it settled. */
   get areChanged(): boolean {
     if (this.#isOtherUser || directory() !== this.#directory) return true;

@@ -9,12 +9,6 @@ const connections: ReadonlySet<string> = new Set(['TCPSocketWrap', 'PipeWrap', '
  */
 const limits = { connections: 64, growths: 8 };
 
-export interface Snapshot {
-  readonly open: Open;
-  /** Number of intervals that jobs have left running. */
-  readonly intervals: number;
-}
-
 /**
  * Whether the remaining resources may stay open. `left` names those that may not. `hasOpened`: the job opened some that
  * stay.
@@ -50,10 +44,8 @@ export class OpenResources {
   }
 
   /** Checks the open resources after a job. */
-  find({ open, intervals }: Snapshot): CheckResult {
+  find(open: Open): CheckResult {
     const more = excess(open, this.#base);
-    if (intervals > 0)
-      return { left: text(new Map([...more, ['Timeout', Math.max(intervals, more.get('Timeout') ?? 0)]])) };
     if (more.size === 0) {
       this.#growths = 0;
       return { left: '', hasOpened: false };

@@ -1,15 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from './open-resources.ts';
+import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
 
-const look = (open: Readonly<Record<string, number>>, intervals = 0): Snapshot => ({
-  open: new Map(Object.entries(open)),
-  intervals,
-});
+const look = (open: Readonly<Record<string, number>>): Open => new Map(Object.entries(open));
 
 function settled(open: Readonly<Record<string, number>> = {}): OpenResources {
   const belongings = new OpenResources();
-  belongings.settle(look(open).open);
+  belongings.settle(look(open));
   return belongings;
 }
 
@@ -22,27 +19,20 @@ describe('The check after a job', () => {
     const belongings = settled();
     expect(belongings.find(look({ TCPSocketWrap: 1 }))).toEqual({ left: '', hasOpened: true });
     expect(belongings.find(look({ TCPSocketWrap: 1, Timeout: 1 }))).toEqual({ left: '', hasOpened: false });
-    expect(belongings.hasConnections(look({ TCPSocketWrap: 1 }).open)).toBe(true);
+    expect(belongings.hasConnections(look({ TCPSocketWrap: 1 }))).toBe(true);
   });
 
   it.each([
-    [{ Timeout: 1 }, 0, '1 Timeout'],
-    [{ TCPServerWrap: 1 }, 0, '1 TCPServerWrap'],
-    [{ TCPSocketWrap: 1, Worker: 2 }, 0, '1 TCPSocketWrap, 2 Worker'],
-    [{ TCPSocketWrap: 1, Timeout: 1 }, 1, '1 TCPSocketWrap, 1 Timeout'],
-  ])('does not allow %j with %i intervals', (open, intervals, left) => {
-    expect(settled().find(look(open, intervals))).toEqual({ left });
-  });
-
-  it('finds an interval among allowed timers', () => {
-    const belongings = settled();
-    belongings.find(look({ TCPSocketWrap: 1, Timeout: 1 }));
-    expect(belongings.find(look({ TCPSocketWrap: 1, Timeout: 1 }, 1))).toEqual({ left: '1 Timeout' });
+    [{ Timeout: 1 }, '1 Timeout'],
+    [{ TCPServerWrap: 1 }, '1 TCPServerWrap'],
+    [{ TCPSocketWrap: 1, Worker: 2 }, '1 TCPSocketWrap, 2 Worker'],
+  ])('does not allow %j', (open, left) => {
+    expect(settled().find(look(open))).toEqual({ left });
   });
 
   it('allows all resources of a value that stays loaded', () => {
     const belongings = settled({ Timeout: 1 });
-    belongings.adopt(look({ Timeout: 2 }).open, look({ Timeout: 3, FSEventWrap: 1 }).open);
+    belongings.adopt(look({ Timeout: 2 }), look({ Timeout: 3, FSEventWrap: 1 }));
     expect(belongings.find(look({ Timeout: 2, FSEventWrap: 1 }))).toEqual({ left: '', hasOpened: false });
     expect(belongings.find(look({ Timeout: 3, FSEventWrap: 1 }))).toEqual({ left: '1 Timeout' });
   });

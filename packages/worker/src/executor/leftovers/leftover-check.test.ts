@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { LeftoverCheck } from './leftover-check.ts';
-import { Turn } from './turn.ts';
+import { Turn } from '../turn.ts';
 
 /** More than the kernel buffers for a reader that does not read. */
 const large = Buffer.alloc(64 * 1024 * 1024);
@@ -27,8 +27,9 @@ async function unread(): Promise<{ socket: Socket; close: () => void }> {
 
 function settled(speaks: () => boolean): LeftoverCheck {
   const clock = virtualClock();
-  const surroundings = { settle: () => undefined, areChanged: false };
-  const quiet = new LeftoverCheck({ clock, turn: new Turn(clock), isWriting: speaks, surroundings });
+  const surroundings = { settle: () => undefined, areChanged: false, keeping: <T>(load: () => Promise<T>) => load() };
+  const others = { tenants: () => undefined, descendants: () => [], found: () => undefined };
+  const quiet = new LeftoverCheck({ clock, turn: new Turn(clock), isWriting: speaks, surroundings, ...others });
   quiet.setBaseline();
   return quiet;
 }

@@ -1,0 +1,137 @@
+import type { Holder } from '../job-contexts.ts';
+
+/** Something that goes on by itself until it is closed: a timer, a request, a server, a thread or a program. */
+export interface Belonging {
+  readonly holder: Holder;
+  /** For the log: `an interval`. */
+  readonly what: string;
+  /** How long it may outlive its holder while other jobs run, in ms. Default: only as long as closing takes. */
+  readonly grace?: number;
+  /** It was started after its holder had ended, as tracers send their spans. So it also has its grace while no job runs. */
+  readonly isLate?: boolean;
+  /** Once false, it is forgotten. */
+  isOpen(): boolean;
+  /** Whether it counts as work at the moment. Default: yes. */
+  counts?(): boolean;
+}
+
+/** Something that code of an ended holder has done. */
+export interface Activity {
+  /** For the log: `writes to a connection`. */
+  readonly what: string;
+  /** It may be part of a late request, which has a grace of its own. Default: no. */
+  readonly isTraffic?: boolean;
+  /** Asked at the next look, since a timer may be unreferenced after its start. Default: yes. */
+  counts?(): boolean;
+}
+
+/** Closing takes a few turns of the event loop, which last long in a busy process. So the looks count too, not only the time. */
+const minLooks = 3;
+
+/** Activity within this time in ms is one occasion, such as a last request. A second occasion is work that goes on. */
+const occasionMs = 1_000;
+
+/** Per holder and look. */
+const maxActivities = 8;
+
+/** Closed belongings are removed from this number on. */
+const sweepFrom = 64;
+
+/** Knows who has started what in an executor, and decides whether the work of an ended job goes on. */
+export class Belongings {
+  readonly #all: Set<Belonging> = new Set();
+  #limit = sweepFrom;
+  /** Belongings of ended holders: when the first look found them, and how many have. */
+  #suspects: Map<Belonging, { readonly since: number; readonly looks: number }> = new Map();
+  readonly #activities: Map<Holder, Activity[]> = new Map();
+  readonly #firstActive: WeakMap<Holder, number> = new WeakMap();
+
+  /** Whether another look is needed soon. */
+  get hasSuspects(): boolean {
+    return this.#suspects.size > 0;
+  }
+
+  add(belonging: Belonging): void {
+    if (this.#all.add(belonging).size >= this.#limit) this.#sweep();
+  }
+
+  /** A holder that has ended does something. */
+  note(holder: Holder, activity: Activity): void {
+    const noted = this.#activities.get(holder) ?? [];
+    if (noted.length < maxActivities) this.#activities.set(holder, [...noted, activity]);
+  }
+
+  /** What the holder has done so far no longer counts. */
+  forgive(holder: Holder): void {
+    this.#firstActive.delete(holder);
+  }
+
+  /** What is left at this moment, when the only job has ended. Undefined: nothing. */
+  left(): string | undefined {
+    if (this.#all.size === 0) return undefined;
+    const found = this.#ofEnded().find(({ isLate }) => isLate !== true);
+    return found && leftBehind(found);
+  }
+
+  /** What has gone on for too long. Undefined: nothing. */
+  look(now: number, isIdle: boolean): string | undefined {
+    const before = this.#suspects.keys();
+    const left = this.#lookAtBelongings(now, isIdle);
+    const late = [...before, ...this.#suspects.keys()].filter(({ isLate }) => isLate === true);
+    return left ?? this.#lookAtActivities(now, new Set(late.map(({ holder }) => holder)));
+  }
+
+  #lookAtBelongings(now: number, isIdle: boolean): string | undefined {
+    const before = this.#suspects;
+    this.#suspects = new Map();
+    for (const belonging of this.#ofEnded()) {
+      const { since, looks } = before.get(belonging) ?? { since: now, looks: 0 };
+      const grace = isIdle && belonging.isLate !== true ? 0 : (belonging.grace ?? 0);
+      if (looks + 1 >= minLooks && now - since >= grace) return leftBehind(belonging);
+      this.#suspects.set(belonging, { since, looks: looks + 1 });
+    }
+    return undefined;
+  }
+
+  #lookAtActivities(now: number, requesting: ReadonlySet<Holder>): string | undefined {
+    const noted = [...this.#activities];
+    this.#activities.clear();
+    for (const [holder, activities] of noted) {
+      const activity = activities.find(
+        (one) => !(one.isTraffic === true && requesting.has(holder)) && (one.counts?.() ?? true),
+      );
+      if (activity === undefined) continue;
+      const first = this.#firstActive.get(holder) ?? now;
+      if (now - first >= occasionMs) return `${holder.title} has ended, but still ${activity.what}`;
+      this.#firstActive.set(holder, first);
+    }
+    return undefined;
+  }
+
+  #ofEnded(): Belonging[] {
+    this.#sweep();
+    return [...this.#all].filter((belonging) => belonging.holder.isOver && (belonging.counts?.() ?? true));
+  }
+
+  #sweep(): void {
+    for (const belonging of this.#all) if (!belonging.isOpen()) this.#all.delete(belonging);
+    this.#limit = Math.max(sweepFrom, 2 * this.#all.size);
+  }
+}
+
+function leftBehind({ holder, what }: Belonging): string {
+  return `${holder.title} left ${what} behind`;
+}
+
+/** Receives what user code starts in this process. */
+export interface Follower {
+  /** The holder of the running code. Undefined: it is the jobs module, or unknown. */
+  holder(): Holder | undefined;
+  /** The same, or else a job whose promises are not tracked. For what the module is unlikely to start meanwhile. */
+  likelyHolder(): Holder | undefined;
+  add(belonging: Belonging): void;
+  /** The holder does something. That only matters if it has ended. */
+  note(holder: Holder, activity: Activity): void;
+  /** The event loop has got on to another callback. */
+  step(): void;
+}

@@ -1,0 +1,232 @@
+import { subscribe } from 'node:diagnostics_channel';
+import { syncBuiltinESMExports } from 'node:module';
+import type { Worker } from 'node:worker_threads';
+import type { Clock, Timer } from '@muster/rexi';
+import type { Verdict } from '../../wire/messages.ts';
+import type { Holder } from '../job-contexts.ts';
+import { currentHolder, isNoJob, outside } from '../job-contexts.ts';
+import type { Turn } from '../turn.ts';
+import type { Follower } from './belongings.ts';
+import { Belongings } from './belongings.ts';
+import { Forks } from './forks.ts';
+import { Connections, followRequests } from './network.ts';
+import type { Open } from './open-resources.ts';
+import { OpenResources } from './open-resources.ts';
+import { Programs } from './programs.ts';
+import type { Surroundings } from './surroundings.ts';
+import { followTimers } from './timers.ts';
+
+/** Sockets and files take a moment to close, so the executor is checked again after these delays in ms. */
+const retryDelaysMs = [1, 10, 50];
+
+/** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
+const lookMs = { soon: 100, idle: 1_000 };
+
+/** A program that was told to end may be found by so many looks. */
+const maxProgramLooks = 3;
+
+const jobsModule: Holder = { title: 'the jobs module', isOver: false, isKept: true };
+
+/** The jobs of the executor. */
+export interface Tenants {
+  readonly isIdle: boolean;
+  /** The only job, if its promises are not tracked. */
+  readonly untracked: Holder | undefined;
+  /** The event loop has got on to another callback. */
+  step(): void;
+}
+
+export interface LeftoverOptions {
+  readonly clock: Clock;
+  readonly turn: Turn;
+  /** Whether the executor is still writing to its agent, e.g. a large value. */
+  readonly isWriting: () => boolean;
+  readonly surroundings: Pick<Surroundings, 'settle' | 'areChanged' | 'keeping'>;
+  /** Undefined: the jobs module is still loading. */
+  readonly tenants: () => Tenants | undefined;
+  /** Finds all processes that this one has started. */
+  readonly descendants: () => number[];
+  /** A look has found something, so the executor must be replaced. */
+  readonly found: (why: string) => void;
+}
+
+/** `hasOpened`: the job opened connections that stay open. */
+export type Report = (verdict: Verdict, why: string, hasOpened: boolean) => void;
+
+/**
+ * Finds work that goes on after its job, in two ways. While no job runs, `check` counts everything that keeps the process alive, and
+ * compares the surroundings. Regular looks ask who has started what (`Belongings`): they also work beside other jobs, and tell an idle
+ * pool of connections from one that is in use.
+ */
+export class LeftoverCheck {
+  readonly #options: LeftoverOptions;
+  /** Threads of user code, which Node does not report. */
+  readonly #workers: Set<Worker> = new Set();
+  readonly #resources: OpenResources = new OpenResources();
+  readonly #belongings: Belongings = new Belongings();
+  readonly #forks: Forks = new Forks();
+  readonly #programs: Programs;
+  readonly #connections: Connections;
+  readonly #follower: Follower;
+  /** The holder of work that any job may have caused. */
+  readonly #anybody: Holder;
+  #look: { readonly timer: Timer; readonly ms: number } | undefined;
+  /** Number of jobs that have ended. */
+  #ends = 0;
+  /** Whether a shared job has ended since the last check. */
+  #isUnchecked = false;
+  /** Bytes that had arrived on connections at the last look, if no job has run since. */
+  #received: number | undefined;
+  #programLooks = 0;
+
+  constructor(options: LeftoverOptions) {
+    const { tenants, descendants } = options;
+    this.#options = options;
+    this.#anybody = {
+      title: 'a job',
+      get isOver() {
+        return tenants()?.isIdle === true;
+      },
+    };
+    this.#follower = {
+      holder: currentHolder,
+      likelyHolder: () => currentHolder() ?? (isNoJob() ? undefined : tenants()?.untracked),
+      add: (belonging) => this.#belongings.add(belonging),
+      note: (holder, activity) => {
+        if (!holder.isOver) return;
+        this.#belongings.note(holder, activity);
+        this.#lookAfter(lookMs.soon);
+      },
+      step: () => tenants()?.step(),
+    };
+    this.#programs = new Programs(descendants);
+    this.#connections = new Connections(this.#follower, this.#anybody);
+    subscribe('worker_threads', (made) => this.#followThread((made as { readonly worker: Worker }).worker));
+  }
+
+  /** Follows what user code starts, none of which must have run yet. Only for a process that runs nothing but jobs. */
+  follow(ownStreams: readonly object[]): void {
+    const follower = this.#follower;
+    for (const stream of ownStreams) this.#connections.ignore(stream);
+    this.#connections.follow();
+    followRequests(follower);
+    followTimers(follower, () => this.#connections.hasPool);
+    this.#programs.follow(follower, () => follower.likelyHolder() ?? (isNoJob() ? jobsModule : undefined));
+    syncBuiltinESMExports();
+  }
+
+  /** Remembers the open resources of the jobs module. */
+  setBaseline(): void {
+    this.#forks.settle();
+    this.#resources.settle(this.#open());
+    this.#options.surroundings.settle();
+  }
+
+  /** Loads a value that stays, with the resources that it opens and the variables that it sets. */
+  async keeping<T>(load: () => Promise<T>): Promise<T> {
+    const before = this.#open();
+    const value = await this.#options.surroundings.keeping(load);
+    this.#resources.adopt(before, this.#open());
+    return value;
+  }
+
+  /** Whether connections are open that jobs have opened. */
+  get hasConnections(): boolean {
+    return this.#resources.hasConnections(this.#open());
+  }
+
+  /** A job has ended. `isChecked`: `check` will be called for it. */
+  ended(isChecked: boolean): void {
+    this.#ends += 1;
+    this.#isUnchecked ||= !isChecked;
+    this.#received = undefined;
+    this.#lookAfter(lookMs.soon);
+  }
+
+  /** Calls `tell` with the verdict when it is known, unless another job has begun by then. */
+  check(tell: Report, tries: readonly number[] = retryDelaysMs): void {
+    const { clock, surroundings, tenants } = this.#options;
+    if (surroundings.areChanged)
+      return tell('spoiled', 'a job has changed the working directory, the environment, the umask or the user', false);
+    const { left, hasOpened = false } = this.#resources.find(this.#open());
+    const why = left === '' ? this.#belongings.left() : `a job left ${left} behind`;
+    if (why === undefined) return this.#checkPrograms(tell, hasOpened);
+    const [wait, ...rest] = tries;
+    if (wait === undefined) return tell('spoiled', why, false);
+    const ends = this.#ends;
+    clock.after(wait, () => {
+      if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
+    });
+  }
+
+  /** The agent also knows the executor's cgroup, but not which programs may stay. */
+  #checkPrograms(tell: Report, hasOpened: boolean): void {
+    const programs = this.#programs;
+    if (!this.#forks.happened((pid) => programs.isKept(pid))) return tell('clean', '', hasOpened);
+    if (!programs.hasKept) return tell('forked', '', hasOpened);
+    const why = programs.left(true);
+    tell(why === undefined ? 'clean' : 'spoiled', why ?? '', hasOpened);
+  }
+
+  #lookAfter(ms: number): void {
+    if (this.#look !== undefined && this.#look.ms <= ms) return;
+    this.#look?.timer.cancel();
+    this.#look = { ms, timer: outside(() => this.#options.clock.after(ms, () => this.#lookNow())) };
+  }
+
+  #lookNow(): void {
+    const { clock, found } = this.#options;
+    const isIdle = this.#anybody.isOver;
+    // What ran while jobs did may have been theirs.
+    if (!isIdle || this.#received === undefined) this.#belongings.forgive(this.#anybody);
+    const hasConnections = isIdle && this.#lookAtConnections();
+    this.#look = undefined;
+    const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms();
+    if (why !== undefined) return found(why);
+    if (isIdle && this.#isUnchecked) this.#checkShared();
+    if (this.#belongings.hasSuspects || this.#programs.isDue) this.#lookAfter(lookMs.soon);
+    else if (hasConnections) this.#lookAfter(lookMs.idle);
+  }
+
+  /** Returns whether jobs have left any open. */
+  #lookAtConnections(): boolean {
+    const { received } = this.#connections;
+    if ((received ?? 0) > (this.#received ?? Infinity))
+      this.#belongings.note(this.#anybody, { what: 'reads from a connection' });
+    this.#received = received ?? 0;
+    return received !== undefined;
+  }
+
+  #lookAtPrograms(): string | undefined {
+    const why = this.#programs.left(false);
+    this.#programLooks = why === undefined ? 0 : this.#programLooks + 1;
+    return this.#programLooks < maxProgramLooks ? undefined : why;
+  }
+
+  /** The agent waits for no verdict of a shared executor, and searches no programs for it. */
+  #checkShared(): void {
+    this.#isUnchecked = false;
+    this.check((verdict, why) => {
+      const left = verdict === 'forked' ? this.#programs.left(true) : why;
+      if (left !== undefined && left !== '') this.#options.found(left);
+    });
+  }
+
+  #followThread(worker: Worker): void {
+    const holder = this.#follower.likelyHolder();
+    if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
+    this.#workers.add(worker);
+    worker.once('exit', () => this.#workers.delete(worker));
+  }
+
+  #open(): Open {
+    const { turn, isWriting } = this.#options;
+    const counts = new Map<string, number>();
+    for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
+    // The scheduled end of the turn and data that the agent has not read yet do not belong to the job.
+    if (turn.isScheduled) counts.set('Immediate', (counts.get('Immediate') ?? 1) - 1);
+    if (isWriting()) counts.set('SimpleWriteWrap', (counts.get('SimpleWriteWrap') ?? 1) - 1);
+    return counts;
+  }
+}

@@ -1,0 +1,131 @@
+import type { ChildProcess } from 'node:child_process';
+import childProcess from 'node:child_process';
+import { subscribe } from 'node:diagnostics_channel';
+import { markerName } from '../../reaper/markers.ts';
+import { descendantsOf, environmentOf } from '../../reaper/processes.ts';
+import type { Holder } from '../job-contexts.ts';
+import type { Follower } from './belongings.ts';
+
+/** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
+const starterName = 'MUSTER_STARTED_BY';
+const starterIn = new RegExp(`\0${starterName}=(\\d+)\0`);
+
+/** The method of Node that starts a child. Its types do not contain it. */
+type Spawning = ChildProcess & { spawn(options: { envPairs?: string[] }): unknown };
+
+/** The programs that user code has started. Those of the jobs module and of loaded values may stay. */
+export class Programs {
+  readonly #descendants: () => number[];
+  /** Running children, by PID. */
+  readonly #children: Map<number, Holder> = new Map();
+  /** Holders that have started a program, by their number. They are forgotten after a search finds nothing of them. */
+  readonly #starters: Map<number, Holder> = new Map();
+  readonly #numbers: WeakMap<Holder, number> = new WeakMap();
+  #lastNumber = 0;
+
+  /** `descendants` finds all processes that this one has started, however indirectly, and may throw. */
+  constructor(descendants: () => number[]) {
+    this.#descendants = descendants;
+  }
+
+  /** Whether programs may be running that are no leftovers. */
+  get hasKept(): boolean {
+    return [...this.#starters.values()].some(mayStay);
+  }
+
+  isKept(pid: number): boolean {
+    return mayStay(this.#children.get(pid));
+  }
+
+  /** Follows all children from now on. `starter`: who starts one now, if that is known. */
+  follow(follower: Pick<Follower, 'note'>, starter: () => Holder | undefined): void {
+    const marked = (): { readonly holder: Holder; readonly number: number } | undefined => {
+      const holder = starter();
+      if (holder !== undefined) follower.note(holder, { what: 'starts programs' });
+      return holder && { holder, number: this.#numberOf(holder) };
+    };
+    subscribe('child_process', (message) => {
+      const { process: child } = message as { readonly process: Spawning };
+      const mark = marked();
+      if (mark !== undefined) this.#followChild(child, mark.holder, mark.number);
+    });
+    // These publish nothing, and may start a daemon.
+    for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
+      const run = childProcess[name] as (...args: unknown[]) => unknown;
+      const followed = (...args: unknown[]): unknown => withStarter(marked()?.number, () => run(...args));
+      Object.assign(childProcess, { [name]: followed });
+    }
+  }
+
+  /** A program of an ended holder. `isIdle`: no job runs, so programs of unknown origin count too. Undefined: there is none. */
+  left(isIdle: boolean): string | undefined {
+    const ended = [...this.#starters].filter(([, holder]) => holder.isOver);
+    if (ended.length === 0 && !isIdle) return undefined;
+    try {
+      const holders = this.#holders();
+      const at = holders.findIndex((holder) => holder?.isOver ?? isIdle);
+      if (at >= 0) return `${holders[at]?.title ?? 'a job'} left a program behind`;
+    } catch {
+      return 'the programs of a job cannot be listed';
+    }
+    for (const [number] of ended) this.#starters.delete(number);
+    return undefined;
+  }
+
+  /** Whether a holder has ended whose programs were not searched yet. */
+  get isDue(): boolean {
+    return [...this.#starters.values()].some(({ isOver }) => isOver);
+  }
+
+  /** The holder of each running descendant. Servers overwrite their environment, so their parent counts first. */
+  #holders(): (Holder | undefined)[] {
+    const known = new Map<number, Holder>();
+    for (const [child, holder] of this.#children)
+      for (const pid of [child, ...descendantsOf(child)]) known.set(pid, holder);
+    return this.#descendants().map(
+      (pid) => known.get(pid) ?? this.#starters.get(Number(starterIn.exec(environmentOf(pid))?.[1])),
+    );
+  }
+
+  #numberOf(holder: Holder): number {
+    const number = this.#numbers.get(holder) ?? (this.#lastNumber += 1);
+    this.#numbers.set(holder, number);
+    this.#starters.set(number, holder);
+    return number;
+  }
+
+  #followChild(child: Spawning, holder: Holder, number: number): void {
+    const spawn = child.spawn.bind(child);
+    child.spawn = (options) => {
+      const { envPairs } = options;
+      // An environment that the caller has made from nothing stays as it is.
+      if (envPairs?.some((pair) => pair.startsWith(`${markerName}=`)) === true)
+        options.envPairs = [
+          ...envPairs.filter((pair) => !pair.startsWith(`${starterName}=`)),
+          `${starterName}=${number}`,
+        ];
+      const result = spawn(options);
+      const { pid } = child;
+      if (pid === undefined) return result;
+      this.#children.set(pid, holder);
+      child.once('exit', () => this.#children.delete(pid));
+      return result;
+    };
+  }
+}
+
+function mayStay(holder: Holder | undefined): boolean {
+  return holder?.isKept === true && !holder.isOver;
+}
+
+function withStarter<T>(number: number | undefined, run: () => T): T {
+  const { env } = process;
+  const before = env[starterName];
+  if (number !== undefined) env[starterName] = String(number);
+  try {
+    return run();
+  } finally {
+    if (before === undefined) Reflect.deleteProperty(env, starterName);
+    else env[starterName] = before;
+  }
+}

@@ -1,0 +1,73 @@
+/* oxlint-disable no-restricted-imports -- it stands in for the timers of user code */
+import timers from 'node:timers';
+import promised from 'node:timers/promises';
+import type { Follower } from './belongings.ts';
+
+/** A timer of Node. Its types do not contain this field. */
+type Timer = NodeJS.Timeout & { readonly _destroyed?: boolean };
+
+/** A timeout that lost a race is common, and to replace a process with other jobs costs more than to wait for it. In ms. */
+const timeoutGrace = 2_000;
+
+const startsTimers = 'starts timers';
+
+/**
+ * Reports the timers of user code, which must not have run yet: it may keep a reference to `setInterval`. Unreferenced timers do not
+ * count. Nor do timeouts while `hasPool`, because libraries use them to close idle connections; an interval never ends by itself.
+ */
+export function followTimers(follower: Follower, hasPool: () => boolean): void {
+  const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean): void => {
+    follower.step();
+    const holder = repeats ? follower.likelyHolder() : follower.holder();
+    if (holder === undefined) return;
+    follower.note(holder, { what: startsTimers, counts: hasRef });
+    if (repeats) follower.add({ holder, what: 'an interval', isOpen, counts: hasRef });
+    else follower.add({ holder, what: 'a timer', grace: timeoutGrace, isOpen, counts: () => hasRef() && !hasPool() });
+  };
+  const followed = (timer: Timer, repeats: boolean): Timer => {
+    const isOpen = (): boolean => timer._destroyed !== true;
+    started(isOpen, () => timer.hasRef(), repeats);
+    return timer;
+  };
+  const immediate = (): void => {
+    follower.step();
+    const holder = follower.holder();
+    if (holder !== undefined) follower.note(holder, { what: startsTimers });
+  };
+
+  // First, since `util.promisify` of the others returns these.
+  const { setTimeout: sleep, setInterval: ticks, setImmediate: turn } = promised;
+  promised.setTimeout = (ms, value, options) => {
+    let isOpen = true;
+    started(
+      () => isOpen,
+      () => options?.ref !== false,
+      false,
+    );
+    return sleep(ms, value, options).finally(() => (isOpen = false));
+  };
+  promised.setInterval = async function* setInterval(ms, value, options) {
+    let isOpen = true;
+    started(
+      () => isOpen && options?.signal?.aborted !== true,
+      () => options?.ref !== false,
+      true,
+    );
+    try {
+      yield* ticks(ms, value, options);
+    } finally {
+      isOpen = false;
+    }
+  };
+  promised.setImmediate = (value, options) => (immediate(), turn(value, options));
+
+  const { setTimeout, setInterval, setImmediate } = timers;
+  const own = {
+    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...given), false),
+    setInterval: (...given: Parameters<typeof setInterval>) => followed(setInterval(...given), true),
+    setImmediate: (...given: Parameters<typeof setImmediate>) => (immediate(), setImmediate(...given)),
+  };
+  for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) Object.assign(own[name], timers[name]);
+  Object.assign(timers, own);
+  Object.assign(globalThis, own);
+}

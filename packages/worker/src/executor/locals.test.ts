@@ -1,0 +1,56 @@
+import { describe, expect, it, vi } from 'vitest';
+import { Locals } from './locals.ts';
+
+const job = () => ({ title: 'a job', isOver: false });
+
+function counting() {
+  let loads = 0;
+  return { locals: new Locals(), load: async () => (loads += 1), close: vi.fn() };
+}
+
+describe('A value of ctx.local', () => {
+  it('is loaded once, even by simultaneous callers', async () => {
+    const { locals, load } = counting();
+    expect(await Promise.all([locals.get(job(), 'key', load), locals.get(job(), 'key', load)])).toEqual([1, 1]);
+    expect(await locals.get(job(), 'key', load)).toBe(1);
+  });
+
+  it('is replaced once if several jobs find it invalid at the same time', async () => {
+    const { locals, load, close } = counting();
+    const first = job();
+    await locals.get(first, 'key', load, { close });
+    locals.ended(first);
+    const valid = (value: number) => value > 1;
+    const values = await Promise.all([job(), job(), job()].map((user) => locals.get(user, 'key', load, { valid })));
+    expect([values, close.mock.calls]).toEqual([[2, 2, 2], [[1]]]);
+  });
+
+  it('is closed only after the other jobs that have got it have ended', async () => {
+    const { locals, load, close } = counting();
+    const [reader, dropper] = [job(), job()];
+    await locals.get(reader, 'key', load, { close });
+    await locals.drop(dropper, 'key');
+    expect([await locals.get(dropper, 'key', load), close.mock.calls]).toEqual([2, []]);
+    locals.ended(reader);
+    await expect.poll(() => close.mock.calls).toEqual([[1]]);
+  });
+
+  it('is loaded once by a call that finds no value valid, even if closing fails', async () => {
+    const { locals, load } = counting();
+    const [user, options] = [job(), { valid: () => false, close: () => Promise.reject(new Error('broken')) }];
+    expect([await locals.get(user, 'key', load, options), await locals.get(user, 'key', load, options)]).toEqual([
+      1, 2,
+    ]);
+  });
+
+  it('is not kept if its load fails', async () => {
+    const { locals, load } = counting();
+    await expect(locals.get(job(), 'key', () => Promise.reject(new Error('no file')))).rejects.toThrow('no file');
+    expect(await locals.get(job(), 'key', load)).toBe(1);
+  });
+
+  it('rejects an unknown option by its name', async () => {
+    const { locals, load } = counting();
+    await expect(locals.get(job(), 'key', load, { closes: load } as never)).rejects.toThrow(/"closes" for ctx.local/);
+  });
+});

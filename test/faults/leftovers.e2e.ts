@@ -1,0 +1,206 @@
+import type { Cluster } from '@muster/coordinator';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
+import type { AddressInfo, Server } from 'node:net';
+import { createServer } from 'node:net';
+import type { Writable } from 'node:stream';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { jobsFile } from '../harness/executor-rig.ts';
+import { Lab } from '../harness/lab.ts';
+import { until } from '../harness/wait.ts';
+
+function pour(into: Writable): void {
+  const timer = setInterval(() => into.write('x'.repeat(100)), 50);
+  into.on('error', () => undefined).on('close', () => clearInterval(timer));
+}
+
+const servers = {
+  http: createHttpServer(({ url }, response) => (url === '/endless' ? pour(response) : url === '/' && response.end())),
+  http2: createHttp2Server((_, response) => pour(response)),
+  echo: createServer((socket) => socket.on('error', () => undefined).on('data', () => socket.write('!'))),
+};
+const lab = new Lab();
+let ports: Record<string, number>;
+let nodes = 0;
+
+beforeAll(async () => {
+  const listen = async ([name, server]: [string, Server]): Promise<[string, number]> => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    return [name, (server.address() as AddressInfo).port];
+  };
+  ports = Object.fromEntries(await Promise.all(Object.entries(servers).map(listen)));
+});
+afterAll(async () => {
+  await lab.close();
+  for (const server of Object.values(servers)) server.close();
+});
+
+/** A node with one executor, so that every job comes to the same process for as long as that is used. */
+async function start() {
+  const args = ['--spares', '1', '--executors', '1'];
+  const node = await lab.node(`n${(nodes += 1)}`, { args, jobs: jobsFile('leftovers.mjs') });
+  return { node, cluster: await lab.cluster([node.address]) };
+}
+
+const hasEnded = (pid: unknown): boolean => !existsSync(`/proc/${String(pid)}`);
+
+/** Reads a stream until `leave` is called, which resolves with what went wrong. */
+async function follow(cluster: Cluster) {
+  const rows = cluster.stream<number>('feed');
+  const { value: pid } = await rows.next();
+  let isLeaving = false;
+  const read = async (): Promise<void> => {
+    for await (const _ of rows) if (isLeaving) return;
+  };
+  const failure = read().catch(String);
+  return { pid, leave: () => ((isLeaving = true), failure) };
+}
+
+const inUse = [
+  'a download',
+  'a download with node:http',
+  'a request without an answer',
+  'requests between unreferenced timers',
+  'a download over a plain socket',
+  'queries between timers',
+  'queries over a connection of ctx.local',
+  'a daemon beside a program of ctx.local',
+];
+const standing = [
+  'an interval',
+  'an interval of timers/promises',
+  'a chain of timers',
+  'a late timer',
+  'a server',
+  'a thread',
+  'a program',
+  'a daemon',
+];
+
+describe.concurrent('Work that goes on after its job', () => {
+  it('ends with the process of an exclusive job', async () => {
+    const { cluster } = await start();
+    for (const way of [...inUse, 'a stream of HTTP/2']) {
+      const pid = await cluster.call('leaves', { way, ports });
+      await until(`the process with ${way} has ended`, () => hasEnded(pid));
+    }
+  });
+
+  it('ends although other jobs keep coming to that process', async () => {
+    const { cluster } = await start();
+    for (const way of ['queries between timers', 'a download over a plain socket']) {
+      const pid = await cluster.call('leaves', { way, ports });
+      await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== pid);
+    }
+  });
+
+  it('ends with a shared process that has no other job', async () => {
+    const { cluster } = await start();
+    for (const way of ['an interval', 'a late timer', 'a daemon', 'a stream of HTTP/2']) {
+      const pid = await cluster.call('leavesShared', { way, ports });
+      await until(`the process with ${way} has ended`, () => hasEnded(pid));
+    }
+  });
+
+  it.each([
+    ['a connection', inUse],
+    ['anything else', standing],
+  ])('with %s makes a shared process take no new job, and end with its last one', async (_, ways) => {
+    const { cluster, node } = await start();
+    for (const way of ways) {
+      const neighbour = await follow(cluster);
+      expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
+      await until(`jobs avoid ${way}`, async () => (await cluster.call('pidShared')) !== neighbour.pid);
+      expect([way, hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([way, false, undefined]);
+      await until(`the process with ${way} has ended`, () => hasEnded(neighbour.pid));
+    }
+    expect(node.errors).toContain('leavesShared');
+  });
+
+  it('moves the other actors of a shared process, with their state, when the actor that started it has ended', async () => {
+    const { cluster } = await start();
+    const [one, other] = [cluster.actor('counter', 'one'), cluster.actor('counter', 'other')];
+    const add = () => one.call('add') as Promise<{ count: number; pid: number }>;
+    const { pid } = await add();
+    await other.call('startInterval');
+    await expect(other.call('crash')).rejects.toMatchObject({ code: 'job_failed' });
+    const counts = [1];
+    const addUntilMoved = async (): Promise<void> => {
+      while (!hasEnded(pid) && counts.length < 100_000) counts.push((await add()).count);
+    };
+    await Promise.all([addUntilMoved(), addUntilMoved(), addUntilMoved()]);
+    expect(hasEnded(pid)).toBe(true);
+    expect(counts.toSorted((a, b) => a - b)).toEqual(counts.map((_, at) => at + 1));
+    expect((await add()).count).toBe(counts.length + 1);
+  });
+});
+
+describe.concurrent('A process is used again', () => {
+  const habits = [
+    'query a pool that they share',
+    'fetch over connections that stay open',
+    'abort a download',
+    'send a report after their end',
+    'wait for a program',
+    'load a library that sets a variable',
+    'load a library that keeps a program',
+    'load a library that starts a daemon',
+  ];
+
+  it.each(['behaves', 'behavesShared'])('by jobs that keep only what they may keep (%s)', async (job) => {
+    const { cluster, node } = await start();
+    const processes = new Set<unknown>();
+    // Longer than any grace.
+    const end = performance.now() + 3_000;
+    const repeat = async (habit: string): Promise<void> => {
+      do processes.add(await cluster.call(job, { habit, ports }));
+      while (performance.now() < end);
+    };
+    await Promise.all([...habits, ...Array.from({ length: 4 }, () => habits[0] as string)].map(repeat));
+    expect(node.errors).not.toContain('An executor is replaced');
+    expect(processes.size).toBe(1);
+  });
+
+  it('but not with a variable that a job has set before it loaded a library', async () => {
+    const { cluster } = await start();
+    const pid = await cluster.call('setsBeforeLoading');
+    expect(await cluster.call('pid')).not.toBe(pid);
+  });
+
+  it('after a value of ctx.local was replaced or dropped, unless its program goes on', async () => {
+    const { cluster } = await start();
+    const use = (args: object) => cluster.call('usesVersion', args) as Promise<{ executor: number; program: number }>;
+    const first = await use({ version: 1 });
+    expect(await use({ version: 1 })).toEqual(first);
+    const second = await use({ version: 2 });
+    expect([second.executor, hasEnded(first.program), hasEnded(second.program)]).toEqual([first.executor, true, false]);
+    await cluster.call('dropsVersion');
+    expect(hasEnded(second.program)).toBe(true);
+    const third = await use({ version: 2, closes: false });
+    expect(third.executor).toBe(first.executor);
+    await use({ version: 3 });
+    await until('the process has ended', () => hasEnded(third.executor));
+  });
+});
+
+describe('A shared process with a cancelled job', () => {
+  it.each([false, true])('is not killed while it is only busy (without rows: %s)', async (isQuiet) => {
+    const { cluster } = await start();
+    const read = async (_: unknown, reader: number): Promise<void> => {
+      for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
+    };
+    const ends = await Promise.allSettled(Array.from({ length: 80 }, read));
+    expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
+  });
+
+  it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async () => {
+    const { cluster } = await start();
+    const neighbour = await follow(cluster);
+    for await (const _ of cluster.stream('ignoresItsSignal')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== neighbour.pid);
+    expect([hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([false, undefined]);
+    await until('its process has ended', () => hasEnded(neighbour.pid));
+  });
+});
