@@ -111,6 +111,7 @@ function decode(frame: Buffer): Frame {
     }
     events.push({ body, isKey: (has & flags.key) !== 0, metadata, id });
   }
+  if (at > frame.length) throw new RangeError(`byte ${at} of ${frame.length}`);
   const first = frame.readUInt32LE(6) + frame.readUInt16LE(10) * 2 ** 32;
   return { producer, first, isEnd: frame[4] === 1, events };
 }

@@ -1,4 +1,3 @@
-import { isObject } from '@muster/rexi';
 import type { BlockFacts, ColumnForm } from '../catalog/ops.ts';
 import { countOf, isRuns, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
@@ -111,7 +110,7 @@ export interface ReadBlock {
   indexOf(row: number): number;
 }
 
-/** @throws BatchError `storage` if the bytes are no block */
+/** @throws BatchError `storage` if the bytes are no block; `cells` throws it for a damaged column */
 export function readBlock(bytes: Uint8Array, name: string): ReadBlock {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const header = headerOf(text);
@@ -121,7 +120,16 @@ export function readBlock(bytes: Uint8Array, name: string): ReadBlock {
   const columns = new Map(
     header.columns.map(({ at, bytes: length, ...form }) => {
       let cells: Cells | undefined;
-      const read = (): Cells => (cells ??= cellsOf(form, bytes.subarray(start + at, start + at + length), count));
+      const read = (): Cells => {
+        try {
+          return (cells ??= cellsOf(form, bytes.subarray(start + at, start + at + length), count));
+        } catch (cause) {
+          const why = (cause as Error).message.replace(/\.$/, '');
+          throw new BatchError('storage', `the column "${form.name}" of the object ${name} is damaged: ${why}`, {
+            cause,
+          });
+        }
+      };
       // Only columns that somebody reads are decoded.
       return [form.name, { form, get cells() { return read(); } }] as const; // prettier-ignore
     }),
@@ -133,10 +141,22 @@ function headerOf(text: Buffer): Header | undefined {
   if (text.length < fixed || text.readUInt32LE(0) !== magic) return undefined;
   const length = text.readUInt32LE(4);
   if (fixed + length > text.length) return undefined;
-  const header: unknown = JSON.parse(text.toString('utf8', fixed, fixed + length));
-  const { rows, count } = header as Header;
-  const isSound = isObject(header) && (rows === undefined || (isRuns(rows) && countOf(rows) === count));
-  return isSound ? (header as Header) : undefined;
+  try {
+    const header = JSON.parse(text.toString('utf8', fixed, fixed + length)) as Header;
+    return Number.isSafeInteger(text.readDoubleLE(8)) && isSound(header, text.length - fixed - aligned(length))
+      ? header
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** `room`: the bytes behind the header. */
+function isSound({ count, rows, columns }: Header, room: number): boolean {
+  const isSize = (size: number): boolean => Number.isSafeInteger(size) && size >= 0;
+  const fits = ({ name, at, bytes }: Header['columns'][number]): boolean =>
+    typeof name === 'string' && isSize(at) && isSize(bytes) && at + bytes <= room;
+  return isSize(count) && (rows === undefined || (isRuns(rows) && countOf(rows) === count)) && columns.every(fits);
 }
 
 function indexIn(rows: Runs, row: number): number {

@@ -161,10 +161,11 @@ export function builderFor({ type }: ColumnForm, count: number, elements: number
   return { column: type.endsWith('[]') ? Array.from({ length: count }) : memory, memory, used: 0 };
 }
 
-/** Reads the cells that `partsOf` wrote. */
+/** Reads the cells that `partsOf` wrote. @throws Error for other bytes */
 export function cellsOf({ type, width }: ColumnForm, bytes: Uint8Array, count: number): Cells {
   if (type === 'value') {
     const all = values.unpack(bytes) as readonly unknown[];
+    checkSize('cells', Array.isArray(all) ? all.length : 0, count);
     return { length: () => 1, copy: (index, to, at) => void (to.column[at] = all[index]) };
   }
   if (type === 'string') return textCells(bytes, count);
@@ -174,6 +175,7 @@ export function cellsOf({ type, width }: ColumnForm, bytes: Uint8Array, count: n
 function textCells(bytes: Uint8Array, count: number): Cells {
   const lengths = arrayAt(Uint32Array, bytes, 0, count);
   const starts = startsOf(lengths, 4 * count);
+  checkSize('bytes', bytes.length, starts[count]);
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     length: () => 1,
@@ -185,6 +187,8 @@ function textCells(bytes: Uint8Array, count: number): Cells {
 }
 
 function numberCells({ type, width }: { type: string; width: number }, bytes: Uint8Array, count: number): Cells {
+  if (!Object.hasOwn(arrays, type.replace(/\[\]$/, '')) || !Number.isInteger(width))
+    throw new TypeError(`its type is ${shown(type)}, of width ${shown(width)}`);
   const Made = constructorOf(type);
   const isRagged = width === -1;
   const lengths = isRagged ? arrayAt(Uint32Array, bytes, 0, count) : undefined;
@@ -193,8 +197,9 @@ function numberCells({ type, width }: { type: string; width: number }, bytes: Ui
   const starts = lengths && startsOf(lengths, 0);
   const each = type.endsWith('[]') ? width : 1;
   const startOf = (index: number): number => starts?.[index] ?? index * each;
+  checkSize('bytes', bytes.length - from, startOf(count) * Made.BYTES_PER_ELEMENT);
   return {
-    length: (index) => lengths?.[index] ?? each,
+    length: (index) => startOf(index + 1) - startOf(index),
     copy(index, to, at) {
       const memory = to.memory as Float64Array;
       if (!type.endsWith('[]')) {
@@ -206,6 +211,10 @@ function numberCells({ type, width }: { type: string; width: number }, bytes: Ui
       to.column[at] = memory.subarray(to.used, (to.used += cell.length));
     },
   };
+}
+
+function checkSize(unit: string, found: number, expected: number | undefined): void {
+  if (found !== expected) throw new RangeError(`it has ${found} ${unit} instead of ${expected}`);
 }
 
 function startsOf(lengths: Uint32Array, first: number): Float64Array {
@@ -222,6 +231,8 @@ function arrayAt<A extends Uint32Array | Float64Array>(
   at: number,
   length: number,
 ): A {
+  // The buffer goes on behind these bytes, with other data.
+  if (at + length * Made.BYTES_PER_ELEMENT > bytes.length) throw new RangeError('it is cut off');
   const start = bytes.byteOffset + at;
   if (start % Made.BYTES_PER_ELEMENT === 0) return new Made(bytes.buffer, start, length);
   const copy = new Uint8Array(bytes.subarray(at, at + length * Made.BYTES_PER_ELEMENT)); // `slice` of a Buffer copies nothing.

@@ -111,7 +111,12 @@ const startAfter: Rule = {
     [undefined, 1].includes((value as { readonly version?: number }).version) &&
     'parts' in value &&
     Array.isArray(value.parts) &&
-    Array.from(value.parts).every((part) => isObject(part) && 'after' in part),
+    Array.from(value.parts).every(
+      (part) =>
+        isObject(part) &&
+        'after' in part &&
+        (!('range' in part) || part.range === undefined || Array.isArray(part.range)),
+    ),
   is: 'the bookmark of an earlier stream with version 1; this version of Muster cannot read others',
 };
 const stream: Rules<StreamOptions> = { ...target, limit, startAfter };

@@ -69,3 +69,11 @@ describe('A tree as XML', () => {
     expect(() => fromXml(xml)).toThrow(message);
   });
 });
+
+it.each([
+  ['<a>&constructor;</a>', 'unknown entity'],
+  ['<a __proto__="x"/>', '"__proto__"'],
+  ['<a><_field name="__proto__">{"b":1}</_field></a>', '"__proto__"'],
+])('%s is rejected, although every object inherits that name', (xml, why) => {
+  expect(() => fromXml(xml)).toThrow(why);
+});

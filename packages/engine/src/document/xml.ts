@@ -79,6 +79,7 @@ export function fromXml(xml: string): NewNode {
     const above = open.at(-1)?.node;
     if (element.tag === fieldTag) {
       if (above === undefined) throw wrong(`<${fieldTag}> must be inside of a node`);
+      if (element.node.name === '__proto__') throw wrong('a field cannot be named "__proto__"');
       above.fields[element.node.name] = parsed(element.text, wrong);
       return;
     }
@@ -121,6 +122,7 @@ type Wrong = (why: string) => EngineError;
 function nodeOf(tag: string, attributes: string, wrong: Wrong): Open['node'] {
   const fields: Record<string, unknown> = {};
   for (const [, key = '', double, single] of attributes.matchAll(attributeForm)) {
+    if (key === '__proto__') throw wrong('a field cannot be named "__proto__"');
     if (Object.hasOwn(fields, key)) throw wrong(`<${tag}> has the attribute "${key}" twice`);
     fields[key] = unescaped(double ?? single ?? '', wrong);
   }
@@ -136,14 +138,14 @@ function parsed(text: string, wrong: Wrong): unknown {
   }
 }
 
-const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+const entities = new Map(Object.entries({ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }));
 
 function unescaped(text: string, wrong: Wrong): string {
   return text.replaceAll(/&([^;&\s]*);?/g, (whole, name: string) => {
     const code = /^#(?:x([\da-f]{1,6})|(\d{1,7}))$/i.exec(name);
     const point =
       code === null ? Number.NaN : Number.parseInt(code[1] ?? code[2] ?? '', code[1] === undefined ? 10 : 16);
-    const char = point <= 0x10ffff ? String.fromCodePoint(point) : entities[name];
+    const char = point <= 0x10ffff ? String.fromCodePoint(point) : entities.get(name);
     if (char === undefined || !whole.endsWith(';')) throw wrong(`unknown entity ${whole}`);
     return char;
   });

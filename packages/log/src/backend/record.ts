@@ -56,6 +56,8 @@ export function readRecord(from: Uint8Array): LogRecord {
     at = end;
   }
   if (count === 0 || at !== bytes.length) throw new LogError('corrupt', { detail: 'a record of another length' });
+  if (first > Number.MAX_SAFE_INTEGER - count)
+    throw new LogError('corrupt', { detail: `a record at position ${first}` });
   return { id: bytes.subarray(1, 1 + idBytes), first, last: first + count - 1, values };
 }
 

@@ -10,11 +10,13 @@ export function joined(messages: readonly Uint8Array[]): Buffer {
   return object;
 }
 
+/** @throws RangeError if the object is cut off */
 export function split(object: Uint8Array): Buffer[] {
   const all = Buffer.from(object.buffer, object.byteOffset, object.byteLength);
   const messages: Buffer[] = [];
   for (let at = 0; at < all.length;) {
     const end = at + 4 + all.readUInt32LE(at);
+    if (end > all.length) throw new RangeError(`A message would end at byte ${end} of ${all.length}.`);
     messages.push(all.subarray(at + 4, end));
     at = end;
   }

@@ -77,11 +77,13 @@ export function packPage(first: number, values: readonly Uint8Array[]): Uint8Arr
   return page;
 }
 
+/** @throws RangeError if the page is cut off */
 export function readPage(from: Uint8Array): { readonly first: number; readonly values: readonly Uint8Array[] } {
   const page = Buffer.from(from.buffer, from.byteOffset, from.length);
   const values: Uint8Array[] = [];
   for (let at = 6; at < page.length;) {
     const end = at + 4 + page.readUInt32BE(at);
+    if (end > page.length) throw new RangeError(`An entry would end at byte ${end} of ${page.length}.`);
     values.push(page.subarray(at + 4, end));
     at = end;
   }
