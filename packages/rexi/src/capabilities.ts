@@ -5,7 +5,16 @@ import { version } from './version.ts';
  * PROTOCOL.md, section 2.3.
  */
 export const capabilities: Readonly<
-  Record<'time-to-drain' | 'nested-requests' | 'early-acks' | 'node-age' | 'interleaving' | 'late-arguments', string>
+  Record<
+    | 'time-to-drain'
+    | 'nested-requests'
+    | 'early-acks'
+    | 'node-age'
+    | 'interleaving'
+    | 'late-arguments'
+    | 'escaped-keys',
+    string
+  >
 > = {
   'time-to-drain': 'Understands how long jobs may run on a draining node: `left` in `go-away`, and `drain-time`.',
   'nested-requests': 'Runs requests of the jobs that it has cast (`ask`), as their children.',
@@ -13,6 +22,8 @@ export const capabilities: Readonly<
   'node-age': 'Reads for how long a node has been running when it accepts a session: `age` in `session-accepted`.',
   interleaving: 'Reads body messages that are under way in turns, and acks a frame at once if asked to (section 3).',
   'late-arguments': 'Takes large arguments behind their cast (`cast-args`), so that later casts can overtake them.',
+  'escaped-keys':
+    'Reads values with the header `13`: keys that begin with U+FEFF, and `__proto__` in a Map (section 5).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -108,8 +108,8 @@ function where({ job, node, shard, ref }: ErrorContext): string {
 export class ProtocolError extends ClusterError {
   override readonly name: string = 'ProtocolError';
   readonly closeCode: number;
-  constructor(closeCode: number, message: string) {
-    super('protocol_error', message);
+  constructor(closeCode: number, message: string, context: ErrorContext = {}) {
+    super('protocol_error', message, context);
     this.closeCode = closeCode;
   }
 }

@@ -135,6 +135,7 @@ export {
   ValueCodec,
   valueLimits,
   writeAscii,
+  hasEscapedKeys,
 } from './value/index.ts';
 export type { RefHook, Snapshot, ValueCodecOptions, ValueLimits } from './value/index.ts';
 

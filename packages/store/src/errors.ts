@@ -95,8 +95,13 @@ export function isStoreErrorCode(code: string): code is StoreErrorCode {
   return Object.hasOwn(storeCodes, code);
 }
 
+/** The `detail` of `corrupt` where Muster itself is the cause, and not the storage. */
+export const lostNames = 'an earlier build of Muster wrote them without the names of some fields';
+
 function sentence(code: StoreErrorCode, { key, store, detail }: StoreErrorContext): string {
-  const { says, todo } = storeCodes[code];
+  const { says } = storeCodes[code];
+  const todo =
+    detail === lostNames ? 'Upgrade every process that writes, and create the object again.' : storeCodes[code].todo;
   const where = [key && `key ${printable(key)}`, store && `store ${printable(store)}`].filter(Boolean).join(', ');
   return `${upper(says)}${detail ? `: ${detail}` : ''}. ${todo}${where && ` (${where})`}`;
 }

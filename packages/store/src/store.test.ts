@@ -376,3 +376,32 @@ describe('a lazy reference in a value that is stored', () => {
     await store.close();
   });
 });
+
+describe('A store with its own codec', () => {
+  const open = (): Store => new Store({ name: 'own-codec', connector: new MemoryConnector() });
+
+  it('names the cause, and not the disk, if an earlier build wrote an object without the names of its fields', async () => {
+    await using store = open();
+    const { key } = await store.put(Buffer.from('stands in'));
+    const damaged = Buffer.from(
+      'c14d530101000000104092d4724091a76669656c643632a36e6577d4724191a773617665644279a3416e6e',
+      'hex',
+    );
+    store.connector.get = () => Promise.resolve(damaged);
+    store.forget(key);
+    const error = (await store.get(key).catch((thrown: unknown) => thrown)) as Error;
+    expect(error).toMatchObject({
+      code: 'corrupt',
+      message: expect.stringMatching(/earlier build.*create the object again/),
+    });
+    expect(error.message).not.toContain('disk');
+  });
+
+  it('keeps keys with a byte order mark and "__proto__" in a Map, in a form that earlier builds report as newer', async () => {
+    await using store = open();
+    const value = { '\ufeffid': new Map([['__proto__', 1]]) };
+    const { key } = await store.put(value);
+    expect(await store.get(key)).toEqual(value);
+    expect(Buffer.from((await store.connector.get(store.innerKey(key)))!).toString('hex', 0, 5)).toBe('c14d530108');
+  });
+});

@@ -3,7 +3,7 @@ import { ClusterError, formatsWritten, systemClock, type Clock, type RefHook } f
 import type { Answer } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
 import type { ByteStore, CallOptions, Connector, PutOptions } from './connector.ts';
-import { StoreError } from './errors.ts';
+import { lostNames, StoreError } from './errors.ts';
 import { freezeDeep } from './frozen.ts';
 import { giveAway } from './given-away.ts';
 import { UnresolvedRefs } from './lazy/unresolved.ts';
@@ -323,6 +323,8 @@ export class Store implements Resolver {
   #corrupt(key: string, cause: unknown): never {
     if (cause instanceof NewerFormat)
       throw new StoreError('newer_format', { key, store: this.name, detail: cause.message, cause });
+    if (cause instanceof ClusterError && cause.detail === 'field names')
+      throw new StoreError('corrupt', { key, store: this.name, detail: lostNames, cause });
     const detail = `they do not decode${cause instanceof TypeError ? `: ${cause.message}` : ''}`;
     throw new StoreError('corrupt', { key, store: this.name, detail, cause });
   }

@@ -1,5 +1,5 @@
-import type { Capability, Cast, CastTrace, ClusterError, Exit, Last, Message, Reply, Rows } from '@muster/rexi';
-import { CloseCode, ProtocolError, SerialMap } from '@muster/rexi';
+import type { Capability, Cast, CastTrace, ClusterError, Exit, Last, Message, Peer, Reply, Rows } from '@muster/rexi';
+import { CloseCode, hasEscapedKeys, ProtocolError, SerialMap, tooOld } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -185,4 +185,15 @@ export class Casts {
     this.#handlers.delete(message.counter);
     this.#notifyWatchers(message.counter);
   }
+}
+
+/** @throws ClusterError `version_mismatch` if the node could not read the arguments or the value of a part */
+export function checkKeys(
+  peer: Peer | undefined,
+  args: Uint8Array,
+  parts: readonly { readonly shard: Uint8Array }[],
+): void {
+  if (peer === undefined || peer.supports('escaped-keys')) return;
+  if (hasEscapedKeys(args) || parts.some(({ shard }) => hasEscapedKeys(shard)))
+    throw tooOld(peer, 'cannot read keys that start with a byte order mark, or "__proto__" in a Map');
 }

@@ -12,7 +12,7 @@ import type {
 import { Channel, CloseCode, ClusterError, formatRef, lateAttempts, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { CastHandler, CastSpec } from './casts.ts';
-import { argsFollow, castMessage, Casts } from './casts.ts';
+import { argsFollow, castMessage, Casts, checkKeys } from './casts.ts';
 import { Dialler } from './dialler.ts';
 import { Doubt } from './doubt.ts';
 import { Kills } from './kills.ts';
@@ -202,11 +202,11 @@ export class ClusterNode {
    */
   cast(spec: CastSpec, parts: readonly { readonly shard: Uint8Array; readonly handler: CastHandler }[]): number[] {
     const { clock, constants, guardian } = this.#options;
+    checkKeys(this.#channel?.peer, spec.args, parts);
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));
     const counters = counted.map(({ counter }) => counter);
-    const { args } = spec;
     const follow = argsFollow(spec, this, constants.message);
     const message = castMessage(spec, counted, spec.deadline === Infinity ? 0 : clock.now(), follow);
     const atHandOver = (): Message => {
@@ -215,7 +215,7 @@ export class ClusterNode {
       const later = castMessage(spec, counted, clock.now(), follow);
       return later.timeLeft === message.timeLeft ? message : later;
     };
-    if (follow) this.#channel?.send(message, atHandOver, () => this.#sendArgs(counters, args), args.length);
+    if (follow) this.#channel?.send(message, atHandOver, () => this.#sendArgs(counters, spec.args), spec.args.length);
     else this.#channel?.send(message, atHandOver);
     parts.forEach(({ handler }, i) => this.#casts.add(counters[i] ?? 0, handler));
     // The node is waiting for work. But large arguments would take the link before the other casts of this turn.

@@ -1,4 +1,4 @@
-import { BIG_BYTES, HEAVY, escapeKey, mapWeight, MARK } from './wire.ts';
+import { BIG_BYTES, HEAVY, escapeKey, mapWeight, MARK, needsEscape } from './wire.ts';
 import { Realms } from './realms.ts';
 import { MapKey } from './refusal.ts';
 import type { Step } from './refusal.ts';
@@ -6,6 +6,7 @@ import type { Step } from './refusal.ts';
 /** What a form needs of the walk that has reached its value. `Walk` documents the methods. */
 interface FormWalk {
   special: boolean;
+  escapes: boolean;
   plain(value: unknown): boolean;
   convert(value: unknown, step: Step, depth: number): unknown;
   weigh(items: number, bytes: number, depth: number): void;
@@ -54,11 +55,15 @@ function mapForm(walk: FormWalk, value: Map<unknown, unknown>, depth: number): M
   const entries: [unknown, unknown][] = [];
   // Ignores a `forEach` of the object itself.
   Map.prototype.forEach.call(value, (item, key) => void entries.push([key, item]));
-  walk.weigh(mapWeight(entries.length), 0, depth);
-  const first = entries[0]?.[0];
-  const escaped = typeof first === 'string' && first.startsWith(MARK);
-  if (escaped) walk.special = true;
   const tree = new Map<unknown, unknown>();
+  if (entries.some(([key]) => needsEscape(key))) {
+    walk.escapes = true;
+    tree.set(MARK, 'map');
+  }
+  walk.weigh(mapWeight(tree.size + entries.length), 0, depth);
+  const first = entries[0]?.[0];
+  const escaped = tree.size > 0 || (typeof first === 'string' && first.startsWith(MARK));
+  if (escaped) walk.special = true;
   for (const [key, item] of entries) {
     walk.mapKey(key, depth);
     tree.set(escaped ? escapeKey(key) : key, walk.plain(item) ? item : walk.convert(item, new MapKey(key), depth));

@@ -3,7 +3,7 @@ import { ProtocolError } from '../errors.ts';
 import { extWeight, keyText } from './guard-ext.ts';
 import type { ValueLimits } from './limits.ts';
 import { valueLimits } from './limits.ts';
-import { Ext, HEADER, HEAVY, MARKED, MAX_FIELDS, MAX_RECORDS, mapWeight } from './wire.ts';
+import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS, isHeader, mapWeight } from './wire.ts';
 
 /** For each first byte, the number of following bytes that need no check. `LOOK`: the value must be checked. */
 const LOOK = 0xff;
@@ -22,7 +22,7 @@ const SET = 2;
  */
 export function guard(bytes: Uint8Array, limits: ValueLimits, rows?: number): number {
   if (bytes.length > limits.bytes) refuse(`more than ${limits.bytes} bytes`);
-  if ((bytes[0]! & ~MARKED) !== HEADER) refuse('an unknown header');
+  if (!isHeader(bytes[0])) refuse('an unknown header');
   if (scan.run(bytes, limits, rows) !== bytes.length) refuse('trailing bytes');
   return scan.binaryBytes;
 }
@@ -128,7 +128,7 @@ class Scan {
   }
 
   #repeatRecord(keys: number): void {
-    if (keys < 0) refuse('a record that is not defined');
+    if (keys < 0) refuseUndefined();
     this.#enter(keys, LIST);
   }
 
@@ -249,6 +249,13 @@ function plainBytes(token: number): number | undefined {
   if (token >= 0xcc && token <= 0xcf) return 1 << (token - 0xcc); // unsigned integers
   if (token >= 0xd0 && token <= 0xd3) return 1 << (token - 0xd0); // integers
   return undefined;
+}
+
+/** Stores and actors tell this case by its `detail`, and say what to do there. */
+function refuseUndefined(): never {
+  const why = 'An earlier build of Muster wrote some objects without the names of their fields';
+  const text = `The value was rejected: a record that is not defined. ${why}; upgrade the process that wrote it.`;
+  throw new ProtocolError(CloseCode.badValue, text, { detail: 'field names' });
 }
 
 function refuse(what: string): never {

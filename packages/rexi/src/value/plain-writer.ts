@@ -1,7 +1,7 @@
 import type { ValueLimits } from './limits.ts';
 import { ScalarWriter } from './scalar-writer.ts';
-import { RESERVED } from './shape.ts';
-import { unfitKey } from './text.ts';
+import { fitsRecord } from './shape.ts';
+import { unfitField } from './text.ts';
 import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS } from './wire.ts';
 
 /** The size of an empty binary, the smallest value with a weight. */
@@ -76,7 +76,11 @@ export abstract class PlainWriter extends ScalarWriter {
   #whole(value: unknown): boolean {
     const { at } = this;
     const records = this.#records;
-    if (this.#value(value, 0, this.#usual, 0)) return true;
+    try {
+      if (this.#value(value, 0, this.#usual, 0)) return true;
+    } catch {
+      // The codec says what a getter has thrown.
+    }
     this.at = at;
     // Their definitions were among the bytes that are taken back.
     while (this.#records > records) this.#defined[--this.#records]!.message = 0;
@@ -148,7 +152,7 @@ export abstract class PlainWriter extends ScalarWriter {
     const known = this.#layouts.find((layout) => isSame(layout.keys, keys));
     if (known !== undefined) return known;
     if (this.#layouts.length === MAX_RECORDS || keys.length > MAX_FIELDS) return undefined;
-    if (keys.some((key) => key === RESERVED || unfitKey(key, this.#limits.keyBytes) !== undefined)) return undefined;
+    if (keys.some((key) => !fitsRecord(key) || unfitField(key, this.#limits.keyBytes) !== undefined)) return undefined;
     const layout = { keys, definition: definitionOf(keys), message: 0, id: 0, inner: [] };
     this.#layouts.push(layout);
     return layout;

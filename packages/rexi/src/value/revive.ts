@@ -2,7 +2,7 @@ import { CloseCode } from '../close-code.ts';
 import { ProtocolError } from '../errors.ts';
 import { rebuildError } from './error-form.ts';
 import type { RefHook } from './snapshot.ts';
-import { MARK } from './wire.ts';
+import { MARK, escapeKey } from './wire.ts';
 
 type Fields = Map<unknown, unknown>;
 
@@ -36,6 +36,8 @@ function unmark(kind: unknown, fields: Fields, refs: RefHook | undefined): unkno
   switch (kind) {
     case 'object':
       return Object.fromEntries(unescaped(fields, true) as Map<string, unknown>);
+    case 'map':
+      return unescaped(fields);
     case 'error':
       return rebuildError(fields) ?? malformed('an error with wrong fields');
     case 'ref':
@@ -49,14 +51,16 @@ function unmark(kind: unknown, fields: Fields, refs: RefHook | undefined): unkno
   }
 }
 
-function unescaped(map: Fields, onlyStrings = false): Fields {
-  return new Map(Array.from(map, ([key, value]) => [unescapeKey(key, onlyStrings), value]));
+function unescaped(map: Fields, ofObject = false): Fields {
+  return new Map(Array.from(map, ([key, value]) => [unescapeKey(key, ofObject), value]));
 }
 
-function unescapeKey(key: unknown, onlyStrings: boolean): unknown {
-  if (typeof key !== 'string') return onlyStrings ? malformed('an object with a key that is no string') : key;
+function unescapeKey(key: unknown, ofObject: boolean): unknown {
+  if (typeof key !== 'string') return ofObject ? malformed('an object with a key that is no string') : key;
   if (!key.startsWith(MARK)) return key;
-  return key.startsWith(MARK, 1) ? key.slice(1) : malformed('a key without its escape');
+  const plain = key.slice(1);
+  if (ofObject && plain === '__proto__') malformed('an object with the key "__proto__"');
+  return escapeKey(plain) === key ? plain : malformed('a key without its escape');
 }
 
 function only(fields: Fields, name: string): unknown {

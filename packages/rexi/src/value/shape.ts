@@ -1,4 +1,4 @@
-import { MAX_FIELDS } from './wire.ts';
+import { MAX_FIELDS, needsEscape } from './wire.ts';
 
 /**
  * Maximum number of remembered shapes. Objects with more shapes are used as dictionaries, which gain nothing from this.
@@ -6,7 +6,12 @@ import { MAX_FIELDS } from './wire.ts';
 const MOST_NODES = 4_096;
 
 /** The encoder uses this name for its own list, and would confuse it with a user's key. */
-export const RESERVED = '__keys__';
+const RESERVED = '__keys__';
+
+/** Whether a record can have this key. */
+export function fitsRecord(key: string): boolean {
+  return key !== RESERVED && !needsEscape(key);
+}
 
 /**
  * A list of keys, stored as a node in a trie of all lists. For similar rows, finding the shape takes one comparison per
@@ -68,7 +73,7 @@ export class Shapes {
   grow(shape: Shape, key: string): Shape {
     if (shape.size >= MAX_FIELDS) return this.#wide;
     if (++this.#nodes > MOST_NODES) this.#forget();
-    const child = new Shape(shape.size + 1, shape.record && key !== RESERVED);
+    const child = new Shape(shape.size + 1, shape.record && fitsRecord(key));
     shape.add(key, child);
     return child;
   }

@@ -28,6 +28,8 @@ export interface Snapshot {
   readonly tree: unknown;
   /** Whether it contains marked maps. */
   readonly special: boolean;
+  /** Whether it contains escaped keys. */
+  readonly escapes: boolean;
   /** Whether it shares large binaries with the user's value. Then it must be packed before user code runs again. */
   readonly shares: boolean;
   /** Number of items, as the limit counts them. */

@@ -15,11 +15,13 @@ import { spill } from './spill.ts';
 import { ValueWriter } from './value-writer.ts';
 import { Walk } from './walk.ts';
 import type { RefHook, Snapshot, WalkContext } from './snapshot.ts';
-import { HEADER, MARKED, MAX_RECORDS } from './wire.ts';
+import { ESCAPED, HEADER, MARKED, MAX_RECORDS } from './wire.ts';
 
 export interface ValueCodecOptions {
   readonly limits?: Partial<ValueLimits>;
   readonly refs?: RefHook;
+  /** False: the receiver is an earlier build, so values with escaped keys are rejected (see wire.ts). */
+  readonly escapes?: boolean;
 }
 
 /** The encoder fills one buffer after the other, and each packed value keeps its whole buffer in memory. */
@@ -30,6 +32,7 @@ const LARGE = 65_536;
 interface Packable {
   readonly tree: unknown;
   special: boolean;
+  escapes: boolean;
   items: number;
   /** Number of record definitions, or any number above the limit. */
   records: number;
@@ -42,6 +45,7 @@ interface Packable {
 export class ValueCodec {
   readonly limits: ValueLimits;
   readonly #context: WalkContext;
+  readonly #escapes: boolean;
   readonly #small: SmallValues;
   readonly #writer: ValueWriter;
   readonly #packr = new Packr({
@@ -60,6 +64,7 @@ export class ValueCodec {
 
   constructor(options: ValueCodecOptions = {}) {
     this.limits = { ...valueLimits, ...options.limits };
+    this.#escapes = options.escapes ?? true;
     this.#small = new SmallValues(this.limits);
     this.#writer = new ValueWriter(this.limits);
     this.#context = { limits: this.limits, refs: options.refs, shapes: new Shapes() };
@@ -83,13 +88,16 @@ export class ValueCodec {
    * @throws ClusterError `not_serializable` with the path in its message and `detail`
    */
   snapshot(value: unknown, root = 'value'): Snapshot {
-    return new Walk(this.#context).run(value, root);
+    const snapshot = new Walk(this.#context).run(value, root);
+    if (!snapshot.escapes || this.#escapes) return snapshot;
+    const text = `${root} is not serializable: it has a key that starts with a byte order mark, or "__proto__" in a Map. Restart this node, whose agent is too old for that.`;
+    throw new ClusterError('not_serializable', text, { detail: root });
   }
 
   /** @throws ClusterError `not_serializable` if the packed form exceeds a limit */
   packSnapshot(snapshot: Snapshot): Buffer {
-    const { tree, special, items, shapes } = snapshot;
-    return this.#encode({ tree, special, items, records: shapes.length });
+    const { tree, special, escapes, items, shapes } = snapshot;
+    return this.#encode({ tree, special, escapes, items, records: shapes.length });
   }
 
   /**
@@ -135,12 +143,19 @@ export class ValueCodec {
   }
 
   #batch(snapshots: readonly Snapshot[]): Packable {
-    const rows: Packable = { tree: snapshots.map(({ tree }) => tree), special: false, items: 1, records: 0 };
+    const rows: Packable = {
+      tree: snapshots.map(({ tree }) => tree),
+      special: false,
+      escapes: false,
+      items: 1,
+      records: 0,
+    };
     const id = this.#context.shapes.begin();
     let last: readonly Shape[] | undefined;
-    for (const { items, special, shapes } of snapshots) {
+    for (const { items, special, escapes, shapes } of snapshots) {
       rows.items += items;
       rows.special ||= special;
+      rows.escapes ||= escapes;
       if (shapes !== last) rows.records += countNew(shapes, id);
       last = shapes;
     }
@@ -151,14 +166,14 @@ export class ValueCodec {
     const { tree, items, special } = packable.records > MAX_RECORDS ? this.#spill(packable) : packable;
     if (items > this.limits.items) refuse(`more than ${this.limits.items} items`);
     const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
-    bytes[0] = special ? HEADER | MARKED : HEADER;
+    bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0);
     if (bytes.length > LARGE) this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
     return bytes.length <= this.limits.bytes ? bytes : refuse(`more than ${this.limits.bytes} bytes`);
   }
 
-  #spill({ tree, items, records }: Packable): Packable {
+  #spill({ tree, escapes, items, records }: Packable): Packable {
     const spilled = spill(tree, this.#context.shapes);
-    return { tree: spilled.tree, items: items + spilled.items, special: true, records };
+    return { tree: spilled.tree, items: items + spilled.items, special: true, escapes, records };
   }
 
   #decode(bytes: Uint8Array): unknown {

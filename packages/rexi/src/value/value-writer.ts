@@ -29,8 +29,6 @@ export class ValueWriter extends PlainWriter {
     this.begin(start + 1);
     try {
       return this.write(value, start + this.#most) ? this.#packed(start) : this.#nothing(start);
-    } catch {
-      return this.#nothing(start); // The codec says what a getter has thrown.
     } finally {
       this.#isBusy = false;
     }

@@ -52,7 +52,6 @@ describe('what cannot travel is refused before it is packed', () => {
     ['a getter that throws', Object.defineProperty({}, 'g', { enumerable: true, get: throwing })],
     ['a Map with an object as a key', new Map([[{}, 1]])],
     ['a Map with a bigint of 65 bits as a key', new Map([[2n ** 64n, 1]])],
-    ['a Map with the key __proto__', new Map([['__proto__', 1]])],
     ['a Set with a bigint of 65 bits', new Set([2n ** 64n])],
     ['an own key __proto__', JSON.parse('{"__proto__": 1}')],
     ['a key that is no Unicode', { '\ud800': 1 }],

@@ -4,8 +4,8 @@ import { Refusal, explain, pathOf } from './refusal.ts';
 import type { Step } from './refusal.ts';
 import type { Shape } from './shape.ts';
 import type { Snapshot, WalkContext } from './snapshot.ts';
-import { survivesUtf8, unfitKey } from './text.ts';
-import { BIG_BYTES, HEAVY, MARK, MAX_RECORDS, escapeKey, mapWeight } from './wire.ts';
+import { survivesUtf8, unfitField, unfitKey } from './text.ts';
+import { BIG_BYTES, HEAVY, MARK, MAX_RECORDS, escapeKey, mapWeight, needsEscape } from './wire.ts';
 import type { Kind } from './wire.ts';
 
 const NONE: never[] = [];
@@ -22,6 +22,7 @@ const NO_TRAIL: Trail = { steps: [], above: [] };
 export class Walk implements Snapshot {
   tree: unknown = undefined;
   special = false;
+  escapes = false;
   shares = false;
   items = 1;
   bytes = 1;
@@ -164,10 +165,20 @@ export class Walk implements Snapshot {
       if (!this.plain(item)) this.#field(tree, key, depth);
       size++;
     }
-    if (!shape.record) return this.marked('object', escaped(tree), depth);
+    if (!shape.record) return this.#markedObject(tree, depth);
     this.weigh(size, 0, depth);
     this.#meet(shape);
     return tree;
+  }
+
+  #markedObject(tree: Record<string, unknown>, depth: number): unknown {
+    const keys = Object.keys(tree);
+    if (keys.some(needsEscape)) this.escapes = true;
+    return this.marked(
+      'object',
+      keys.map((key) => [escapeKey(key), tree[key]]),
+      depth,
+    );
   }
 
   #field(tree: Record<string, unknown>, key: string, depth: number): void {
@@ -178,7 +189,7 @@ export class Walk implements Snapshot {
   #step(shape: Shape, key: string, depth: number): Shape {
     const known = shape.follow(key);
     if (known) return known;
-    const problem = unfitKey(key, this.#context.limits.keyBytes);
+    const problem = unfitField(key, this.#context.limits.keyBytes);
     if (problem !== undefined) this.refuse(problem, undefined, depth);
     return this.#context.shapes.grow(shape, key);
   }
@@ -228,7 +239,7 @@ export class Walk implements Snapshot {
   #own(error: object, depth: number): unknown[] {
     const own: unknown[] = [];
     for (const [name, value] of ownFields(error)) {
-      const { items, bytes, refs } = this;
+      const { items, bytes, escapes, refs } = this;
       const count = refs.length;
       const isOutermost = !this.#isInOwn;
       this.#isInOwn = true;
@@ -240,7 +251,7 @@ export class Walk implements Snapshot {
         // Within a nested error, the whole outer field is left out. Trying each field at every depth would take too
         // long.
         if (!isOutermost) throw refusal;
-        Object.assign(this, { items, bytes, refs: count === 0 ? NONE : refs.slice(0, count) });
+        Object.assign(this, { items, bytes, escapes, refs: count === 0 ? NONE : refs.slice(0, count) });
       } finally {
         if (isOutermost) this.#isInOwn = false;
       }
@@ -260,10 +271,6 @@ export class Walk implements Snapshot {
     this.bytes += key.length;
     return this.marked('ref', [['key', key]], depth);
   }
-}
-
-function* escaped(tree: Record<string, unknown>): Generator<[string, unknown]> {
-  for (const key of Object.keys(tree)) yield [escapeKey(key), tree[key]];
 }
 
 function describe(value: object): string {

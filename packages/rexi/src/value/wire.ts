@@ -2,7 +2,7 @@
  * The packed form of a value, for whoever speaks it from another language.
  *
  *     packed  = header msgpack-value                nothing may follow
- *     header  = 0x10 | 0x11                         version 1; lowest bit: marked maps may be inside
+ *     header  = 0x10 | 0x11 | 0x13                  version 1; 0x11: marked maps may be inside; 0x13: and escaped keys
  *
  * msgpack, with these meanings:
  *
@@ -19,28 +19,44 @@
  *     ext 0x74 code bytes       a typed array (see `elementBytes`), little-endian; code 16: an ArrayBuffer
  *     ext 0xff                  msgpack's timestamp; one byte ff: an invalid date
  *
- * Strings are UTF-8. No key is `__proto__`. All other extensions and 0xc1 are refused.
+ * Strings are UTF-8. No key is `__proto__` or starts with U+FEFF. All other extensions and 0xc1 are refused.
  *
  * A map whose first key is the string U+0000 is marked; the value of that key says what it stands for:
  *
  *     'object'  a plain object: the other entries. For one that no record can carry
+ *     'map'     a Map: the other entries. For one with an escaped key
  *     'error'   class, name, message, and where known stack, code, cause, errors. The last of `errors` may be a list that begins with
  *               'muster.own': names and values in turn of all other fields that the error has (see error-form.ts)
  *     'ref'     key: a string that the hook turns back into its object
  *     'utf16'   bytes: a string as UTF-16, little-endian, because UTF-8 or its decoders would change it
  *     '-0'      negative zero
  *
- * So that nothing else begins like that: in a Map whose first key starts with U+0000, and in a marked object, one more
- * U+0000 is put in front of each string key that starts with it.
+ * So that nothing else begins like that: in a Map whose first key starts with U+0000, and in a marked object or Map, one
+ * more U+0000 is put in front of each string key that starts with it.
+ *
+ * Escaped keys: decoders drop a leading U+FEFF, and treat `__proto__` specially. So U+0000 is also put in front of a key
+ * that starts with U+FEFF, and of the key `__proto__` of a Map. An object never has that key. Only a value with such a key
+ * has the header 0x13. Builds without the capability `escaped-keys` reject that header, and may end the session for it. So
+ * the sender looks at the header, and fails that one job instead (PROTOCOL.md, section 5).
  */
 export const HEADER = 0x10;
 export const MARKED = 0x01;
+export const ESCAPED = 0x02;
+
+export function isHeader(byte: number | undefined): boolean {
+  return byte === HEADER || byte === (HEADER | MARKED) || byte === (HEADER | MARKED | ESCAPED);
+}
+
+/** Whether a packed value or batch may only go to peers with the capability `escaped-keys`. */
+export function hasEscapedKeys(packed: Uint8Array): boolean {
+  return packed[0] === (HEADER | MARKED | ESCAPED);
+}
 
 /** The first key of a marked map. */
 export const MARK = '\0';
 
 /** The value that a marked map represents. */
-export type Kind = 'object' | 'error' | 'ref' | 'utf16' | '-0';
+export type Kind = 'object' | 'map' | 'error' | 'ref' | 'utf16' | '-0';
 
 /** Maximum number of records in a message, and of keys in a record. A decoder may compile code for each. */
 export const MAX_RECORDS = 64;
@@ -73,7 +89,12 @@ export const elementBytes: ReadonlyMap<number, number> = new Map([
   [16, 1], // ArrayBuffer
 ]);
 
-/** Escapes a key that starts like the mark. */
+/** Whether a decoder would change or reject this key. */
+export function needsEscape(key: unknown): boolean {
+  return typeof key === 'string' && (key.charCodeAt(0) === 0xfeff || key === '__proto__');
+}
+
+/** Escapes such a key, and one that starts like the mark. */
 export function escapeKey<Key>(key: Key | string): Key | string {
-  return typeof key === 'string' && key.startsWith(MARK) ? MARK + key : key;
+  return typeof key === 'string' && (key.startsWith(MARK) || needsEscape(key)) ? MARK + key : key;
 }

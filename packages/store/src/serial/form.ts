@@ -27,6 +27,8 @@ export const Tag = {
   custom: 6,
   /** argument: algorithm; u64 length of the object behind it, little-endian, and that object, compressed. */
   compressed: 7,
+  /** A packed value with escaped keys. Under its own tag, earlier builds report a newer format instead of damage. */
+  escaped: 8,
 } as const;
 
 const version = 1;

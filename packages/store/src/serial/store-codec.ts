@@ -1,4 +1,4 @@
-import { ClusterError, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
+import { ClusterError, hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
 import { arrayFrom, arrayOf } from './arrays.ts';
 import { decodeColumns, encodeColumns } from './columns.ts';
 import { aligned, argumentOf, asBuffer, headerBytes, isRaw, NewerFormat, Tag, tagOf, withHeader } from './form.ts';
@@ -44,7 +44,8 @@ export function storeCodec(refs: RefHook, limits: Partial<ValueLimits> = objectL
       const tag = tagOf(bytes);
       // Packed values and text are decoded into new memory. Others use the memory of the bytes, so they need a copy
       // unless sharing is allowed.
-      const own = shared || tag === Tag.value || tag === Tag.text ? bytes : new Uint8Array(bytes);
+      const own =
+        shared || tag === Tag.value || tag === Tag.escaped || tag === Tag.text ? bytes : new Uint8Array(bytes);
       return tag === 0 ? asBuffer(own) : decode(own, tag, values);
     },
   };
@@ -76,7 +77,8 @@ function encodeArray(code: number, bytes: Uint8Array): Uint8Array {
 }
 
 function encodeValue(value: unknown, values: ValueCodec): Uint8Array {
-  return joined(Tag.value, 0, values.pack(value));
+  const packed = values.pack(value);
+  return joined(hasEscapedKeys(packed) ? Tag.escaped : Tag.value, 0, packed);
 }
 
 function encodeCustom(value: unknown): Uint8Array | undefined {
@@ -102,6 +104,7 @@ function decode(object: Uint8Array, tag: number, values: ValueCodec): unknown {
   const body = object.subarray(headerBytes);
   switch (tag) {
     case Tag.value:
+    case Tag.escaped:
       return values.unpack(body);
     case Tag.bytes:
       return asBuffer(body);

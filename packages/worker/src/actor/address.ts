@@ -8,10 +8,11 @@ export interface ActorAddress {
 /** Maximum length of a key in bytes. */
 export const longestActorKey = 512;
 
-/** Maximum size of a packed address in bytes. */
-const maxBytes = 1_024;
+/** Maximum size of a packed address in bytes. The longest key takes 1,024 as UTF-16. */
+const maxBytes = 2_048;
 
-const codec = new ValueCodec({ limits: { ...valueLimits, items: 16 } });
+/** A key that UTF-8 would change travels as a marked map, which weighs 18 items. */
+const codec = new ValueCodec({ limits: { ...valueLimits, items: 32 } });
 
 /** @throws ClusterError `bad_options` if the cast contains no actor. */
 export function readAddress(part: Uint8Array, job: string): ActorAddress {

@@ -48,7 +48,8 @@ export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | u
 
 /** Maximum size of the arguments in bytes. */
 const maxBytes = 8_192;
-const codec = new ValueCodec({ limits: { ...valueLimits, items: 16 } });
+/** Each of the four texts weighs 18 items more if UTF-8 would change it. */
+const codec = new ValueCodec({ limits: { ...valueLimits, items: 96 } });
 
 /** Reads the arguments of `link` and `exit`. Invalid fields count as empty. */
 export function readExit(args: Uint8Array): ActorExit {

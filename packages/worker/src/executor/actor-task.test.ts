@@ -91,6 +91,54 @@ class Bench {
   }
 }
 
+describe('State that an earlier build wrote without the names of its fields', () => {
+  /** `{ changes: [{ field62: 'new' }, { savedBy: 'Ann' }] }` */
+  const damaged = Buffer.from('104092d4724091a76669656c643632a36e6577d4724191a773617665644279a3416e6e', 'hex');
+  const counter = actor({
+    durable: true,
+    init: () => ({ count: 0 }),
+    apply: (state, by: number) => void (state.count += by),
+    snapshot: (state) => state,
+    restore: (_key, state) => state,
+    handlers: { count: (state) => state.count },
+  });
+  const events = packEntry(entryKinds.events, codec.pack([2, 3]));
+  const snapshot = [
+    packEntry(entryKinds.snapshotBegin),
+    packEntry(entryKinds.snapshotPiece, damaged),
+    packEntry(entryKinds.snapshotEnd),
+  ];
+  const failureOf = ({ said }: Bench): unknown => said.find((word) => word.type === 'failed')?.message;
+
+  async function replayed(first: number, entries: readonly Uint8Array[]): Promise<Bench> {
+    const bench = new Bench(counter);
+    await bench.tell('a', life, { key: 'k' });
+    for (const payload of [packPage(first, entries), nothing]) await bench.answer(payload);
+    return bench;
+  }
+
+  it('is named as the cause if an actor cannot start from its snapshot', async () => {
+    const options = { init: () => 0, snapshot: () => 0, restore: () => 0, handlers: { count: () => 0 } };
+    const bench = new Bench(actor(options));
+    await bench.tell('a', life, { key: 'k', snapshot: damaged });
+    expect(failureOf(bench)).toMatch(/earlier build .* names of some fields\. Remove the snapshot/);
+  });
+
+  it('does not stop a durable actor whose log still has all events', async () => {
+    const bench = await replayed(1, [packEntry(entryKinds.life), events, ...snapshot, events]);
+    await bench.tell('a.count', 2);
+    expect(bench.of(2)).toContain('reply 10');
+  });
+
+  it('is named as the cause if the log begins with such a snapshot, or has such events', async () => {
+    expect(failureOf(await replayed(3, snapshot))).toMatch(
+      /snapshot in the log .* earlier build .* events before it were removed/,
+    );
+    const entries = [packEntry(entryKinds.life), packEntry(entryKinds.events, damaged)];
+    expect(failureOf(await replayed(1, entries))).toMatch(/events in the log .* earlier build .* another key/);
+  });
+});
+
 let release = (): void => undefined;
 
 /** Records its events in order. */

@@ -4,6 +4,7 @@ import type { ActorContext, ActorEnd, ActorOptions } from '../actor/actor.ts';
 import { overdue, trapOf } from '../actor/orders.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { DurableState } from './durable-state.ts';
+import { unpackState } from './unpack-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
 import { packLine } from '../wire/notice.ts';
@@ -72,7 +73,7 @@ export class ActorTask extends RunningTask {
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
-    return restore(key, this.host.plainCodec.unpack(snapshot) as never, ctx);
+    return restore(key, unpackState(this.host.plainCodec, snapshot, 'snapshot') as never, ctx);
   }
 
   /** Outside its messages, an actor has no owner for objects. */

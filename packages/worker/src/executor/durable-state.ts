@@ -3,6 +3,7 @@ import type { ActorContext, ActorOptions } from '../actor/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
 import type { HostedActor, HostedTask } from './host.ts';
 import { Replay } from './replay.ts';
+import { unpackState } from './unpack-state.ts';
 
 const empty = new Uint8Array(0);
 
@@ -41,7 +42,7 @@ export class DurableState {
             'bad_options',
             'The log of the actor starts with a snapshot, so its kind needs the option "restore".',
           );
-        return restore(key, host.snapshotCodec.unpack(snapshot) as never, ctx);
+        return restore(key, unpackState(host.snapshotCodec, snapshot, 'snapshot in the log') as never, ctx);
       },
       apply: (state, events) => {
         this.#recorded += 1;
@@ -123,7 +124,11 @@ export class DurableState {
 
   #apply(state: unknown, packed: Uint8Array): void {
     const { apply } = this.#options;
-    const events = this.#actor.host.snapshotCodec.unpack(packed) as readonly unknown[];
+    const events = unpackState(
+      this.#actor.host.snapshotCodec,
+      packed,
+      'list of events in the log',
+    ) as readonly unknown[];
     for (const event of events) apply?.(state, event as never);
   }
 }

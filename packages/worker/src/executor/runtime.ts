@@ -39,6 +39,8 @@ export interface RuntimeOptions {
   readonly quiet: LeftoverChecker;
   /** Only for jobs with lazy arguments that have their own executor. */
   readonly lazyValues?: LazyValues | undefined;
+  /** False: the agent lacks the capability `escaped-keys`. */
+  readonly escapes?: boolean;
   send(message: FromExecutor): void;
   /** Sends pending messages now. Default: they are sent automatically. */
   flush?(): void;
@@ -108,6 +110,7 @@ export class Runtime implements Host, Tenants {
     jobs,
     quiet,
     lazyValues,
+    escapes = true,
     send,
     flush = () => undefined,
     congested,
@@ -136,7 +139,7 @@ export class Runtime implements Host, Tenants {
       connector,
       clock,
       codec: (refs) => {
-        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take) });
+        this.codec = new ValueCodec({ refs: holdingHook(refs, this.#heldObjects.take), escapes });
         this.plainCodec = new ValueCodec({ refs });
         this.snapshotCodec = new ValueCodec({ refs, limits: unlimited });
         return storeCodec(refs, objectLimits);

@@ -135,6 +135,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       jobs: table,
       quiet: leftovers,
       lazyValues: lazies,
+      escapes: codecs.understands('escaped-keys'),
       send,
       flush: () => outbox.flush(),
       congested,

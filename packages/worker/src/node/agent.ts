@@ -22,6 +22,7 @@ import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
+import { checkKeys } from './jobs/check-keys.ts';
 import type { Polling } from './jobs/polling.ts';
 import { Jobs, mostWaiting } from './jobs/jobs.ts';
 import type { Labels } from './labels.ts';
@@ -560,6 +561,7 @@ export class Agent {
   }
 
   #send(session: Session, message: Message, left?: () => void): void {
+    checkKeys(session, message);
     this.#channelOf(session)?.send(message, left && (() => (left(), message)));
   }
 

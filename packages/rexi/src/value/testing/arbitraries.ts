@@ -13,6 +13,7 @@ export const text: fc.Arbitrary<string> = fc.oneof(
 export const key: fc.Arbitrary<string> = fc.oneof(
   fc.constantFrom('a', 'b', 'id', 'constructor', 'prototype', 'toString', 'hasOwnProperty', 'toJSON', 'then', 'length'),
   fc.constantFrom('__keys__', '__proto_', 'dataView', 'buffer', '', '0', '7', '-1', '\0', '\0\0a', 'a b', 'ключ', '"'),
+  fc.constantFrom('\ufeff', '\ufeffid', '\0\ufeff', '\0__proto__', `\ufeff${'é'.repeat(60)}`),
   fc.string({ maxLength: 6 }).filter((name) => name !== '__proto__'),
 );
 
@@ -30,6 +31,7 @@ const scalar = fc.oneof(
 );
 const hashed = fc.oneof(
   key,
+  fc.constant('__proto__'),
   fc.integer(),
   fc.double(),
   fc.boolean(),

@@ -23,7 +23,7 @@ export function naiveParse(bytes: Uint8Array, limits: ValueLimits, rows?: number
 /** The value itself. */
 export function naiveDecode(bytes: Uint8Array, limits: ValueLimits): Decoded {
   const { value, sloppy } = naiveParse(bytes, limits);
-  return { value: bytes[0] === 0x11 ? unmark(value) : value, sloppy };
+  return { value: bytes[0] === 0x10 ? value : unmark(value), sloppy };
 }
 
 function must(fine: boolean): asserts fine {
@@ -50,7 +50,7 @@ class Parser {
   message(): unknown {
     must(this.bytes.length <= this.limits.bytes);
     const header = this.uint(1);
-    must(header === 0x10 || header === 0x11);
+    must(header === 0x10 || header === 0x11 || header === 0x13);
     const value = this.value(1);
     must(this.position === this.bytes.length);
     return value;
@@ -253,9 +253,10 @@ function unmarkMap(entries: [unknown, unknown][]): unknown {
   const kind = entries[0]![1];
   const fields = entries.slice(1).map(([key, value]): [unknown, unknown] => [key, unmark(value)]);
   if (kind === 'object') {
-    must(fields.every(([key]) => typeof key === 'string'));
+    must(fields.every(([key]) => typeof key === 'string' && key !== '\0__proto__'));
     return Object.fromEntries(fields.map(([key, value]) => [unescape(key), value]));
   }
+  if (kind === 'map') return new Map(fields.map(([key, value]) => [unescape(key), value]));
   if (kind === '-0') {
     must(fields.length === 0);
     return -0;
@@ -269,7 +270,7 @@ function unmarkMap(entries: [unknown, unknown][]): unknown {
 
 function unescape(key: unknown): unknown {
   if (typeof key !== 'string' || key[0] !== '\0') return key;
-  must(key[1] === '\0');
+  must(key[1] === '\0' || key[1] === '\ufeff' || key === '\0__proto__');
   return key.slice(1);
 }
 

@@ -33,7 +33,7 @@ export class Exits {
       this.#port.send(session, { ...exit, error });
     } catch (cause) {
       if (!(cause instanceof ClusterError)) throw cause;
-      this.#port.send(session, { ...exit, error: new Uint8Array() }); // The error that the job threw is too large for a message.
+      this.#port.send(session, { ...exit, error: new Uint8Array() }); // The error that the job threw is too large for a message, or too new for its reader.
     }
   }
 

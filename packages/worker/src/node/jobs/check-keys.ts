@@ -1,0 +1,34 @@
+import type { Message } from '@muster/rexi';
+import { ClusterError, hasEscapedKeys } from '@muster/rexi';
+import type { Session } from '../sessions.ts';
+
+/** Whether the coordinator would end the session for this value, and with it all of its other jobs. */
+export function isTooNew(session: Session, packed: Uint8Array): boolean {
+  return hasEscapedKeys(packed) && !session.supports('escaped-keys');
+}
+
+/** @throws ClusterError `not_serializable` if the message has such a value */
+export function checkKeys(session: Session, message: Message): void {
+  if (!hasTooNew(session, message)) return;
+  throw new ClusterError(
+    'not_serializable',
+    'The value has a key that starts with a byte order mark, or "__proto__" in a Map. The coordinator cannot read that; upgrade muster in the process that connects.',
+  );
+}
+
+function hasTooNew(session: Session, message: Message): boolean {
+  switch (message.type) {
+    case 'rows':
+      return isTooNew(session, message.batch);
+    case 'reply':
+    case 'last':
+    case 'progress':
+      return isTooNew(session, message.value);
+    case 'exit':
+      return isTooNew(session, message.error);
+    case 'ask':
+      return isTooNew(session, message.head) || isTooNew(session, message.body);
+    default:
+      return false;
+  }
+}

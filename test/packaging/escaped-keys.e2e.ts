@@ -1,0 +1,78 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Muster from 'muster';
+import { afterAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
+
+const row = { '\ufeffid': 1, seen: new Map([['__proto__', 2]]) };
+
+const source = `
+const row = { '\\ufeffid': 1, seen: new Map([['__proto__', 2]]) };
+export const echo = async (args) => args;
+export const value = async () => row;
+export async function* rows() { yield row; }
+export const progress = async (_, ctx) => { ctx.progress(row); await new Promise((go) => setTimeout(go, 300)); };
+export const logs = async (_, ctx) => { ctx.log('a line', row); return 'logged'; };
+export const fails = async () => { throw new Error('its message', { cause: row }); };
+export async function* counts() { for (let n = 0; ; n += 1) yield n; }
+`;
+
+const [release = ''] = released.slice(-1);
+const isMissing = lacksRelease(release);
+
+describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
+  const lab = new Lab();
+  afterAll(() => lab.close());
+  const jobs = join(lab.dir, 'jobs.mjs');
+  writeFileSync(jobs, source);
+
+  /** Runs `work` while another job of the same session is open. That job must be unharmed. */
+  async function besideAnotherJob(cluster: Muster.Cluster, work: () => Promise<void>): Promise<void> {
+    const other = cluster.stream('counts')[Symbol.asyncIterator]();
+    await other.next();
+    await work();
+    for (let n = 1; n < 20_000; n += 1) expect((await other.next()).value).toBe(n);
+    await other.return?.();
+    await cluster.close();
+  }
+
+  it('travel in arguments, values, rows and errors', async () => {
+    const cluster = await lab.cluster([(await lab.node('a', { jobs })).address]);
+    await besideAnotherJob(cluster, async () => {
+      expect(await cluster.call('echo', row)).toEqual(row);
+      expect(await cluster.stream('rows').toArray()).toEqual([row]);
+      await expect(cluster.call('fails')).rejects.toMatchObject({ cause: { cause: row } });
+    });
+  }, 60_000);
+
+  it.skipIf(isMissing)(
+    `fail only their own job for a coordinator of ${release}`,
+    async () => {
+      const { connect } = (await import(pathToFileURL((await releasedBuild(release)).muster).href)) as typeof Muster;
+      const cluster = await connect(lab.options([(await lab.node('b', { jobs })).address]));
+      await besideAnotherJob(cluster, async () => {
+        const refusal = { code: 'not_serializable', message: expect.stringContaining('upgrade muster') };
+        await expect(cluster.call('value')).rejects.toMatchObject(refusal);
+        await expect(cluster.call('progress')).rejects.toMatchObject(refusal);
+        await expect(cluster.stream('rows').toArray()).rejects.toMatchObject(refusal);
+        await expect(cluster.call('fails')).rejects.toThrow('its message');
+        expect(await cluster.call('logs')).toBe('logged');
+      });
+    },
+    180_000,
+  );
+
+  it.skipIf(isMissing)(
+    `fail only their own request for a node of ${release}`,
+    async () => {
+      const { worker: command } = await releasedBuild(release);
+      const cluster = await lab.cluster([(await lab.node('c', { jobs, command })).address]);
+      await besideAnotherJob(cluster, async () => {
+        await expect(cluster.call('echo', row)).rejects.toMatchObject({ code: 'version_mismatch' });
+      });
+    },
+    180_000,
+  );
+});
