@@ -4,6 +4,7 @@ export { readFrame } from '../channel/frame.ts';
 export { fairness } from '../channel/fair-queue.ts';
 export { resending } from '../channel/outbox.ts';
 export { linkSuite } from './link-suite.ts';
+export { Life } from './life.ts';
 export { seededEntropy } from './seeded-entropy.ts';
 export { Stoppable } from './stoppable.ts';
 export { virtualClock, type VirtualClock } from './virtual-clock.ts';

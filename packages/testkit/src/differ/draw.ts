@@ -37,12 +37,15 @@ const widths: Partial<Record<Spec[0], number>> = {
   list: 5,
   records: 40,
   object: 20,
+  shapes: 80,
   map: 16,
   set: 12,
   floats: 8,
 };
 
 function drawValue(random: Random, crowd: boolean): Spec {
+  // Processes live through many programs, and so meet far more shapes than their writers remember.
+  if (random.chance(0.2)) return ['custom', random.int(100_000)];
   if (random.chance(0.4)) return [random.pick(plainKinds), random.int(40)];
   const kind = random.pick(sizedKinds);
   const size = drawSize(random, crowd);

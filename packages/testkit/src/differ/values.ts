@@ -30,6 +30,12 @@ function nested(size: number): unknown {
   return inner;
 }
 
+/** Plain JSON with custom fields: each size has other keys, and the objects of one list differ. */
+function custom(size: number): unknown {
+  const changes = times(1 + (size % 3), (n) => (n === 1 ? { savedBy: wordAt(size) } : { [`field ${size + n}`]: n }));
+  return { id: size, changes, extra: { [`note ${size % 97}`]: wordAt(size) } };
+}
+
 /** An error like those of real services, with a code, a cause and its own fields. */
 function failure(size: number): Error {
   const classes = [Error, TypeError, RangeError];
@@ -62,6 +68,7 @@ const odd: readonly (() => unknown)[] = [
       [null, undefined],
       [true, new Set([1, '1'])],
     ]),
+  () => ({ '\ufeffid': 1, city: new Map([['__proto__', { '\ufeff': 'a mark' }]]) }),
   () => new AggregateError([new TypeError('first'), 'second'], 'several'),
   () => new Float32Array([1.5, -0, Number.NaN]),
   () => new BigInt64Array([-1n, 2n ** 62n]),
@@ -83,7 +90,7 @@ export type Kind =
       | 'list'
       | 'holes'
     )
-  | ('records' | 'object' | 'map' | 'set' | 'floats' | 'nested' | 'error' | 'odd')
+  | ('records' | 'object' | 'map' | 'set' | 'floats' | 'nested' | 'error' | 'odd' | 'custom' | 'shapes')
   | ('function' | 'symbol' | 'instance' | 'cycle');
 
 /** Creates a value of each kind from its size. */
@@ -106,6 +113,8 @@ const kinds: Readonly<Record<Kind, (size: number) => unknown>> = {
   set: (size: number) => new Set(times(size, (n) => (n % 2 === 0 ? n : `item ${n}`))),
   floats: (size: number) => Float64Array.from({ length: size }, (_, n) => n / 3),
   nested,
+  custom,
+  shapes: (size: number) => times(size, custom),
   error: failure,
   odd: (size: number) => odd[size % odd.length]?.(),
   function: () => ({ inner: [() => 1] }),
@@ -125,6 +134,7 @@ export const sizedKinds: readonly Kind[] = [
   'wide',
   'list',
   'records',
+  'shapes',
   'object',
   'map',
   'set',
