@@ -1,4 +1,4 @@
-// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak and differ on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ and fuzz on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -115,9 +115,10 @@ else if (task === 'chaos' || task === 'soak')
     },
   );
 else if (task === 'differ') await run('node', ['packages/testkit/dist/bin/muster-differ.js', ...args]);
+else if (task === 'fuzz') await run('node', ['test/fuzz/main.mjs', ...args]);
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak and differ.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ and fuzz.`,
   );
   process.exit(2);
 }

@@ -16,7 +16,7 @@ const headBytes = 16;
 /** A file grows by so many bytes at a time. A write that makes it longer takes twice as long, since the disk notes the size. */
 const growth = 256 * 1024;
 
-function packFrame({ number, log, record }: Frame): Buffer {
+export function packFrame({ number, log, record }: Frame): Buffer {
   const name = Buffer.from(log);
   const frame = Buffer.allocUnsafe(headBytes + name.length + record.length);
   frame.writeUInt32BE(frame.length, 0);
@@ -29,7 +29,7 @@ function packFrame({ number, log, record }: Frame): Buffer {
 }
 
 /** The frames from the beginning on. Behind them, there may be a frame that was not written to its end, and older ones. */
-function* unpackFrames(bytes: Buffer): Generator<Frame> {
+export function* unpackFrames(bytes: Buffer): Generator<Frame> {
   for (let at = 0, last = 0; at + headBytes <= bytes.length;) {
     const length = bytes.readUInt32BE(at);
     const frame = bytes.subarray(at, at + length);
