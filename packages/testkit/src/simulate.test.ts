@@ -142,22 +142,10 @@ describe('Planted bugs', () => {
   it.each(['acks-in-quarters-only', 'delayed-ack-never-leaves'])(
     'are caught, such as %s in streams with rows of many sizes',
     async (bug) => {
-      const undo = plantedBug(bug).plant();
       const rules = new Set<string>();
-      try {
-        for (let seed = 12; seed < 40 && !rules.has('awaitedRowsArrive'); seed += 1) {
-          const { violations } = await simulate({
-            seed,
-            scenario: 'streams',
-            constants: { windowRows: 4_096, windowBytes: 1_048_576 },
-            duration: 25_000,
-            faults: [],
-            rival: false,
-          });
-          for (const violation of violations) rules.add(violation.rule);
-        }
-      } finally {
-        undo();
+      for (let seed = 12; seed < 40 && !rules.has('awaitedRowsArrive'); seed += 1) {
+        const { violations } = await runSeed({ seed, mode: 'safety', duration: 60_000, planted: bug });
+        for (const violation of violations) rules.add(violation.rule);
       }
       expect([...rules]).toContain('awaitedRowsArrive');
     },

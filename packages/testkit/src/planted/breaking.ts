@@ -1,10 +1,13 @@
 import { Channel } from '@muster/rexi';
+import type { SimulateOptions } from '../simulate.ts';
 
 /** A bug that can be planted to test the checker. It breaks one rule until it is removed. */
 export interface Planted {
   readonly name: string;
   /** The rule that it breaks. */
   readonly breaks: string;
+  /** The runs in which it shows, if ordinary ones hardly ever meet it. */
+  readonly showsIn?: Omit<SimulateOptions, 'seed'>;
   /** Plants the bug in all existing and future instances. The returned function removes it. */
   readonly plant: () => () => void;
 }

@@ -7,6 +7,15 @@ import { swap } from './breaking.ts';
 const { acking, Intake, Part, Source, WindowBudget } = coordinator;
 const { Jobs } = worker;
 
+/** Streams with rows of many sizes, in windows that are larger than a batch. */
+const unevenRows: NonNullable<Planted['showsIn']> = {
+  scenario: 'streams',
+  constants: { windowRows: 4_096, windowBytes: 1_048_576 },
+  duration: 25_000,
+  faults: [],
+  rival: false,
+};
+
 /** Bugs in the delivery of rows, their windows and their acks. */
 export const bugsOfRows: readonly Planted[] = [
   {
@@ -71,11 +80,13 @@ export const bugsOfRows: readonly Planted[] = [
   {
     name: 'acks-in-quarters-only',
     breaks: 'When no more rows of a stream wait to be read, all of its rows that were read are acknowledged.',
+    showsIn: unevenRows,
     plant: () => swap(acking, 'isDue', (real) => (read, window) => real(read, window, false)),
   },
   {
     name: 'delayed-ack-never-leaves',
     breaks: 'The ack of a full batch waits only a moment for the next batch.',
+    showsIn: unevenRows,
     plant: () => swap(acking, 'delay', () => 3_600_000),
   },
 ];

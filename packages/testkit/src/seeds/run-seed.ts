@@ -36,10 +36,11 @@ export interface SeedReport {
 /** Runs a seed with these faults. Default: those of the seed. */
 export async function replay(order: SeedOrder, faults?: readonly Fault[]): Promise<SimulationResult> {
   const { seed, mode, duration, kinds, planted } = order;
-  const unplant = planted === undefined ? undefined : plantedBug(planted).plant();
+  const bug = planted === undefined ? undefined : plantedBug(planted);
+  const unplant = bug?.plant();
   try {
-    const drawn = kinds && { kinds };
-    return await simulate({ seed, mode, duration, ...((faults ?? drawn) && { faults: faults ?? drawn ?? [] }) });
+    const given = faults ?? (kinds && { kinds });
+    return await simulate({ seed, mode, duration, ...bug?.showsIn, ...(given && { faults: given }) });
   } finally {
     unplant?.();
   }
