@@ -20,6 +20,8 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
     if (isDoubted) return (await import(jobs)) as object;
     // Loaded only when needed.
     const { replay } = await import('./replay.ts');
+    // A job must share these with its executor, which has loaded only a part of them. The imprint may have those of another build.
+    await Promise.all([import('@muster/rexi'), import('@muster/rexi/reduction'), import('@muster/store')]);
     replay(imprint, dir);
     return (await import(imprint.entry)) as object;
   } catch (error) {
