@@ -64,6 +64,8 @@ const inUse = [
   'a request without an answer',
   'requests between unreferenced timers',
   'a download over a plain socket',
+  'answers to what a connection brings',
+  'a command without an answer',
   'queries between timers',
   'queries over a connection of ctx.local',
   'a daemon beside a program of ctx.local',
@@ -90,7 +92,11 @@ describe.concurrent('Work that goes on after its job', () => {
 
   it('ends although other jobs keep coming to that process', async () => {
     const { cluster } = await start();
-    for (const way of ['queries between timers', 'a download over a plain socket']) {
+    for (const way of [
+      'queries between timers',
+      'a download over a plain socket',
+      'answers to what a connection brings',
+    ]) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== pid);
     }
@@ -102,6 +108,26 @@ describe.concurrent('Work that goes on after its job', () => {
       const pid = await cluster.call('leavesShared', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
+  });
+
+  it('ends if a stream has started it after many rows', async () => {
+    const { cluster } = await start();
+    for (const way of ['a download', 'queries between timers', 'queries over a connection of ctx.local']) {
+      const pid = (await cluster.stream('leavesAfterRows', { way, ports }).toArray()).at(-1);
+      await until(`the process with ${way} has ended`, () => hasEnded(pid));
+    }
+  });
+
+  it('does not move an actor whose snapshot fails', async () => {
+    const { cluster } = await start();
+    const actors = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
+    const add = (at: number) => actors[at]!.call('add') as Promise<{ count: number; pid: number }>;
+    const [{ pid }] = await Promise.all([add(0), add(1)]);
+    await actors[0]!.call('breakSnapshot');
+    await actors[2]!.call('startInterval');
+    await expect(actors[2]!.call('crash')).rejects.toMatchObject({ code: 'job_failed' });
+    await until('the other actor has moved', async () => (await add(1)).pid !== pid);
+    expect(await add(0)).toEqual({ count: 2, pid });
   });
 
   it.each([
@@ -143,6 +169,7 @@ describe.concurrent('A process is used again', () => {
     'fetch over connections that stay open',
     'abort a download',
     'send a report after their end',
+    'write to a connection that answers nothing',
     'wait for a program',
     'load a library that sets a variable',
     'load a library that keeps a program',

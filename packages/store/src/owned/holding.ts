@@ -75,7 +75,12 @@ export abstract class Holding<T> implements Disposable {
    * it is released when its time expires.
    */
   [Symbol.dispose](): void {
-    if (!this.hasEnded()) this.end().catch(() => this.letGo('it was let go'));
+    void this.disposed();
+  }
+
+  /** The same, and resolves when the server has answered or failed. @internal */
+  async disposed(): Promise<void> {
+    if (!this.hasEnded()) await this.end().catch(() => this.letGo('it was let go'));
   }
 
   /**

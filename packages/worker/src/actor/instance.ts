@@ -32,6 +32,8 @@ export interface InstanceOptions {
   readonly up: (instance: Instance) => void;
   /** Called synchronously when it has ended, before anything else. */
   readonly down: (cause: string | undefined) => void;
+  /** Called when its process is to be replaced, and its state is known to be safe. */
+  readonly movable: (instance: Instance) => void;
   /** Called when its own work exceeds the time limit. */
   readonly hung: (instance: Instance, cause: string) => void;
 }
@@ -216,6 +218,7 @@ export class Instance implements Running {
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
         if (operation === 'snapshot') this.#options.storeSnapshot(Uint8Array.prototype.slice.call(payload));
+        else if (operation === 'movable') this.#options.movable(this);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);
         else if (logOperations.has(operation)) this.#operate(request, operation, payload);
         else this.executor.answer(request, false, noObjects);

@@ -282,6 +282,7 @@ export class LiveActor {
       up,
       down,
       hung,
+      movable: (instance) => this.#move(instance),
       storeSnapshot: keep,
       operate,
       said,
@@ -338,11 +339,11 @@ export class LiveActor {
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);
     this.#perform(this.#core.up(this.#now));
-    if (this.keeps) this.#follow(instance);
   }
 
-  /** If its process is replaced, it continues in another one, from its snapshot or its log. */
-  #follow(instance: Instance): void {
+  /** It continues in another process, from its snapshot or its log, if there is room for one. */
+  #move(instance: Instance): void {
+    if (!this.keeps) return;
     const withdraw = this.#options.executors.whenReplaced?.(instance.executor, () => {
       if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
     });

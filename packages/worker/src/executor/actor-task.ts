@@ -164,7 +164,7 @@ export class ActorTask extends RunningTask {
   /** Its remaining work ends with this process, which accepts no new jobs and ends after its last actor. */
   #spoil(what: string): void {
     const why = `an actor of the kind "${this.job.name}" was abandoned: ${what}`;
-    this.host.send({ type: 'fit', verdict: 'spoiled', why });
+    this.host.spoil(why);
   }
 
   protected override finish(word: FromExecutor): void {
@@ -184,6 +184,7 @@ export class ActorTask extends RunningTask {
     if (this.state === 'open') {
       this.host.send({ type: 'taken', task: this.id });
       this.#planSnapshot();
+      if (this.host.isSpoiled) this.offerMove();
     } else if (this.#initTimeout !== undefined) void this.#terminateLate();
   };
 
@@ -200,6 +201,15 @@ export class ActorTask extends RunningTask {
       // The agent no longer knows this actor, so nobody would get the error.
     }
     this.#initTimeout?.cancel();
+  }
+
+  /** Its process is to be replaced. It tells the agent if another one can continue it: from its log, or from a snapshot that succeeds now. */
+  offerMove(): void {
+    if (!this.isUp) return;
+    const offer = (): void =>
+      this.host.send({ type: 'request', task: this.id, request: 0, operation: 'movable', payload: empty });
+    if (this.#durable !== undefined) offer();
+    else if (this.#options.snapshot !== undefined) this.#after(0, async () => (await this.#snapshot()) && offer());
   }
 
   /** Runs between two messages, like the actor's own timers. */
@@ -222,18 +232,20 @@ export class ActorTask extends RunningTask {
       .then(() => this.state === 'open' && this.#planSnapshot());
   }
 
-  /** If it fails, the previous snapshot remains. */
-  async #snapshot(): Promise<void> {
+  /** Returns whether it was sent. If it fails, the previous snapshot remains. */
+  async #snapshot(): Promise<boolean> {
     const { snapshot } = this.#options;
     const number = (this.#begunSnapshots += 1);
     try {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
-      if (number < this.#sentSnapshot || this.state === 'ended') return;
+      if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
       const payload = value === undefined ? empty : this.host.plainCodec.pack(value, 'snapshot');
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
+      return true;
     } catch (error) {
       this.#log('the snapshot failed', { error: described(error).message });
+      return false;
     }
   }
 

@@ -1,10 +1,22 @@
+import { asNoJob } from './job-contexts.ts';
+
+interface Held {
+  disposed(): Promise<void>;
+}
+
 /** Objects that jobs own or have borrowed through their arguments. They are released when the job ends. */
 export class HeldObjects {
-  readonly #found: Disposable[] = [];
-  readonly #byTask: Map<number, readonly Disposable[]> = new Map();
+  readonly #found: Held[] = [];
+  readonly #byTask: Map<number, readonly Held[]> = new Map();
+  #releases = 0;
+
+  /** Whether a server has not answered a release yet. That work is no leftover: without it, the owner would wait for the lease. */
+  get isReleasing(): boolean {
+    return this.#releases > 0;
+  }
 
   /** An object was found while decoding. */
-  readonly take = (held: Disposable): void => void this.#found.push(held);
+  readonly take = (held: Held): void => void this.#found.push(held);
 
   /** Decodes the arguments of a task. */
   of<T>(task: number, read: () => T): T {
@@ -21,6 +33,7 @@ export class HeldObjects {
     const held = this.#byTask.size === 0 ? undefined : this.#byTask.get(task);
     if (held === undefined) return;
     this.#byTask.delete(task);
-    for (const one of held) one[Symbol.dispose]();
+    this.#releases += held.length;
+    for (const one of held) void asNoJob(() => one.disposed().finally(() => (this.#releases -= 1)));
   }
 }

@@ -10,8 +10,6 @@ import type { FromExecutor } from '../wire/messages.ts';
 
 /** A running job, as its context and the executor see it. */
 export interface HostedTask extends Holder {
-  /** What it starts belongs to it, or to its actor. */
-  readonly holder: Holder;
   readonly id: number;
   readonly host: Host;
   readonly job: LoadedJob;
@@ -58,6 +56,10 @@ export interface Host {
   flush(): void;
   /** Runs code of the job in its own async context, so that uncaught errors can be assigned to it. */
   inside<T>(task: HostedTask, run: () => T): T;
+  /** Whether this process is to be replaced. */
+  readonly isSpoiled: boolean;
+  /** Something is left in this process that only its end removes. */
+  spoil(why: string): void;
   /** A job has got on, which shows that the process is not blocked. */
   step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */

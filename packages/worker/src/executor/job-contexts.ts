@@ -5,6 +5,8 @@ export interface Holder {
   /** For the log: `the job "search"`. */
   readonly title: string;
   readonly isOver: boolean;
+  /** It has ended with an error, or was aborted. Default: no. */
+  readonly hasFailed?: boolean;
   /** It stays loaded between jobs. Default: no. */
   readonly isKept?: boolean;
 }
@@ -103,6 +105,11 @@ export function stopTracking(): void {
   if (tracksPromises) owners.disable();
 }
 
+/** Makes the owners of work visible again that began before tracking was stopped. */
+export function resumeTracking(): void {
+  if (owners.getStore() === undefined) owners.run(noJob, noop);
+}
+
 /** Runs code that belongs to no job, in a context without async stores. */
 export function outside<T>(run: () => T): T {
   return clean.runInAsyncScope(run);
@@ -121,9 +128,7 @@ export class JobContexts {
   /** The job that caused this error, if known. Must be called while the error is being reported. */
   ownerOf(error: unknown): Owner | typeof noJob | undefined {
     if (thrown !== undefined && thrown.error === error) return thrown.owner;
-    // Work that started before tracking was stopped still has its owner, which is visible after tracking is active
-    // again.
-    owners.run(noJob, noop);
+    resumeTracking();
     return currentOwner();
   }
 
@@ -140,11 +145,12 @@ export class JobContexts {
     });
   }
 
-  /** The job is the only one and very busy, so tracking its promises would cost too much. */
-  stopTrackingOf(owner: Owner): void {
-    if (!tracksPromises) return;
+  /** The job is the only one and very busy, so tracking its promises would cost too much. False: it costs nothing. */
+  stopTrackingOf(owner: Owner): boolean {
+    if (!tracksPromises) return false;
     stopTracking();
     this.#untracked.add(owner);
+    return true;
   }
 
   /** Whether the job may have started work that cannot be assigned to it. */

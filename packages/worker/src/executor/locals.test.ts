@@ -43,6 +43,12 @@ describe('A value of ctx.local', () => {
     ]);
   });
 
+  it('is replaced if the question whether it is valid fails', async () => {
+    const { locals, load } = counting();
+    await locals.get(job(), 'key', load);
+    expect(await locals.get(job(), 'key', load, { valid: () => Promise.reject(new Error('broken')) })).toBe(2);
+  });
+
   it('is not kept if its load fails', async () => {
     const { locals, load } = counting();
     await expect(locals.get(job(), 'key', () => Promise.reject(new Error('no file')))).rejects.toThrow('no file');

@@ -11,7 +11,7 @@ interface Local extends Holder {
   isOver: boolean;
   readonly value: Promise<unknown>;
   readonly close: ((value: never) => unknown) | undefined;
-  /** Running jobs and actors that have got it. */
+  /** Running jobs that have got it. */
   readonly users: Set<Holder>;
   state: 'current' | 'dropped' | 'closed';
 }
@@ -35,7 +35,7 @@ export class Locals {
     if (options !== none) checkOptions(options, rules, { of: 'ctx.local' });
     for (let known = this.#all.get(key); known !== undefined; known = this.#all.get(key)) {
       const value = (await this.#use(user, known)) as T;
-      if (options.valid === undefined || (await options.valid(value))) return value;
+      if (options.valid === undefined || (await isValid(value, options.valid))) return value;
       await this.#drop(user, key, known);
     }
     return (await this.#use(user, this.#load(key, load, options))) as T;
@@ -46,7 +46,7 @@ export class Locals {
     if (known !== undefined) await this.#drop(user, key, known);
   }
 
-  /** A job or actor has ended. */
+  /** A job has ended. */
   ended(user: Holder): void {
     const used = this.#used.size === 0 ? undefined : this.#used.get(user);
     if (used === undefined) return;
@@ -92,5 +92,14 @@ export class Locals {
       // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
     }
     local.isOver = true;
+  }
+}
+
+/** A broken connection shows that by an error. */
+async function isValid<T>(value: T, valid: (value: T) => boolean | Promise<boolean>): Promise<boolean> {
+  try {
+    return await valid(value);
+  } catch {
+    return false;
   }
 }

@@ -42,6 +42,7 @@ export abstract class RunningTask implements HostedTask {
   scope: AsyncResource | undefined;
   readonly actor: HostedActor | undefined;
   state: 'open' | 'aborting' | 'ended' = 'open';
+  hasFailed = false;
   /** See `Asker`. */
   room = 0;
   protected readonly inlineUpTo: number | undefined;
@@ -61,6 +62,7 @@ export abstract class RunningTask implements HostedTask {
     this.context = new TaskContext(this, message);
   }
 
+  /** What it starts belongs to it, or to its actor. */
   get holder(): Holder {
     return this.actor ?? this;
   }
@@ -159,6 +161,7 @@ export abstract class RunningTask implements HostedTask {
     else this.#notices?.abort();
     this.#reportPrinted();
     this.host.send(this.state === 'aborting' ? { type: 'stopped', task: this.id } : message);
+    this.hasFailed = this.state === 'aborting' || (message.type !== 'reply' && message.type !== 'last');
     this.state = 'ended';
     this.context.close();
     this.host.ended(this);

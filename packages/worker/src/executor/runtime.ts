@@ -78,6 +78,7 @@ export class Runtime implements Host, Tenants {
   codec!: ValueCodec;
   plainCodec!: ValueCodec;
   snapshotCodec!: ValueCodec;
+  isSpoiled = false;
   readonly #jobs: ReadonlyMap<string, LoadedJob>;
   /** Actor kinds as jobs, with their `trapExit`. */
   readonly #kinds: ReadonlyMap<string, LoadedJob>;
@@ -93,6 +94,8 @@ export class Runtime implements Host, Tenants {
   #hasUntracked = false;
   /** Ended jobs whose connections others may use, see `ErrorScene`. */
   readonly #sharedConnections: WeakSet<Owner> = new WeakSet();
+  /** The last job that was not tracked all the time. */
+  #untracked: RunningTask | undefined;
   /** Number of turns of the single running stream. */
   #turns = 0;
   /** When the agent was last told that the executor is busy. */
@@ -195,9 +198,19 @@ export class Runtime implements Host, Tenants {
     return this.#tasks.size + this.#validations.size === 0;
   }
 
+  get isReleasing(): boolean {
+    return this.#heldObjects.isReleasing;
+  }
+
+  spoil(why: string): void {
+    this.send({ type: 'fit', verdict: 'spoiled', why });
+    if (this.isSpoiled) return;
+    this.isSpoiled = true;
+    for (const task of this.#tasks.values()) if (task instanceof ActorTask) task.offerMove();
+  }
+
   get untracked(): Holder | undefined {
-    const only = this.running;
-    return only !== undefined && this.contexts.wasUntracked(only) ? only.holder : undefined;
+    return this.#untracked?.isOver === false ? this.#untracked.holder : undefined;
   }
 
   /** Many short steps can make a turn so long that an abort is not read in time. Without a sign, the agent would kill all jobs here. */
@@ -219,7 +232,7 @@ export class Runtime implements Host, Tenants {
     this.step(task);
     const isLone = task instanceof StreamTask && this.#tasks.size === 1;
     this.#turns = isLone ? this.#turns + 1 : 0;
-    if (this.#turns > maxTrackedTurns) this.contexts.stopTrackingOf(task);
+    if (this.#turns > maxTrackedTurns && this.contexts.stopTrackingOf(task)) this.#untracked = task;
     return this.contexts.inside(task, run);
   }
 

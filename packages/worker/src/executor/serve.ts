@@ -55,7 +55,7 @@ const leftovers = new LeftoverCheck({
   surroundings: new Surroundings(),
   tenants: () => runtime,
   descendants: () => findDescendants(tree),
-  found: (why) => send({ type: 'fit', verdict: 'spoiled', why }),
+  found: (why) => runtime?.spoil(why),
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;
@@ -187,9 +187,8 @@ function uncaught(error: unknown): void {
   if (runtime === undefined) return giveUp(brokenMessage(error), 1);
   // The text after the colon is for the node's log. It may concern another job than those that end with the executor.
   const why = `an error that nobody caught: ${described(error).message}`;
-  const message: FromExecutor = { type: 'fit', verdict: 'spoiled', why };
-  if (runtime.blame(error)) send(message);
-  else giveUp(message, unattributable);
+  if (runtime.blame(error)) runtime.spoil(why);
+  else giveUp({ type: 'fit', verdict: 'spoiled', why }, unattributable);
 }
 
 /**

@@ -131,13 +131,13 @@ export class TaskContext implements MessageContext<unknown> {
   }
 
   get local(): JobContext['local'] {
-    const { host, holder } = this.#task;
-    return (key, load, options) => host.locals.get(holder, key, load, options);
+    const task = this.#task;
+    return (key, load, options) => task.host.locals.get(task, key, load, options);
   }
 
   get dropLocal(): JobContext['dropLocal'] {
-    const { host, holder } = this.#task;
-    return (key) => host.locals.drop(holder, key);
+    const task = this.#task;
+    return (key) => task.host.locals.drop(task, key);
   }
 
   /** Aborts the signal, also if it is created later. */

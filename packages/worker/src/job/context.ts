@@ -103,7 +103,7 @@ export interface JobContext<Jobs = any> {
 
 /** How a value of `ctx.local` is replaced. */
 export interface LocalOptions<T> {
-  /** Asked before a value that was loaded earlier is returned. If it says no, the value is dropped and loaded again. Default: yes. */
+  /** Asked before a value that was loaded earlier is returned. If it says no or throws, the value is dropped and loaded again. Default: yes. */
   readonly valid?: (value: T) => boolean | Promise<boolean>;
   /** Closes the value after it was dropped. Its errors are ignored. It does not run when the process ends. Default: nothing. */
   readonly close?: (value: T) => unknown;

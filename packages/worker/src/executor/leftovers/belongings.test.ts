@@ -36,7 +36,7 @@ describe('Something that a job has started', () => {
   it('has its grace only beside other jobs, unless it began after its job', () => {
     const [timer, report] = [
       { ...open, grace: 2_000 },
-      { ...open, grace: 2_000, isLate: true },
+      { ...open, grace: 2_000, isLate: true, isDoubtful: true },
     ];
     const found = [foundAt(having(timer), false), foundAt(having(timer), true), foundAt(having(report), true)];
     expect([found, having(report).left()]).toEqual([[2_000, 200, 2_000], undefined]);
@@ -45,7 +45,7 @@ describe('Something that a job has started', () => {
 
 describe('Code of an ended job', () => {
   it('may use a connection for as long as its late request may take', () => {
-    const belongings = having({ ...open, grace: 5_000, isLate: true });
+    const belongings = having({ ...open, grace: 5_000, isLate: true, isDoubtful: true });
     expect(foundAt(belongings, true, () => belongings.note(ended, { what: 'reads', isTraffic: true }))).toBe(5_000);
   });
 

@@ -7,7 +7,9 @@ export interface Belonging {
   readonly what: string;
   /** How long it may outlive its holder while other jobs run, in ms. Default: only as long as closing takes. */
   readonly grace?: number;
-  /** It was started after its holder had ended, as tracers send their spans. So it also has its grace while no job runs. */
+  /** It may be harmless, and so also has its grace while no job runs. Default: no. */
+  readonly isDoubtful?: boolean;
+  /** It is a request that began after its holder had ended, as tracers send their spans. Its traffic does not count. Default: no. */
   readonly isLate?: boolean;
   /** Once false, it is forgotten. */
   isOpen(): boolean;
@@ -24,6 +26,9 @@ export interface Activity {
   /** Asked at the next look, since a timer may be unreferenced after its start. Default: yes. */
   counts?(): boolean;
 }
+
+/** How long a request may take that begins after its job, in ms. */
+export const lateGrace = 5_000;
 
 /** Closing takes a few turns of the event loop, which last long in a busy process. So the looks count too, not only the time. */
 const minLooks = 3;
@@ -69,7 +74,7 @@ export class Belongings {
   /** What is left at this moment, when the only job has ended. Undefined: nothing. */
   left(): string | undefined {
     if (this.#all.size === 0) return undefined;
-    const found = this.#ofEnded().find(({ isLate }) => isLate !== true);
+    const found = this.#ofEnded().find(({ isDoubtful }) => isDoubtful !== true);
     return found && leftBehind(found);
   }
 
@@ -86,7 +91,7 @@ export class Belongings {
     this.#suspects = new Map();
     for (const belonging of this.#ofEnded()) {
       const { since, looks } = before.get(belonging) ?? { since: now, looks: 0 };
-      const grace = isIdle && belonging.isLate !== true ? 0 : (belonging.grace ?? 0);
+      const grace = isIdle && belonging.isDoubtful !== true ? 0 : (belonging.grace ?? 0);
       if (looks + 1 >= minLooks && now - since >= grace) return leftBehind(belonging);
       this.#suspects.set(belonging, { since, looks: looks + 1 });
     }
@@ -125,10 +130,8 @@ function leftBehind({ holder, what }: Belonging): string {
 
 /** Receives what user code starts in this process. */
 export interface Follower {
-  /** The holder of the running code. Undefined: it is the jobs module, or unknown. */
+  /** The holder of the running code, which starts something. Undefined: it is the jobs module, or unknown. */
   holder(): Holder | undefined;
-  /** The same, or else a job whose promises are not tracked. For what the module is unlikely to start meanwhile. */
-  likelyHolder(): Holder | undefined;
   add(belonging: Belonging): void;
   /** The holder does something. That only matters if it has ended. */
   note(holder: Holder, activity: Activity): void;

@@ -4,12 +4,13 @@ import type { Worker } from 'node:worker_threads';
 import type { Clock, Timer } from '@muster/rexi';
 import type { Verdict } from '../../wire/messages.ts';
 import type { Holder } from '../job-contexts.ts';
-import { currentHolder, isNoJob, outside } from '../job-contexts.ts';
+import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
 import type { Turn } from '../turn.ts';
 import type { Follower } from './belongings.ts';
 import { Belongings } from './belongings.ts';
 import { Forks } from './forks.ts';
-import { Connections, followRequests } from './network.ts';
+import { Connections } from './connections.ts';
+import { followRequests } from './requests.ts';
 import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
 import { Programs } from './programs.ts';
@@ -18,6 +19,9 @@ import { followTimers } from './timers.ts';
 
 /** Sockets and files take a moment to close, so the executor is checked again after these delays in ms. */
 const retryDelaysMs = [1, 10, 50];
+
+/** The same while objects are being released. */
+const releaseMs = 10;
 
 /** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
 const lookMs = { soon: 100, idle: 1_000 };
@@ -30,6 +34,8 @@ const jobsModule: Holder = { title: 'the jobs module', isOver: false, isKept: tr
 /** The jobs of the executor. */
 export interface Tenants {
   readonly isIdle: boolean;
+  /** Whether objects of an ended job are being released. */
+  readonly isReleasing: boolean;
   /** The only job, if its promises are not tracked. */
   readonly untracked: Holder | undefined;
   /** The event loop has got on to another callback. */
@@ -78,6 +84,8 @@ export class LeftoverCheck {
   /** Bytes that had arrived on connections at the last look, if no job has run since. */
   #received: number | undefined;
   #programLooks = 0;
+  /** The last job that has started something while its promises were not tracked. */
+  #stray: Holder | undefined;
 
   constructor(options: LeftoverOptions) {
     const { tenants, descendants } = options;
@@ -89,8 +97,7 @@ export class LeftoverCheck {
       },
     };
     this.#follower = {
-      holder: currentHolder,
-      likelyHolder: () => currentHolder() ?? (isNoJob() ? undefined : tenants()?.untracked),
+      holder: () => this.#holder(),
       add: (belonging) => this.#belongings.add(belonging),
       note: (holder, activity) => {
         if (!holder.isOver) return;
@@ -111,7 +118,7 @@ export class LeftoverCheck {
     this.#connections.follow();
     followRequests(follower);
     followTimers(follower, () => this.#connections.hasPool);
-    this.#programs.follow(follower, () => follower.likelyHolder() ?? (isNoJob() ? jobsModule : undefined));
+    this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
     syncBuiltinESMExports();
   }
 
@@ -151,12 +158,21 @@ export class LeftoverCheck {
     const { left, hasOpened = false } = this.#resources.find(this.#open());
     const why = left === '' ? this.#belongings.left() : `a job left ${left} behind`;
     if (why === undefined) return this.#checkPrograms(tell, hasOpened);
-    const [wait, ...rest] = tries;
+    const [wait, ...rest] = tenants()?.isReleasing === true ? [releaseMs, ...retryDelaysMs] : tries;
     if (wait === undefined) return tell('spoiled', why, false);
     const ends = this.#ends;
     clock.after(wait, () => {
       if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
     });
+  }
+
+  /** Code without a context belongs to an untracked job, also after the job's end. While such a job is known to start things, it stays fast. */
+  #holder(): Holder | undefined {
+    const untracked = this.#options.tenants()?.untracked;
+    if (untracked === undefined || untracked !== this.#stray) resumeTracking();
+    const holder = currentHolder();
+    if (holder !== undefined || isNoJob()) return holder;
+    return (this.#stray = untracked ?? this.#stray);
   }
 
   /** The agent also knows the executor's cgroup, but not which programs may stay. */
@@ -213,7 +229,7 @@ export class LeftoverCheck {
   }
 
   #followThread(worker: Worker): void {
-    const holder = this.#follower.likelyHolder();
+    const holder = this.#holder();
     if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
     this.#workers.add(worker);
     worker.once('exit', () => this.#workers.delete(worker));

@@ -1,6 +1,7 @@
 /* oxlint-disable no-restricted-imports -- it stands in for the timers of user code */
 import timers from 'node:timers';
 import promised from 'node:timers/promises';
+import { currentHolder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 
 /** A timer of Node. Its types do not contain this field. */
@@ -18,7 +19,7 @@ const startsTimers = 'starts timers';
 export function followTimers(follower: Follower, hasPool: () => boolean): void {
   const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean): void => {
     follower.step();
-    const holder = repeats ? follower.likelyHolder() : follower.holder();
+    const holder = follower.holder();
     if (holder === undefined) return;
     follower.note(holder, { what: startsTimers, counts: hasRef });
     if (repeats) follower.add({ holder, what: 'an interval', isOpen, counts: hasRef });
@@ -31,7 +32,8 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
   };
   const immediate = (): void => {
     follower.step();
-    const holder = follower.holder();
+    // Busy streams do this all the time, and must stay untracked.
+    const holder = currentHolder();
     if (holder !== undefined) follower.note(holder, { what: startsTimers });
   };
 

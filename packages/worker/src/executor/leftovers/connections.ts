@@ -1,0 +1,178 @@
+import type { Server } from 'node:net';
+import { Socket } from 'node:net';
+import type { Holder } from '../job-contexts.ts';
+import { currentHolder, onBehalfOf } from '../job-contexts.ts';
+import type { Follower } from './belongings.ts';
+import { lateGrace } from './belongings.ts';
+
+/** The handle of a socket or server. The types of Node do not contain it. */
+interface Handle {
+  hasRef?(): boolean;
+  /** The handle below TLS. */
+  readonly _parent?: Handle;
+}
+
+/** How long a job that has returned may leave a command unanswered on a connection of its own, in ms. */
+const answerGrace = 1_000;
+
+/** A holder of undefined is the jobs module. */
+interface Connection {
+  readonly opener: Holder | undefined;
+  /** Who has written last, and so gets what arrives. */
+  user: Holder | undefined;
+  /** Whether another holder than the opener has written to it. */
+  isShared: boolean;
+  /** The last write, until anything arrives. */
+  unanswered?: { readonly by: Holder } | undefined;
+}
+
+/**
+ * The connections of user code. They may outlive the job that opened them, as those of a pool do, but not go on working for it.
+ *
+ * Node calls the listeners of a connection in the context of its opener, whoever uses it now, and a pool sends the next query from
+ * there. So if the opener has ended, they run on behalf of `anybody`. What arrives belongs to the last writer, or to the opener if nothing
+ * suggests a pool.
+ */
+export class Connections {
+  readonly #follower: Follower;
+  readonly #anybody: Holder;
+  readonly #all: Map<Socket, Connection> = new Map();
+  readonly #ignored: WeakSet<object> = new WeakSet();
+  /** The sockets that were connected, unlike pipes to children. */
+  readonly #connected: Set<Socket> = new Set();
+
+  /** `anybody` has ended while no job runs. */
+  constructor(follower: Follower, anybody: Holder) {
+    this.#follower = follower;
+    this.#anybody = anybody;
+  }
+
+  /** Whether a connection keeps the process alive. */
+  get hasPool(): boolean {
+    for (const socket of this.#connected) if (hasRef(socket)) return true;
+    return false;
+  }
+
+  /** Bytes that have arrived on the connections of jobs, also on those of HTTP/2, which emit nothing. Undefined: there are none. */
+  get received(): number | undefined {
+    const ofJobs = [...this.#connected].filter((socket) => isJob(this.#all.get(socket)?.opener) && hasRef(socket));
+    return ofJobs.length === 0 ? undefined : ofJobs.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
+  }
+
+  /** The stream belongs to the executor. */
+  ignore(stream: object): void {
+    this.#ignored.add(stream);
+  }
+
+  /** Follows all sockets of this process from now on. */
+  follow(): void {
+    around('connect', (socket, _args, call) => (this.#connecting(socket), call()));
+    around('write', (socket, _args, call) => (this.#writing(socket), call()));
+    around('emit', (socket, [event], call) => this.#emitting(socket, event, call));
+  }
+
+  #connecting(socket: Socket): void {
+    const opener = this.#follower.holder();
+    this.#connected.add(socket);
+    this.#all.set(socket, { opener, user: opener, isShared: false });
+    if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
+  }
+
+  #writing(socket: Socket): void {
+    if (this.#ignored.has(socket)) return;
+    const holder = this.#follower.holder();
+    const connection = this.#of(socket, holder);
+    connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
+    connection.user = holder;
+    if (holder === undefined) connection.unanswered = undefined;
+    else if (holder !== connection.unanswered?.by) this.#awaitAnswer(socket, connection, holder);
+    // Heartbeats of an idle client go over an unreferenced socket. A pool may say goodbye before it closes a connection.
+    if (holder?.isOver === true && hasRef(socket))
+      this.#follower.note(holder, { what: 'writes to a connection', isTraffic: true, counts: () => socket.writable });
+  }
+
+  /**
+   * A blocking command or a long query shows no traffic, and may take what is meant for others. But some protocols answer nothing. So it
+   * counts only if the job has failed, or has the connection to itself.
+   */
+  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder): void {
+    const write = (connection.unanswered = { by: holder });
+    // Neither the input of a child nor the connection of a logger ever answers.
+    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener)) return;
+    const isLate = holder.isOver;
+    this.#follower.add({
+      holder,
+      what: 'a command without an answer',
+      get isDoubtful() {
+        return isLate || holder.hasFailed !== true;
+      },
+      get grace() {
+        if (isLate) return lateGrace;
+        return holder.hasFailed === true ? 0 : answerGrace;
+      },
+      isOpen: () => connection.unanswered === write && socket.writable,
+      counts: () =>
+        hasRef(socket) && (holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
+    });
+  }
+
+  #emitting(socket: Socket, event: unknown, emit: () => unknown): unknown {
+    const isData = event === 'data' || event === 'readable';
+    const connection = isData && !this.#ignored.has(socket) ? this.#of(socket, currentHolder()) : this.#all.get(socket);
+    if (event === 'close') this.#forget(socket);
+    if (connection === undefined) return emit();
+    if (isData) connection.unanswered = undefined;
+    this.#follower.step();
+    const { opener } = connection;
+    if (opener?.isOver !== true) return emit();
+    const user = connection.user === this.#anybody && !this.#mayBePooled(socket, connection) ? opener : connection.user;
+    if (isData && user?.isOver === true)
+      this.#follower.note(user, { what: 'reads from a connection', isTraffic: true, counts: () => hasRef(socket) });
+    return onBehalfOf(this.#anybody, emit);
+  }
+
+  /** Under load, every query on a connection of a pool may be sent by its listeners. Then other jobs have opened such connections too. */
+  #mayBePooled({ remotePort }: Socket, { opener, isShared }: Connection): boolean {
+    if (isShared) return true;
+    if (this.#anybody.isOver) return false;
+    for (const [socket, other] of this.#all)
+      if (other.opener !== opener && socket.remotePort === remotePort) return true;
+    return false;
+  }
+
+  /** Some sockets are never connected: pipes to children, and TLS over another socket. */
+  #of(socket: Socket, opener: Holder | undefined): Connection {
+    const connection = this.#all.get(socket) ?? { opener, user: opener, isShared: false };
+    if (!socket.destroyed) this.#all.set(socket, connection);
+    return connection;
+  }
+
+  #forget(socket: Socket): void {
+    this.#all.delete(socket);
+    this.#connected.delete(socket);
+  }
+}
+
+function isJob(holder: Holder | undefined): boolean {
+  return holder !== undefined && holder.isKept !== true;
+}
+
+/** Runs each call of a method of sockets through `wrap`. The method is looked up each time, since tracers replace those of streams. */
+function around(
+  name: 'connect' | 'write' | 'emit',
+  wrap: (socket: Socket, args: readonly unknown[], call: () => unknown) => unknown,
+): void {
+  type Methods = Record<typeof name, (...args: unknown[]) => unknown>;
+  const methods = Socket.prototype as unknown as Methods;
+  const own = Object.hasOwn(methods, name) ? methods[name] : undefined;
+  const inherited = Object.getPrototypeOf(methods) as Methods;
+  methods[name] = function method(this: Socket, ...args): unknown {
+    return wrap(this, args, () => Reflect.apply(own ?? inherited[name], this, args));
+  };
+}
+
+/** Libraries unreference what is idle, and what only serves in the background. */
+export function hasRef(resource: Socket | Server): boolean {
+  const { _handle: handle } = resource as { readonly _handle?: Handle | null };
+  return (handle?._parent ?? handle)?.hasRef?.() === true;
+}
