@@ -133,7 +133,8 @@ class World {
     const { bench, users } = this;
     const back = users.some(({ executor, isolation, parks }) => executor && isolation === 'exclusive' && !parks);
     const kept = bench.all.filter((one) => !one.ending && users.some(({ executor }) => executor === one));
-    return back || kept.length < limits.executors || kept.some(({ aborted: condemned }) => condemned > 0);
+    const replaced = Math.min(limits.executors, kept.filter((one) => this.#spoiled.has(one)).length);
+    return back || kept.length - replaced < limits.executors || kept.some(({ aborted: condemned }) => condemned > 0);
   }
 
   /** All clients leave, and enough time passes for failed starts to be repeated. */
