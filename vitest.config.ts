@@ -45,7 +45,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'],
-          setupFiles,
+          setupFiles: [...setupFiles, 'test/harness/seed.ts'],
           // Only for what hangs: some compute for seconds, and a busy machine makes a minute of that.
           testTimeout: 90_000,
           hookTimeout: 90_000,
