@@ -222,18 +222,18 @@ export class Store implements Resolver {
   }
 
   /**
-   * Copies a value as receivers would get it, to encode it later.
+   * Copies a value as receivers would get it, to encode it later two levels deep. `bytes`: its size, or Infinity if it
+   * has lazy values that are not fetched yet.
    * @internal
    * @throws ClusterError `not_serializable`
    */
-  copy<T>(value: T): T {
+  copy<T>(value: T): { readonly value: T; readonly bytes: number } {
     this.#mustBeOpen();
-    // In a list, because some values have a format that cannot be nested.
-    const { result, unresolved } = this.#unresolved.find(() => this.#codec.encode([value]));
+    const { result, unresolved } = this.#unresolved.find(() => this.#codec.encode([[value]]));
     giveAway(result);
     const lazies = new Map([...unresolved].map(([mark, { lazy }]) => [mark, lazy]));
-    const [copy] = this.#unresolved.swap(lazies, () => this.#codec.decode(result, false)) as [T];
-    return copy;
+    const [[copy]] = this.#unresolved.swap(lazies, () => this.#codec.decode(result, false)) as [[T]];
+    return { value: copy, bytes: lazies.size === 0 ? result.length : Infinity };
   }
 
   /** The store's key for a key of the connector. */

@@ -23,11 +23,12 @@ export class Future<T> {
   }
 
   /**
-   * Rejects the future. Waiting and later readers get the error `rejected` with this reason. @throws StoreError
-   * `settled`
+   * Rejects the future. Waiting and later readers get the error `rejected` with this reason, or with the message
+   * of an error. @throws StoreError `settled`
    */
-  async reject(reason: string, options: CallOptions = {}): Promise<void> {
-    await this.#ground.server.reject(this.#ground.store.innerKey(this.ref.key), reason, options);
+  async reject(reason: string | Error, options: CallOptions = {}): Promise<void> {
+    const text = reason instanceof Error ? reason.message : reason;
+    await this.#ground.server.reject(this.#ground.store.innerKey(this.ref.key), text, options);
   }
 
   /** Removes the future, even if it is settled. Waiting readers get the error `evicted`. */

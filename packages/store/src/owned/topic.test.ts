@@ -109,9 +109,7 @@ describe('a topic', () => {
     const sent = [];
     for (const value of [1, { when: /x/ }, 2, 'x'.repeat(2 ** 20), 3, () => 4])
       sent.push(await codeOf(topic.send(value)));
-    if (batch === 1)
-      expect(sent).toEqual(['none', 'not_serializable', 'none', 'not_serializable', 'none', 'not_serializable']);
-    await codeOf(topic.close()); // Which tells of what was too large, where nobody has heard it yet.
+    expect(sent).toEqual(['none', 'not_serializable', 'none', 'not_serializable', 'none', 'not_serializable']);
     await topic.close();
     expect(await all(owners.follow(topic.key))).toEqual([1, 2, 3]);
   });
@@ -253,5 +251,48 @@ describe('a store that is closed', () => {
     expect(await codes).toEqual(['closed', 'closed']);
     await future.fulfil('for others');
     expect(await process().store.get(future.ref.key)).toBe('for others');
+  });
+});
+
+describe('a topic with large values', () => {
+  const of = (n: number, bytes: number) => ({ n, bytes: Buffer.alloc(bytes) });
+
+  it.each([10, 100])('has sent all of them after a full batch or a flush, in batches of %d', async (batch) => {
+    const { owners } = setup(2 ** 23).process();
+    const topic = await owners.topic<{ n: number }>({ batch });
+    for (const n of ten) await topic.send(of(n, 300_000));
+    if (batch > ten.length) await topic.flush();
+    const values = owners.follow<{ n: number }>(topic.key);
+    for (const n of ten) expect((await values.next()).value?.n).toBe(n);
+    await topic.close();
+  });
+
+  it.each([1, 3, 10])('fails only the send of one that is too large, in batches of %d', async (batch) => {
+    const { owners } = setup(2 ** 23).process();
+    const topic = await owners.topic<{ n: number }>({ batch });
+    const sizes = [1, 2_000_000, 2 ** 20 - 500, 2 ** 20 - 20, 1];
+    const sent = sizes.map((bytes, n) => codeOf(topic.send(of(n, bytes))));
+    await topic.close();
+    expect(await Promise.all(sent)).toEqual(['none', 'not_serializable', 'none', 'not_serializable', 'none']);
+    expect((await all(owners.follow<{ n: number }>(topic.key))).map(({ n }) => n)).toEqual([0, 2, 4]);
+  });
+
+  it('takes 30 levels, and fails the send of a deeper value with that limit', async () => {
+    const { owners } = setup().process();
+    const deep = (levels: number): unknown => (levels === 0 ? 1 : [deep(levels - 1)]);
+    const topic = await owners.topic({ batch: 10 });
+    await expect(topic.send(deep(31))).rejects.toThrow('A topic needs 2 of these levels');
+    await topic.send(deep(30));
+    await topic.close();
+    expect(await all(owners.follow(topic.key))).toEqual([deep(30)]);
+  });
+});
+
+describe('a future that is rejected with an error', () => {
+  it('gives its message to the readers', async () => {
+    const { owners, store } = setup().process();
+    const future = await owners.future();
+    await future.reject(new Error('boom'));
+    await expect(store.get(future.ref.key)).rejects.toThrow(/boom/);
   });
 });

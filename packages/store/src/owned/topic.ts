@@ -18,6 +18,17 @@ interface Part<T> {
   readonly next?: string;
 }
 
+/** A copy of a value at the time of `send`. */
+interface Unsent<T> {
+  readonly value: T;
+  readonly bytes: number;
+  /** False until it is known that it fits in a part. */
+  fits: boolean;
+}
+
+/** More than a part needs besides its values and the key of the next one, in bytes. */
+const partBytes = 256;
+
 /** A part that is being sent. */
 interface Sending {
   readonly bytes: Uint8Array;
@@ -47,8 +58,9 @@ export class Topic<T> implements AsyncDisposable {
   readonly #ms: number;
   readonly #batch: number;
   readonly #renewal: Renewal;
-  /** Copies of the values at the time of `send`. */
-  readonly #unsent: T[] = [];
+  /** Bytes for the values of one part. */
+  readonly #room: number;
+  readonly #unsent: Unsent<T>[] = [];
   /** The connector's keys of the next part to send, and of the one after it. */
   #current: string;
   #next: string | undefined;
@@ -71,6 +83,7 @@ export class Topic<T> implements AsyncDisposable {
     this.#lease = lease;
     this.#ms = ms;
     this.#batch = batch;
+    this.#room = ground.server.capabilities.largest - this.key.length - partBytes;
     this.#renewal = new Renewal(ground.clock, ms, () => ground.server.extend(lease, ms));
   }
 
@@ -83,7 +96,9 @@ export class Topic<T> implements AsyncDisposable {
   async send(value: T, options: CallOptions = {}): Promise<void> {
     if (this.#closing || this.#isOver || this.#doubtful?.isLast)
       throw new StoreError('closed', { key: this.key, detail: 'the topic was closed' });
-    this.#unsent.push(this.#ground.store.copy(value));
+    const unsent = this.#copy(value);
+    this.#unsent.push(unsent);
+    if (!unsent.fits) await this.#inOrder(() => this.#check(unsent));
     if (this.#unsent.length >= this.#batch) await this.flush(options);
   }
 
@@ -111,27 +126,67 @@ export class Topic<T> implements AsyncDisposable {
     await this.close();
   }
 
-  async #send(options: CallOptions, last: boolean): Promise<void> {
-    if (this.#doubtful) await this.#keep(this.#doubtful, options);
-    // The end may need several parts.
-    for (let isMore = last || this.#unsent.length > 0; isMore && !this.#isOver; isMore = last)
-      await this.#keep(await this.#part(options, this.#unsent.length, last), options);
+  #copy(value: T): Unsent<T> {
+    try {
+      const copy = this.#ground.store.copy(value);
+      return { ...copy, fits: copy.bytes <= this.#room };
+    } catch (error) {
+      throw error instanceof ClusterError && error.text.includes('nested deeper') ? tooDeep(error) : error;
+    }
   }
 
-  /** The next `count` values, or only the first one if they are too large together. */
+  /** Packs a value that may be too large, so that its own `send` fails and no other call. It may fit once it is compressed. */
+  async #check(unsent: Unsent<T>): Promise<void> {
+    try {
+      await this.#pack([unsent], { next: this.key });
+      unsent.fits = true;
+    } catch (error) {
+      this.#unsent.splice(this.#unsent.indexOf(unsent), 1);
+      throw error;
+    }
+  }
+
+  async #send(options: CallOptions, last: boolean): Promise<void> {
+    if (this.#doubtful) await this.#keep(this.#doubtful, options);
+    // A value that waits for its check was sent after this call.
+    const unchecked = this.#unsent.findIndex(({ fits }) => !fits);
+    let left = unchecked < 0 ? this.#unsent.length : unchecked;
+    while (!this.#isOver && (last || left > 0)) {
+      const part = await this.#part(options, this.#fitting(left), last);
+      await this.#keep(part, options);
+      left -= part.count;
+    }
+  }
+
+  /** How many of the next `most` values fit in one part. */
+  #fitting(most: number): number {
+    let bytes = 0;
+    const beyond = this.#unsent.findIndex((unsent, at) => at === most || (bytes += unsent.bytes) > this.#room);
+    return beyond < 0 ? most : Math.max(1, beyond);
+  }
+
+  /** The next `count` values, or fewer if they exceed a limit together. */
   async #part(options: CallOptions, count: number, last: boolean): Promise<Sending> {
     const { server, store } = this.#ground;
     const isLast = last && count === this.#unsent.length;
     if (!isLast) this.#next ??= await server.promise({ ...options, lease: this.#lease });
     const next = isLast || this.#next === undefined ? {} : { next: store.wireKey(this.#next) };
-    const items = this.#unsent.slice(0, count);
-    const bytes = await store.pack({ items, ...next } satisfies Part<T>).catch((error: unknown) => tooLarge(error));
+    try {
+      return { bytes: await this.#pack(this.#unsent.slice(0, count), next), count, isLast };
+    } catch (error) {
+      if (!(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
+      if (count > 1) return this.#part(options, Math.ceil(count / 2), last);
+      // The value never fits, and would block all others.
+      this.#unsent.shift();
+      throw error;
+    }
+  }
+
+  async #pack(values: readonly Unsent<T>[], next: Pick<Part<T>, 'next'>): Promise<Uint8Array> {
+    const { server, store } = this.#ground;
+    const bytes = await store.pack({ items: values.map(({ value }) => value), ...next } satisfies Part<T>);
     const { largest } = server.capabilities;
-    if (bytes instanceof Uint8Array && bytes.length <= largest) return { bytes, count, isLast };
-    if (count > 1) return this.#part(options, Math.ceil(count / 2), last);
-    // The value never fits, and would block all others.
-    this.#unsent.shift();
-    if (!(bytes instanceof Uint8Array)) throw bytes;
+    if (bytes.length <= largest) return bytes;
     const text = `The value has ${bytes.length} bytes, and an object of this server ${largest} at most: send it in parts.`;
     throw new ClusterError('not_serializable', text);
   }
@@ -159,10 +214,9 @@ export class Topic<T> implements AsyncDisposable {
   }
 }
 
-/** Whether the values are too large together, which is handled by sending fewer. */
-function tooLarge(error: unknown): ClusterError {
-  if (error instanceof ClusterError && error.code === 'not_serializable') return error;
-  throw error;
+function tooDeep(cause: ClusterError): ClusterError {
+  const text = `${cause.text}. A topic needs 2 of these levels: store the value, and send its reference.`;
+  return new ClusterError('not_serializable', text, { cause });
 }
 
 /** Creates a topic. @throws ClusterError `bad_options` */

@@ -1,4 +1,4 @@
-import { onAbort } from '@muster/rexi';
+import { onAbort, shown } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { CallOptions, ConnectorConfig, PutOptions, Reply } from '../connector.ts';
@@ -164,7 +164,9 @@ export class ServerConnector extends BackendConnector {
 
   /** Rejects a future. @throws StoreError `settled`, `missing` or `evicted` */
   async reject(key: string, reason: string, options: CallOptions = {}): Promise<void> {
-    await this.#at(key, options, (id) => ({ op: 'reject', id, reason: reason.slice(0, 1_000) }));
+    // A `catch` passes on whatever was thrown, and readers must not wait in vain because of that.
+    const text = (typeof reason === 'string' ? reason : shown(reason)).slice(0, 1_000);
+    await this.#at(key, options, (id) => ({ op: 'reject', id, reason: text }));
   }
 
   /**
