@@ -102,7 +102,8 @@ export abstract class PlainWriter extends ScalarWriter {
   #object(value: object, depth: number, last: Layouts, place: number): boolean {
     if (depth > this.#limits.depth) return false;
     // Once it has read a field, V8 knows the prototype of a usual shape. Otherwise it has to call its runtime.
-    if (value.constructor === Object && Object.getPrototypeOf(value) === Object.prototype)
+    // Any other field than `then`, which `await` reads too, could make a lazy value fetch its object.
+    if ((value as { readonly then?: unknown }).then === undefined && Object.getPrototypeOf(value) === Object.prototype)
       return this.#record(value as Record<string, unknown>, depth, last, place);
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (prototype === Object.prototype || prototype === null)

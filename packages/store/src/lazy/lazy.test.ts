@@ -60,6 +60,16 @@ describe('a lazy reference that is not resolved', () => {
     }
   });
 
+  it('is sent as its key without a fetch, also if it could block', () => {
+    const codec = new ValueCodec({
+      refs: refHook({ get: async () => 1, exists: async () => true, drop: async () => undefined }),
+    });
+    let blocked = 0;
+    const rows = lazy(refTo([1]).ref, { block: () => [(blocked += 1)] });
+    expect(codec.unpack(codec.pack({ rows }))).toEqual({ rows: expect.any(ObjectRef) as unknown });
+    expect(blocked).toBe(0);
+  });
+
   it('throws an error with the key if its value is needed', () => {
     const list = lazy(refTo([1, 2]).ref, { shape: 'array' });
     const uses: (() => unknown)[] = [
