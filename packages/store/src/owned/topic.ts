@@ -151,7 +151,9 @@ export class Topic<T> implements AsyncDisposable {
     // A value that waits for its check was sent after this call.
     const unchecked = this.#unsent.findIndex(({ fits }) => !fits);
     let left = unchecked < 0 ? this.#unsent.length : unchecked;
-    while (!this.#isOver && (last || left > 0)) {
+    // The end is a part even without values.
+    const least = last ? 0 : 1;
+    while (!this.#isOver && left >= least) {
       const part = await this.#part(options, this.#fitting(left), last);
       await this.#keep(part, options);
       left -= part.count;
