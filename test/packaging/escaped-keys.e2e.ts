@@ -31,11 +31,14 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
   /** Runs `work` while another job of the same session is open. That job must be unharmed. */
   async function besideAnotherJob(cluster: Muster.Cluster, work: () => Promise<void>): Promise<void> {
     const other = cluster.stream('counts')[Symbol.asyncIterator]();
-    await other.next();
-    await work();
-    for (let n = 1; n < 20_000; n += 1) expect((await other.next()).value).toBe(n);
-    await other.return?.();
-    await cluster.close();
+    try {
+      await other.next();
+      await work();
+      for (let n = 1; n < 20_000; n += 1) expect((await other.next()).value).toBe(n);
+    } finally {
+      await other.return?.();
+      await cluster.close();
+    }
   }
 
   it('travel in arguments, values, rows and errors', async () => {
