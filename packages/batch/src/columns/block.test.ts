@@ -69,3 +69,11 @@ describe('A damaged block is an error of the storage', () => {
     );
   });
 });
+
+it.each([
+  ['texts', 'a'],
+  ['typed arrays', Float32Array.of(1)],
+])('A hole in a column of %s comes back as undefined', (_, cell) => {
+  const column = Object.assign([], { 0: cell, 2: cell });
+  expect(cellsIn(blockOf(column), 3)).toStrictEqual([cell, undefined, cell]);
+});

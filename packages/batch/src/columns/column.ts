@@ -58,6 +58,8 @@ export function formOf(name: string, column: Column): ColumnForm {
   if (isArray(column)) return { name, type: nameOf(column), width: 0 };
   const cells: readonly unknown[] = column;
   const [first] = cells;
+  // Unlike `every`, this sees holes.
+  if (cells.includes(undefined)) return { name, type: 'value', width: 0 };
   if (cells.every((cell) => typeof cell === 'string')) return { name, type: 'string', width: 0 };
   if (!isArray(first) || !cells.every((cell) => isArray(cell) && nameOf(cell) === nameOf(first)))
     return { name, type: 'value', width: 0 };
