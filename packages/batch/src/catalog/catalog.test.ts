@@ -219,6 +219,11 @@ describe('Desk', () => {
     expect(await waiting[1]).toMatchObject({ rows: [3, 2] });
   });
 
+  it.each(['task', 'partition'])('refuses a %s named __proto__, with which its status could not travel', (field) => {
+    const { desk, record } = lab();
+    expect(desk.ask([{ ...claim, [field]: '__proto__' }], record)).toMatchObject([{ refused: 'bad_request' }]);
+  });
+
   it('refuses calls that would spoil the catalog', () => {
     const { desk, record } = lab();
     const wrong = [{ ...claim, count: -1 }, { op: 'ack', claim: 1, rows: [1, 0] }, { op: 'constructor' }, null];

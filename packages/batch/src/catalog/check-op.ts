@@ -103,6 +103,10 @@ export function checkOp(op: unknown): asserts op is Op {
   if (typeof name !== 'string' || !Object.hasOwn(rules, name))
     throw new BatchError('bad_request', `there is no call ${JSON.stringify(name)}`);
   const values = op as Readonly<Record<string, unknown>>;
+  // The status has partitions and tasks by their names, in objects.
+  for (const field of ['partition', 'task'])
+    if (values[field] === '__proto__')
+      throw new BatchError('bad_request', `a ${field} cannot be named "__proto__"; choose another name`);
   for (const [field, holds] of Object.entries(rules[name as Op['op']]))
     if (!holds(values[field]))
       throw new BatchError(
