@@ -57,6 +57,11 @@ describe('what travels', () => {
     }
   });
 
+  test('too many items because of more shapes than a message may define are refused with that cause', () => {
+    const rows = Array.from({ length: 2_000 }, (_, index) => ({ [`k${index % 200}`]: index }));
+    assert.throws(() => new ValueCodec({ limits: { items: 5_000 } }).pack(rows), /more than 64 different sets of keys/);
+  });
+
   test('arrays; a hole becomes undefined', () => {
     // oxlint-disable-next-line no-sparse-arrays
     arrives([1, , 3], [1, undefined, 3]);

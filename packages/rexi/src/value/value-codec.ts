@@ -164,7 +164,8 @@ export class ValueCodec {
 
   #encode(packable: Packable): Buffer {
     const { tree, items, special } = packable.records > MAX_RECORDS ? this.#spill(packable) : packable;
-    if (items > this.limits.items) refuse(`more than ${this.limits.items} items`);
+    if (packable.items > this.limits.items) refuse(`more than ${this.limits.items} items`);
+    if (items > this.limits.items) refuseShapes(items, this.limits.items);
     const bytes = this.#packr.pack(tree, RESERVE_START_SPACE | 1);
     bytes[0] = HEADER | (special ? MARKED : 0) | (packable.escapes ? ESCAPED : 0);
     if (bytes.length > LARGE) this.#packr.useBuffer(Buffer.allocUnsafeSlow(SLAB));
@@ -202,4 +203,10 @@ function countNew(shapes: readonly Shape[], id: number): number {
 
 function refuse(what: string): never {
   throw new ClusterError('not_serializable', `The values cannot be sent together: ${what}.`);
+}
+
+function refuseShapes(items: number, most: number): never {
+  const why = `its objects have more than ${MAX_RECORDS} different sets of keys, so it counts as ${items} items, more than ${most}`;
+  const todo = 'Give the objects the same keys, with undefined where a field is missing, or send them as rows';
+  throw new ClusterError('not_serializable', `The value is not serializable: ${why}. ${todo}.`);
 }
