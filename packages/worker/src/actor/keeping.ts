@@ -1,8 +1,10 @@
 import { ClusterError, ValueCodec } from '@muster/rexi';
+import { maxFrameBytes } from '../wire/inbox.ts';
 import type { ActorsOptions } from './actors-options.ts';
 import type { Snapshot } from './snapshots.ts';
 
-const codec = new ValueCodec();
+/** A snapshot may be larger than a value. The executor that took it has checked its size. */
+const codec = new ValueCodec({ limits: { bytes: maxFrameBytes } });
 
 /** Delays in ms before repeated attempts to store the last snapshot of a run. */
 const retryDelaysMs = [50, 200, 800, 2_000];

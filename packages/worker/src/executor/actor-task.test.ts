@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { actor } from '../actor/actor.ts';
 import { entryKinds, packEntry, packPage, pieceBytes, readEntry, type Entry } from '../actor/journal-entry.ts';
+import { SnapshotWriter } from '../actor/keeping.ts';
 import { overdue } from '../actor/orders.ts';
 import { loadJobs } from '../job/load.ts';
 import { Runtime } from './runtime.ts';
@@ -36,10 +37,14 @@ class Bench {
     });
   }
 
-  async tell(job: string, task: number, args?: unknown): Promise<void> {
+  tell(job: string, task: number, args?: unknown): Promise<void> {
+    return this.tellPacked(job, task, codec.pack(args));
+  }
+
+  async tellPacked(job: string, task: number, args: Uint8Array): Promise<void> {
     const common = { type: 'run', alone: false, timeLeft: -1, ref: 'r', shard: nothing } as const;
     const to = task === life ? {} : { actor: life };
-    this.#runtime.handle({ ...common, job, task, args: codec.pack(args), ...to });
+    this.#runtime.handle({ ...common, job, task, args, ...to });
     await this.clock.settle();
   }
 
@@ -293,6 +298,26 @@ describe('an actor that ends in a shared process', () => {
     older?.();
     await b.clock.settle();
     expect([b.of(2), b.snapshots]).toEqual([['taken', 'reply 1'], [1]]);
+  });
+});
+
+describe('a snapshot that is larger than a value', () => {
+  it.each([valueLimits.bytes - 24, 20_000_000])('is taken and restored with %d bytes', async (size) => {
+    const kind = actor({
+      init: () => size,
+      snapshot: (bytes) => new Uint8Array(bytes),
+      restore: (_key, { length }: Uint8Array) => length + 1,
+      handlers: { size: (bytes) => bytes },
+    });
+    const [first, second] = [new Bench(kind), new Bench(kind)];
+    await first.tell('a', life, { key: 'k' });
+    await first.end('idle');
+    const [snapshot] = first.said.flatMap((word) => (word.type === 'request' ? [word.payload] : []));
+    const snapshots = { of: () => ({ read: async () => snapshot, write: async () => {} }), close: async () => {} };
+    const keeping = new SnapshotWriter({ snapshots, note: () => {}, clock: first.clock, name: 'a/k', key: 'k' });
+    await second.tellPacked('a', life, await keeping.args(true));
+    await second.tell('a.size', 2);
+    expect(second.of(2)).toContain(`reply ${size + 1}`);
   });
 });
 

@@ -7,6 +7,7 @@ import { DurableState } from './durable-state.ts';
 import { unpackState } from './unpack-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
+import { maxObjectBytes } from '../wire/inbox.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
@@ -73,7 +74,7 @@ export class ActorTask extends RunningTask {
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
-    return restore(key, unpackState(this.host.plainCodec, snapshot, 'snapshot') as never, ctx);
+    return restore(key, unpackState(this.host.snapshotCodec, snapshot, 'snapshot') as never, ctx);
   }
 
   /** Outside its messages, an actor has no owner for objects. */
@@ -240,7 +241,8 @@ export class ActorTask extends RunningTask {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
-      const payload = value === undefined ? empty : this.host.plainCodec.pack(value, 'snapshot');
+      const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
+      if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
       return true;
     } catch (error) {
@@ -306,4 +308,9 @@ export class ActorTask extends RunningTask {
     }
     if (this.state === 'open') this.#reportOwnWork(false);
   }
+}
+
+function tooLarge(bytes: number): ClusterError {
+  const text = `The snapshot has ${bytes} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
+  return new ClusterError('not_serializable', text);
 }

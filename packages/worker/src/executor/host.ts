@@ -44,7 +44,7 @@ export interface Host {
   readonly codec: ValueCodec;
   /** For data without a receiver, such as log lines. Owned and borrowed objects are refused. */
   readonly plainCodec: ValueCodec;
-  /** For snapshots and event lists of durable actors, without a size limit. */
+  /** For snapshots of actors and for their event lists, without a size limit. */
   readonly snapshotCodec: ValueCodec;
   readonly store: Store;
   readonly locals: Locals;

@@ -280,8 +280,10 @@ export class Runtime implements Host, Tenants {
     if (job === undefined) return this.#refuse(message, failure('unknown_job', `Unknown job "${message.job}".`));
     let args: unknown;
     try {
-      args =
-        message.args.length === 0 ? undefined : this.#heldObjects.of(message.task, () => this.#args.of(message.args));
+      // The arguments of an actor's start contain its snapshot, which may be larger than a value.
+      if (job.message?.actor?.options !== undefined && message.actor === undefined)
+        args = this.snapshotCodec.unpack(message.args);
+      else if (message.args.length > 0) args = this.#heldObjects.of(message.task, () => this.#args.of(message.args));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));
