@@ -95,6 +95,7 @@ export type {
   PartFacts,
 } from './message/observations.ts';
 export { fitting } from './fitting.ts';
+export { plainCopy } from './reduction/keep.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,

@@ -1,6 +1,8 @@
 import { ClusterError } from '../errors.ts';
 import type { Measure, Partial } from './measures.ts';
 import type { KeyPart } from './order.ts';
+import type { Best } from './top.ts';
+import { piecesOf, rowWeight } from './top.ts';
 
 /** The key of a group. Rows with equal keys belong together. Fewer elements make larger groups. */
 export type GroupKey = readonly KeyPart[];
@@ -69,12 +71,25 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   take(): GroupPart<Key, Results>[] {
     const groups = [...this.#groups.values()];
     this.#groups.clear();
-    return groups.map(({ key, states }) => {
-      const of = this.#measures.map(([name, { is, empty }], at) => {
-        const state = states[at];
-        return [name, { is, state: state === undefined ? empty : state }];
+    const tops = this.#measures.flatMap(([, { is }], at) => (is === 'top' ? [at] : []));
+    const parts: GroupPart<Key, Results>[] = [];
+    for (const { key, states } of groups) {
+      // The rows of `top` may be too large together. The caller combines any number of parts of a group.
+      const further = tops.flatMap((at) => {
+        const [first, ...others] = piecesOf(states[at] as Best, rowWeight / tops.length);
+        states[at] = first;
+        return others.map((piece) => Object.assign(this.#begin(), { [at]: piece }));
       });
-      return { key, of: Object.fromEntries(of) } as GroupPart<Key, Results>;
+      for (const each of [states, ...further]) parts.push(this.#partOf(key, each));
+    }
+    return parts;
+  }
+
+  #partOf(key: GroupKey, states: readonly unknown[]): GroupPart<Key, Results> {
+    const of = this.#measures.map(([name, { is, empty }], at) => {
+      const state = states[at];
+      return [name, { is, state: state === undefined ? empty : state }];
     });
+    return { key, of: Object.fromEntries(of) } as GroupPart<Key, Results>;
   }
 }

@@ -7,18 +7,27 @@ const maxDepth = 128;
  * Copies plain data that must survive the next rows, because the job may reuse its objects. Anything else, e.g. a
  * reference to a stored object, stays the same.
  */
-export function kept<Value>(value: Value): Value {
-  return copyOf(value, 0) as Value;
+export function plainCopy<Value>(value: Value): Value {
+  return typeof value === 'object' ? (copyOf(value, 0, new Map()) as Value) : value;
 }
 
-function copyOf(value: unknown, depth: number): unknown {
+/** `copies`: of the objects that were met. Without them, a value that contains itself twice would take for ever. */
+function copyOf(value: unknown, depth: number, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null || depth > maxDepth) return value;
-  const copy = (item: unknown): unknown => copyOf(item, depth + 1);
-  if (Array.isArray(value)) return value.map(copy);
+  if (copies.has(value)) return copies.get(value);
+  copies.set(value, value);
+  const copy = levelOf(value, (item) => copyOf(item, depth + 1, copies));
+  copies.set(value, copy);
+  return copy;
+}
+
+function levelOf(value: object, copy: (item: unknown) => unknown): unknown {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  // A lazy list is an array too, but its prototype is not one, and a look into it would fetch it.
+  if (Array.isArray(value) && Array.isArray(prototype)) return value.map(copy);
   if (types.isDate(value)) return structuredClone(value);
   if (types.isMap(value)) return new Map([...value].map(([key, item]) => [copy(key), copy(item)]));
   if (types.isSet(value)) return new Set([...value].map(copy));
-  const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return value;
   return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copy(item)]));
 }

@@ -3,7 +3,7 @@ import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
 import type { ExactSum } from './exact-sum.ts';
 import { nothing, plus, rounded } from './exact-sum.ts';
-import { kept } from './keep.ts';
+import { plainCopy } from './keep.ts';
 import type { Ordered } from './order.ts';
 import { compareOrdered, compareTies, isOrdered, textOfValue } from './order.ts';
 import type { Best } from './top.ts';
@@ -188,7 +188,7 @@ export function top<Row>(
   if (!Number.isInteger(rows) || rows < 1 || rows > 10_000)
     throw new ClusterError('bad_options', `top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
   return measure('top', { max: rows, direction, entries: [] }, (state, row: Row) =>
-    best(state, { by: orderedOf(by(row), 'top') ?? null, row }, kept),
+    best(state, { by: orderedOf(by(row), 'top') ?? null, row }, plainCopy),
   );
 }
 
@@ -202,9 +202,9 @@ export function own<Row, State>(initial: () => State, add: (state: State, row: R
 
 /** Ignores null, like SQL. */
 function first<Value extends Ordered>(a: Value | undefined, b: Value | undefined, way: 1 | -1): Value | undefined {
-  if (a === undefined || a === null) return kept(b ?? undefined);
+  if (a === undefined || a === null) return plainCopy(b ?? undefined);
   if (b === undefined || b === null) return a;
-  return way * (compareOrdered(a, b) || compareTies(a, b)) <= 0 ? a : kept(b);
+  return way * (compareOrdered(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);
 }
 
 function numberOf(value: unknown, measure: string): number | undefined {

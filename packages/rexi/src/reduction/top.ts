@@ -1,3 +1,4 @@
+import { fitting } from '../fitting.ts';
 import type { Ordered } from './order.ts';
 import { compareOrdered } from './order.ts';
 
@@ -25,6 +26,45 @@ export function best(state: Best, entry: Entry, keep: (entry: Entry) => Entry = 
 
 export function bestOf(a: Best, b: Best): Best {
   return b.entries.reduce((state, entry) => best(state, entry), a);
+}
+
+/** The weight of entries that fit in one row, with room for the other measures. */
+export const rowWeight: number = 12 * 2 ** 20;
+
+/** With this weight of an item, `rowWeight` also stays below the limit of items, however they are counted. */
+const itemWeight = 128;
+
+/** Divides a state into one or more that weigh at most `room` each, and that `bestOf` combines again. */
+export function piecesOf(state: Best, room: number): Best[] {
+  const pieces: Best[] = [];
+  const above = new Set<object>();
+  for (let at = 0; at < state.entries.length;) {
+    const count = fitting(state.entries, room, (entry) => weightOf(entry, above), at);
+    pieces.push({ ...state, entries: state.entries.slice(at, at + count) });
+    at += count;
+  }
+  return pieces.length > 1 ? pieces : [state];
+}
+
+/** More than the bytes that a value needs. `above`: its containers, since a cycle is only refused when it is sent. */
+function weightOf(value: unknown, above: Set<object>): number {
+  if (typeof value === 'string') return itemWeight + Buffer.byteLength(value);
+  if (typeof value !== 'object' || value === null || above.has(value)) return itemWeight;
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return itemWeight + value.byteLength;
+  above.add(value);
+  let weight = itemWeight;
+  for (const item of itemsOf(value)) weight += weightOf(item, above);
+  above.delete(value);
+  return weight;
+}
+
+/** Nothing of other classes, because a look into a lazy value would fetch it. */
+function itemsOf(value: object): Iterable<unknown> {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === null) return Object.values(value);
+  return prototype === Array.prototype || value instanceof Map || value instanceof Set
+    ? (value as Iterable<unknown>)
+    : [];
 }
 
 /** The position of a new entry. It comes after equal ones. Null comes last. */

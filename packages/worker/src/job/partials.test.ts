@@ -1,5 +1,6 @@
+import { ValueCodec } from '@muster/rexi';
 import type { GroupPart } from '@muster/rexi/reduction';
-import { count } from '@muster/rexi/reduction';
+import { combinerOf, count, resultOf, top } from '@muster/rexi/reduction';
 import { describe, expect, it } from 'vitest';
 import { partials } from './partials.ts';
 
@@ -17,6 +18,25 @@ async function* later(many: number): AsyncGenerator<number> {
 
 describe('partials() in a job', () => {
   const grouping = { by: (n: number) => [n % 2, n], of: { rows: count() } };
+
+  it.each([
+    ['bytes', 'x'.repeat(1e6)],
+    ['items', Array.from({ length: 60_000 }, () => 1)],
+  ])('yields a group in several rows if its top rows have too many %s for one', async (_, load) => {
+    const rows = Array.from({ length: 22 }, (_, n) => ({ n, load }));
+    const of = { best: top(20, ({ n }: { n: number }) => n), rows: count() };
+    const parts = await all(partials({ signal, groupLevel: undefined }, rows, { of }));
+    for (const part of parts) new ValueCodec().pack(part);
+    const result = (name: string, is: 'top' | 'count'): unknown =>
+      resultOf({ is, state: parts.map((part) => part.of[name]?.state).reduce((a, b) => combinerOf(is)?.(a, b)) });
+    expect((result('best', 'top') as typeof rows).map(({ n }) => n)).toEqual(
+      rows
+        .slice(2)
+        .map(({ n }) => n)
+        .reverse(),
+    );
+    expect(result('rows', 'count')).toBe(22);
+  });
 
   it('yields one row per group, with as many elements of the keys as the caller wants', async () => {
     const state = (n: number): unknown => ({ rows: { is: 'count', state: n } });
