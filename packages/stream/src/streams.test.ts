@@ -135,6 +135,32 @@ describe('A stream', () => {
     expect(events[1]?.metadata).toEqual({ n4: true, n5: true, last: 5 });
   });
 
+  it('aggregates the state that an object had at each send, also if it cannot travel itself', async () => {
+    const { producer, consumer } = lab();
+    const reader = await consumer();
+    const row: Record<string, unknown> = { at: { n: 0 }, method: () => 1 };
+    row['self'] = row['same'] = row;
+    const sender = producer({ aggregate: (rows) => rows.map((each) => (each as typeof row)['at']) });
+    const sent = [1, 2, 3].map((n) => {
+      Object.assign(row['at'] as object, { n });
+      return sender.send('frames', row);
+    });
+    await Promise.all([...sent, sender.close()]);
+    expect(await all(reader.values())).toEqual([[{ n: 1 }, { n: 2 }, { n: 3 }]]);
+  });
+
+  it.each([
+    [{ bytes: 2_500_000 }, [2, 2, 1]],
+    [{}, [5]],
+  ])('aggregates values of 1 MB with the batch %j as %j', async (batch, counts) => {
+    const { producer, consumer } = lab();
+    const reader = await consumer();
+    const sender = producer({ aggregate: ({ length }) => length, batch });
+    const sent = Array.from({ length: 5 }, () => sender.send('frames', 'x'.repeat(1e6)));
+    await Promise.all([...sent, sender.close()]);
+    expect(await all(reader.values())).toEqual(counts);
+  });
+
   it('sends the next event under a new number if the answer for one was lost', async () => {
     const { events, producer, consumer } = lab();
     const reader = await consumer<number>({ group: 'a' });

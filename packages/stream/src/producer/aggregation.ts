@@ -1,8 +1,10 @@
 import type { Clock, Timer } from '@muster/rexi';
+import { plainCopy } from '@muster/rexi';
 
 /** Values of which one event is made. */
 interface Together {
   readonly values: unknown[];
+  bytes: number;
   /** Of all values; of one field that several have, the last. */
   metadata: object | undefined;
   readonly sent: Promise<void>;
@@ -12,6 +14,9 @@ interface Together {
 
 export interface AggregationOptions {
   readonly count: number;
+  /** Of the values together. Infinity: they are not measured. */
+  readonly bytes: number;
+  sizeOf(value: unknown): number;
   /** Milliseconds after the first value. 0: at the end of the turn. */
   readonly ms: number;
   readonly clock: Clock;
@@ -30,9 +35,15 @@ export class Aggregation {
 
   /** Resolves when the event with this value was accepted. */
   add(value: unknown, metadata: unknown): Promise<void> {
+    // The sender may reuse its objects.
+    const copy = plainCopy(value);
+    const bytes = this.#options.bytes === Infinity ? 0 : this.#options.sizeOf(copy);
+    if ((this.#next?.bytes ?? 0) + bytes > this.#options.bytes) this.flush();
     const together = (this.#next ??= this.#begin());
-    together.values.push(value);
-    if (typeof metadata === 'object' && metadata !== null) together.metadata = { ...together.metadata, ...metadata };
+    together.values.push(copy);
+    together.bytes += bytes;
+    if (typeof metadata === 'object' && metadata !== null)
+      together.metadata = { ...together.metadata, ...plainCopy(metadata) };
     if (together.values.length >= this.#options.count) this.flush();
     return together.sent;
   }
@@ -54,7 +65,7 @@ export class Aggregation {
     const { ms, clock } = this.#options;
     let resolve: Together['resolve'] = () => {};
     const sent = new Promise<void>((settle) => (resolve = settle));
-    const together: Together = { values: [], metadata: undefined, sent, resolve, timer: undefined };
+    const together: Together = { values: [], bytes: 0, metadata: undefined, sent, resolve, timer: undefined };
     const due = (): void => {
       if (this.#next === together) this.flush();
     };

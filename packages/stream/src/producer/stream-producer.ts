@@ -48,8 +48,9 @@ export interface StreamProducerOptions extends TopicSettings {
   /** Sends only the values for which this returns true. Nothing is stored of the others. */
   readonly filter?: ((value: unknown, metadata: unknown, topic: string) => boolean) | undefined;
   /**
-   * Makes one value of those that leave together, as `batch` says with `count` and `ms`. Their metadata is merged; of a field that several
-   * have, the last counts.
+   * Makes one value of those that leave together, as `batch` says; `bytes` counts only if it is given. It gets copies of plain
+   * data. Its result is one value: if that cannot be sent, the `send` of each of them fails. Their metadata is merged; of a field that
+   * several have, the last counts.
    */
   readonly aggregate?: ((values: readonly unknown[], topic: string) => unknown) | undefined;
   readonly clock?: Clock | undefined;
@@ -226,13 +227,23 @@ export class StreamProducer implements AsyncDisposable {
     return { metadata: metadata === undefined ? undefined : this.#codec.encode(metadata), id };
   }
 
+  /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
+  #sizeOf(value: unknown): number {
+    try {
+      return this.#unresolved.find(() => this.#codec.encode(value)).result.length;
+    } catch {
+      return 0;
+    }
+  }
+
   #storeOf(topic: string): Store | undefined {
     return this.#options.stores?.[topic] ?? this.#options.store;
   }
 
   #tooLarge(bytes: number): ClusterError {
     const { name } = this.#options.publisher;
-    const text = `The event has ${bytes} bytes, and "${name}" takes at most ${this.#largest}: give the producer a store.`;
+    const fewer = this.#options.aggregate ? ', or aggregate fewer values with batch.bytes or batch.count' : '';
+    const text = `The event has ${bytes} bytes, and "${name}" takes at most ${this.#largest}: give the producer a store${fewer}.`;
     return new ClusterError('not_serializable', text);
   }
 
@@ -258,6 +269,9 @@ export class StreamProducer implements AsyncDisposable {
       aggregate &&
       new Aggregation({
         ...this.#batch,
+        // No default: the mean of `count` large arrays must not become the mean of fewer.
+        bytes: this.#options.batch?.bytes ?? Infinity,
+        sizeOf: (value) => this.#sizeOf(value),
         clock: this.#clock,
         send: (values, metadata) => this.#sendOne(name, sending, aggregate(values, name), { metadata }),
       });
