@@ -49,6 +49,15 @@ describe('A run', () => {
     expect(await marks(engine)).toEqual(['one 1', 'two 1']);
   });
 
+  it('takes checkpoints whose arguments are larger than a message together, and checks each', async () => {
+    const engine = new Engine(cluster, { run: 'large-arguments' });
+    const load = 'x'.repeat(6e6);
+    for (const name of ['one', 'two', 'three']) engine.register(name, { job: 'mark', args: { name, load } });
+    expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
+    engine.register('four', { job: 'mark', args: { load } });
+    await expect(engine.plan()).rejects.toThrow('The arguments of "four": name is missing');
+  });
+
   it('rejects wrong arguments before anything runs', async () => {
     const engine = new Engine(cluster, { run: 'arguments' });
     engine.register('one', { job: 'mark', args: { name: 'one' } }).register('two', { job: 'mark', args: {} });

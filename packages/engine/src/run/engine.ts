@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { aSwitch, aText, checkOptions, systemClock } from '@muster/rexi';
+import { aSwitch, aText, checkOptions, ClusterError, systemClock } from '@muster/rexi';
 import type { Rules } from '@muster/rexi';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
@@ -265,14 +265,27 @@ export class Engine extends Run {
     for (const checkpoint of checkpoints) byJob.set(checkpoint.job, [...(byJob.get(checkpoint.job) ?? []), checkpoint]);
     const found = await Promise.all(
       [...byJob].map(async ([job, users]) => {
-        const order: CheckpointOrder = { do: 'describe', args: users.map(({ args }) => args) };
-        const { code, problems } = (await this.#cluster.call(job, order, { timeout: Infinity })) as Description;
+        const { code, problems } = await this.#description(job, users);
         for (const [at, problem] of problems.entries())
           if (problem !== undefined) throw bad(`the arguments of "${users[at]?.name}": ${problem}`);
         return [job, code] as const;
       }),
     );
     return new Map(found);
+  }
+
+  /** Asks about fewer checkpoints at a time if their arguments are too large together. */
+  async #description(job: string, users: readonly Checkpoint[]): Promise<Description> {
+    const order: CheckpointOrder = { do: 'describe', args: users.map(({ args }) => args) };
+    try {
+      return (await this.#cluster.call(job, order, { timeout: Infinity })) as Description;
+    } catch (error) {
+      if (users.length === 1 || !(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
+      const half = users.length >> 1;
+      const first = await this.#description(job, users.slice(0, half));
+      const second = await this.#description(job, users.slice(half));
+      return { ...first, problems: [...first.problems, ...second.problems] };
+    }
   }
 
   #idle(): void {
