@@ -79,9 +79,9 @@ it('A port that is in use is an error', async () => {
   await expect(accepted([], `127.0.0.1:${port}`)).rejects.toMatchObject({ code: 'bad_options', detail: 'EADDRINUSE' });
 });
 
-it('A call before any node has dialled says so', async () => {
+it.each(['call', 'quorum'] as const)('A %s before any node has dialled says so', async (verb) => {
   const cluster = new InProcess().handle({ nodes: await accepted([]) });
-  await expect(cluster.call('hello')).rejects.toMatchObject({
+  await expect(cluster[verb]('hello')).rejects.toMatchObject({
     code: 'unreachable',
     message: expect.stringMatching(/^No node has dialled 127\.0\.0\.1:\d+ yet/) as string,
   });

@@ -95,7 +95,8 @@ export class Operations {
     checkQuorum(job, options);
     const parts = this.#options.parts().replicas(options, options.copies);
     const { read = Math.floor(parts.length / 2) + 1, partial = false, trace } = options;
-    if (read > parts.length) throw tooFewReplicas(job, read, parts);
+    // Without any node, the request says why there is none.
+    if (parts.length > 0 && read > parts.length) throw tooFewReplicas(job, read, parts);
     const digest = digestOf(job, options.digest);
     const request = this.#outcomes<Value>(job, args, options, { parts, settles: partial });
     let state: QuorumState<Value> = quorumOf(parts.length, read);
