@@ -120,6 +120,31 @@ describe('a table', () => {
   });
 
   it.each([
+    ['1.234 2.125 3.375 "1,5"', /"1\.234" is read as 1234, because of "1,5" in line 5\. .*--decimal \./],
+    ['10 20 30.5 05', /stays text, because "05" in line 5 would change/],
+    ['1.5 2.5 1000000000000000', /stays text, because "1000000000000000" in line 4 would change/],
+    ['1 2 3% 4%', /stays text, because "3%" in line 4, "4%" in line 5 are no numbers/],
+    ['1 2 -9007199254740993', /"-9007199254740993" in line 4 is no number/],
+    ['1 2 1e999', /"1e999" in line 4 is no number/],
+  ])('says what it makes of the column %s', async (cells, sentence) => {
+    const said: string[] = [];
+    const lines = cells.split(' ').map((cell, id) => `${id},${cell}`);
+    await read(['id,value', ...lines].join('\n'), { warn: (text) => said.push(text) });
+    expect(said).toEqual([expect.stringMatching(sentence)]);
+  });
+
+  it.each([
+    ['keys that are the same number', 'id\n1.10\n1.1\n2', [{ id: '1.10' }, { id: '1.1' }, { id: '2' }]],
+    ['the key NA among numbers', 'id\n1\n2\nNA', [{ id: '1' }, { id: '2' }, { id: 'NA' }]],
+    ['addresses', 'id;ip\n1;192.168.100.200', [{ id: 1, ip: '192.168.100.200' }]],
+    ['the index that pandas writes', ',id,n\n0,a,1', [{ id: 'a', n: 1 }]],
+    ['a header that begins with a bracket', '[nr],id\n1,a', [{ '[nr]': 1, id: 'a' }]],
+    ['a row that has only its key', 'id,a,b\nx,,\ny,1,2', [{ id: 'x' }, { id: 'y', a: 1, b: 2 }]],
+  ])('is read as it is meant with %s', async (_, text, expected) => {
+    expect(await read(text)).toEqual(expected);
+  });
+
+  it.each([
     ['in another case', 'NAME,n\na,1\n', [{ NAME: 'a', n: 1 }]],
     ['below a title that is the key too', 'Name\nNAME,n\na,1\n', [{ NAME: 'a', n: 1 }]],
     ['above a cell that is exactly the key', 'Name,n\nname,1\n', [{ Name: 'name', n: 1 }]],
@@ -146,6 +171,7 @@ describe('a table', () => {
     ['id,name,name\n1,x,y\n', /has two columns "name"/],
     ['id,name\n1,x,y\n', /line 2: "y" stands in a column without a name\.$/],
     ['id,a,b\n1,x,y\nSource: somebody\n', /line 3: only "Source: somebody" stands here/],
+    ['id,a,b\n1,x,y\nSource: somebody,,\n', /line 3: only "Source: somebody" stands here/],
     ['id,a,b\n1,x,y\n,sum,3\n', /line 3: the row has nothing as its "id"\. Delete the line if it is a sum/],
     ['id,a,b\n1,x,y\nTotal,,3\n', /line 3: the row has "Total" as its "id"\. Delete the line/],
     ['id,name\n1,"x\n2,y\n', /cannot be read as a table: Quote Not Closed/],

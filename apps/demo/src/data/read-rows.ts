@@ -32,11 +32,14 @@ async function read(file: string, encoding: Encoding, reading: Reading): Promise
     if (text.length > longestText)
       throw new UsageError(`${file} is too long; a file of this size needs one JSON object a line.`);
   }
-  if (/^\s*[[{]/.test(text)) return readJson(file, text, reading.key);
+  if (/^\s*[[{]/.test(text) && !bracketedHeader.test(text)) return readJson(file, text, reading.key);
   // Lines of JSON with something else in front of them, which is what the message then names.
   if (/^[ \t]*\{"/m.test(text)) return readLines(file, text, pieces, reading.key);
   return readTable(file, text, reading);
 }
+
+/** Such as `[id],name`. */
+const bracketedHeader = /^\s*\[[^"{[\]\n]+\][^\n]*[,;\t|]/;
 
 /** Characters; V8 has strings of about twice as many. */
 const longestText = 2 ** 28;

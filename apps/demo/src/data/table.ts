@@ -3,6 +3,7 @@ import { UsageError } from '../usage-error.ts';
 import type { Reading } from './reading.ts';
 import type { Row } from './row.ts';
 import { nameAmong } from './row.ts';
+import type { Column } from './table-numbers.ts';
 import { numbersOf } from './table-numbers.ts';
 
 /** A record of the file, and the line on which it ends. */
@@ -21,7 +22,6 @@ interface Layout {
 const delimiters = [',', ';', '\t', '|'];
 /** Titles, notes and empty lines above a header are rarely more. */
 const linesAboveHeader = 50;
-const maxNamedCells = 10;
 
 /**
  * Reads a table as spreadsheets save it. The header is a line with the key among its cells, whatever stands above it,
@@ -40,32 +40,25 @@ export function readTable(file: string, text: string, { key, decimal, warn }: Re
     .map(({ cells, number }) => ({ cells, number: number + above }));
   const at = columns.indexOf(nameAmong(columns, key ?? '') ?? '');
   for (const line of lines) check(line, columns, at, file);
-  const values = columns.map((name, column) =>
-    numbersOf(
-      lines.map(({ cells }) => cells[column] ?? ''),
-      { decimal, delimiter, where: (row) => `${file}, line ${lines[row]?.number}, "${name}"` },
-    ),
-  );
-  for (const [column, name] of columns.entries()) {
-    const texts = textsAmongNumbers(values[column] ?? [], lines);
-    if (texts !== undefined) warn?.(`${file}: the column "${name}" has mostly numbers, but ${texts}.`);
-  }
+  if (columns[0] === '' && lines.some(({ cells }) => cells[0] !== ''))
+    warn?.(`${file}: the first column has no name, and is left out.`);
+  const values = columns.map((name, column) => {
+    if (name === '') return [];
+    const cells = lines.map((line) => line.cells[column] ?? '');
+    const read = numbersOf(cells, { decimal, delimiter, file, name, lineOf: (row) => lines[row]?.number });
+    if (column === at && losesKeys(read, cells)) return cells;
+    for (const doubt of read.doubts ?? []) warn?.(`${file}: the column "${name}" ${doubt}.`);
+    return read.values;
+  });
   return lines.map((_, row) => {
     const fields = columns.map((name, column) => [name, values[column]?.[row]] as const);
-    return Object.fromEntries(fields.filter(([name, value]) => name !== '' && value !== undefined));
+    return Object.fromEntries(fields.filter(([, value]) => value !== undefined));
   });
 }
 
-/** Names the cells that stay texts in a column of numbers. Undefined: there are none. */
-function textsAmongNumbers(values: readonly unknown[], lines: readonly Line[]): string | undefined {
-  if (!values.some((value) => typeof value === 'number')) return undefined;
-  const rows = values.flatMap((value, row) => (typeof value === 'string' ? [row] : []));
-  if (rows.length === 0) return undefined;
-  const named = rows
-    .slice(0, maxNamedCells)
-    .map((row) => `${JSON.stringify(values[row])} in line ${lines[row]?.number}`);
-  const more = rows.length > named.length ? ` and ${rows.length - named.length} more` : '';
-  return `${named.join(', ')}${more} ${rows.length === 1 ? 'is no number and stays' : 'are no numbers and stay'} text`;
+/** As numbers, the keys 1.10 and 1.1 would be the same, and NA would be none. */
+function losesKeys({ values }: Column, cells: readonly string[]): boolean {
+  return values.includes(undefined) || new Set(values).size < new Set(cells).size;
 }
 
 /**
@@ -114,10 +107,13 @@ function trimmed(cells: readonly string[]): readonly string[] {
 
 function check({ cells, number }: Line, columns: readonly string[], key: number, file: string): void {
   const where = `${file}, line ${number}`;
-  const beyond = cells.find((cell, at) => cell !== '' && (columns[at] ?? '') === '');
+  // pandas and R write the numbers of the rows in a first column without a name.
+  const beyond = cells.find((cell, at) => at > 0 && cell !== '' && (columns[at] ?? '') === '');
   if (beyond !== undefined) throw new UsageError(`${where}: "${beyond}" stands in a column without a name.`);
   const filled = cells.filter((cell) => cell !== '');
-  if (filled.length === 1 && columns.length > 2)
+  // A note has several words, or lacks the empty cells of a row.
+  const isOnlyKey = cells.length >= columns.length && /^\S+$/.test(cells[key] ?? '');
+  if (filled.length === 1 && columns.length > 2 && !isOnlyKey)
     throw new UsageError(`${where}: only "${filled[0]}" stands here. Delete the line if it is a note and no row.`);
   const name = cells[key] ?? '';
   if (name === '' || /^(?:grand total|subtotal|total|sum):?$/i.test(name))
