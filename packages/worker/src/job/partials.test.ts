@@ -33,7 +33,7 @@ describe('partials() in a job', () => {
       rows
         .slice(2)
         .map(({ n }) => n)
-        .reverse(),
+        .toReversed(),
     );
     expect(result('rows', 'count')).toBe(22);
   });
