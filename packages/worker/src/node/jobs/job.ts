@@ -48,6 +48,8 @@ export interface Job {
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
   state: JobState;
+  /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
+  isOver: boolean;
   /** Cancels its wait for a slot. */
   slotWait: AbortController | undefined;
   slot: Slot | undefined;
@@ -94,6 +96,7 @@ export function newJob(
     lost: undefined,
     killed: undefined,
     state: 'queued',
+    isOver: false,
     slotWait: undefined,
     slot: undefined,
     executor: undefined,

@@ -461,6 +461,7 @@ export class Jobs {
     const table = this.#tables.find(job.session);
     if (table?.jobs.get(job.counter) !== job) return;
     table.jobs.delete(job.counter);
+    job.isOver = true;
     if (job.outcome === undefined) this.done += 1;
     this.history.ended(job);
     this.outlets.forget(job);

@@ -45,6 +45,17 @@ describe('A job that waits for its children', () => {
     expect(b.executors.started).toHaveLength(2);
   });
 
+  it('keeps no slot if it ends in the turn in which its wait does', async () => {
+    const { b, parent } = await withParent();
+    b.jobs.parents.suspend(parent);
+    const back = b.jobs.parents.resume(parent);
+    b.jobs.finish(parent);
+    await back;
+    await b.cast('child', 2);
+    await b.clock.pass(1_100);
+    expect(b.said(2)).toEqual(['reply child']);
+  });
+
   it('blocks no other job if it is killed meanwhile, even while it waits for its slot', async () => {
     const { b, parent } = await withParent();
     b.jobs.parents.suspend(parent);

@@ -66,10 +66,10 @@ export class Parents {
     const { state } = job;
     try {
       const slot = await this.#options.lanes.reenter(queueKeyOf(job), () => slotSignal(job));
-      if (job.state === state && job.slot === undefined) job.slot = slot;
+      if (job.state === state && !job.isOver && job.slot === undefined) job.slot = slot;
       else slot();
     } catch (error) {
-      if (job.state === state) throw error;
+      if (job.state === state && !job.isOver) throw error;
     }
   }
 }

@@ -97,7 +97,7 @@ export class Placing {
     if (job.entry.actor !== undefined) return this.#continueNow(job, go);
     job.state = 'resuming';
     const continueNow = (slot: Slot): void => {
-      if (job.state !== 'resuming' || job.executor === undefined) return slot();
+      if (job.state !== 'resuming' || job.isOver || job.executor === undefined) return slot();
       job.slot = slot;
       job.state = 'streaming';
       return go(job.executor);
