@@ -116,7 +116,7 @@ describe('An embedded dashboard', () => {
     const own = ['ops.example.com', '[fd00::1]:80', 'proxy.example.com', 'localhost:3000'];
     expect(await Promise.all(own.map(status))).toEqual([200, 200, 200, 200]);
     expect(await Promise.all(['example.com', 'ops.example.com.example.org'].map(status))).toEqual([421, 421]);
-    for (const wrong of ['ops.example.com', ['https://ops.example.com']])
+    for (const wrong of ['ops.example.com', ['https://ops.example.com'], ['*.example.com'], ['.example.com']])
       expect(() => embedded({ hosts: wrong as never })).toThrow(/hosts must be a list of names/);
   });
 
@@ -165,6 +165,13 @@ describe('A dashboard at an address of its own', () => {
     await fetch(`${url}logout`, { method: 'POST', headers, redirect: 'manual' });
     await clock.pass(2_250);
     await expect.poll(() => stream.isOver).toBe(true);
+  });
+
+  it('ends the earlier session of a browser that logs in again', async () => {
+    const { url, headers } = await loggedIn();
+    const body = new URLSearchParams({ name: 'ben', password: 'a long password' });
+    await fetch(`${url}login`, { method: 'POST', body, headers, redirect: 'manual' });
+    expect((await fetch(`${url}api/history`, { headers })).status).toBe(401);
   });
 
   it('warns at its start and on its page if a proxy leads to it and operators need no login', async () => {

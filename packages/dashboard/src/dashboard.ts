@@ -47,7 +47,7 @@ const aListOfHosts: Rule = {
   holds: (value) =>
     Array.isArray(value) &&
     [...(value as unknown[])].every((one) => typeof one === 'string' && hostnameOf(one) !== undefined),
-  is: "a list of names, such as ['ops.example.com']",
+  is: "a list of names without wildcards, such as ['ops.example.com']",
 };
 
 const rules: Rules<DashboardOptions> = {

@@ -71,6 +71,8 @@ export class Gate {
       await send(response, reply(403, 'text/html; charset=utf-8', form('Name or password is wrong.')));
       return true;
     }
+    // Its cookie is replaced, so nobody could log that session out any more.
+    this.#sessions.delete(tokenOf(request) ?? '');
     const token = randomBytes(24).toString('base64url');
     this.#sessions.set(token, { person, until: this.#clock.now() + stayMs });
     if (this.#sessions.size > maxSessions) this.#sessions.delete(this.#sessions.keys().next().value ?? '');
