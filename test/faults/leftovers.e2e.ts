@@ -173,6 +173,7 @@ describe.concurrent('A process is used again', () => {
     'wait for a program',
     'load a library that sets a variable',
     'load a library that keeps a program',
+    'load a library that runs a program now and then',
     'load a library that starts a daemon',
   ];
 
@@ -213,7 +214,7 @@ describe.concurrent('A process is used again', () => {
 });
 
 describe('A shared process with a cancelled job', () => {
-  it.each([false, true])('is not killed while it is only busy (without rows: %s)', async (isQuiet) => {
+  it.each([false, true])('is not killed while it is only busy (with files and without rows: %s)', async (isQuiet) => {
     const { cluster } = await start();
     const read = async (_: unknown, reader: number): Promise<void> => {
       for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
@@ -224,10 +225,12 @@ describe('A shared process with a cancelled job', () => {
 
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async () => {
     const { cluster } = await start();
-    const neighbour = await follow(cluster);
+    const neighbour = cluster.stream('readsFiles');
+    const { value: pid } = await neighbour.next();
     for await (const _ of cluster.stream('ignoresItsSignal')) break;
-    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== neighbour.pid);
-    expect([hasEnded(neighbour.pid), await neighbour.leave()]).toEqual([false, undefined]);
-    await until('its process has ended', () => hasEnded(neighbour.pid));
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    expect(hasEnded(pid)).toBe(false);
+    await neighbour.return();
+    await until('its process has ended', () => hasEnded(pid));
   });
 });

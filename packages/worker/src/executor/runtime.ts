@@ -10,6 +10,8 @@ import type { Holder, Owner } from './job-contexts.ts';
 import { JobContexts, noJob } from './job-contexts.ts';
 import type { Blame } from './blame.ts';
 import { blaming } from './blame.ts';
+import type { Crowd } from './busy-signs.ts';
+import { BusySigns } from './busy-signs.ts';
 import type { Failure } from './executor.ts';
 import { failure, thrown } from './failure.ts';
 import { FunctionTask } from './function-task.ts';
@@ -54,9 +56,6 @@ export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
 
-/** While its turn goes on, an executor with several jobs tells its agent at this interval in ms that it is not blocked. */
-const busyMs = 50;
-
 /** Objects are sent between nodes in chunks, and can be larger than messages. Here, their limit is the frame size. */
 const objectLimits = { bytes: maxObjectBytes, items: 2 ** 26 };
 
@@ -64,7 +63,7 @@ const objectLimits = { bytes: maxObjectBytes, items: 2 ** 26 };
 const unlimited = { ...valueLimits, bytes: 2 ** 32, items: Number.MAX_SAFE_INTEGER };
 
 /** The runtime of an executor: its tasks and what they share. */
-export class Runtime implements Host, Tenants {
+export class Runtime implements Host, Tenants, Crowd {
   readonly node: string;
   readonly dataDir: string;
   readonly clock: Clock;
@@ -98,10 +97,9 @@ export class Runtime implements Host, Tenants {
   #untracked: RunningTask | undefined;
   /** Number of turns of the single running stream. */
   #turns = 0;
-  /** When the agent was last told that the executor is busy. */
-  #busyAt = 0;
-  /** Whether a job that was not aborted has taken a step since. */
-  #hasProgress = false;
+  readonly #signs: BusySigns;
+  /** Number of tasks that are actors. */
+  #actors = 0;
   /** Jobs whose arguments are being validated. */
   readonly #validations: Map<number, Validation> = new Map();
 
@@ -126,6 +124,7 @@ export class Runtime implements Host, Tenants {
     this.flush = flush;
     this.congested = congested;
     this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
+    this.#signs = new BusySigns(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
     this.#jobs = jobs;
     this.#kinds = actorJobs(jobs.values());
     this.#quiet = quiet;
@@ -213,19 +212,21 @@ export class Runtime implements Host, Tenants {
     return this.#untracked?.isOver === false ? this.#untracked.holder : undefined;
   }
 
-  /** Many short steps can make a turn so long that an abort is not read in time. Without a sign, the agent would kill all jobs here. */
+  get isCrowded(): boolean {
+    return this.#tasks.size > Math.max(1, this.#actors);
+  }
+
+  get hasAborted(): boolean {
+    return [...this.#tasks.values()].some(({ state }) => state === 'aborting');
+  }
+
+  get current(): RunningTask | undefined {
+    const { owner } = this.contexts;
+    return owner instanceof RunningTask && !owner.isOver ? owner : undefined;
+  }
+
   step(task?: HostedTask): void {
-    if (this.#tasks.size < 2) return;
-    if (!this.#hasProgress) {
-      const owner = task ?? this.contexts.owner;
-      this.#hasProgress =
-        owner instanceof RunningTask && owner.state !== 'aborting' && (owner === task || !owner.isOver);
-    }
-    if (this.clock.now() - this.#busyAt < busyMs) return;
-    this.#busyAt = this.clock.now();
-    this.send({ type: 'busy', progress: this.#hasProgress });
-    this.#hasProgress = false;
-    this.flush();
+    this.#signs.step(task);
   }
 
   inside<T>(task: RunningTask, run: () => T): T {
@@ -242,6 +243,7 @@ export class Runtime implements Host, Tenants {
 
   ended(task: RunningTask): void {
     this.#tasks.delete(task.id);
+    if (task instanceof ActorTask) this.#actors -= 1;
     this.#heldObjects.end(task.id);
     this.#counts.over();
     this.locals.ended(task);
@@ -342,6 +344,7 @@ export class Runtime implements Host, Tenants {
   /** Reports `taken` itself after its `init`. */
   #startActor(actor: ActorTask): void {
     this.#tasks.set(actor.id, actor);
+    this.#actors += 1;
     actor.begin();
   }
 

@@ -68,6 +68,8 @@ export class LeftoverCheck {
   readonly #options: LeftoverOptions;
   /** Threads of user code, which Node does not report. */
   readonly #workers: Set<Worker> = new Set();
+  /** Those of the jobs module and of loaded values, which may start more at any time. */
+  readonly #keptWorkers: Set<Worker> = new Set();
   readonly #resources: OpenResources = new OpenResources();
   readonly #belongings: Belongings = new Belongings();
   readonly #forks: Forks = new Forks();
@@ -231,8 +233,9 @@ export class LeftoverCheck {
   #followThread(worker: Worker): void {
     const holder = this.#holder();
     if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
-    this.#workers.add(worker);
-    worker.once('exit', () => this.#workers.delete(worker));
+    const threads = isNoJob() ? this.#keptWorkers : this.#workers;
+    threads.add(worker);
+    worker.once('exit', () => threads.delete(worker));
   }
 
   #open(): Open {
@@ -240,6 +243,8 @@ export class LeftoverCheck {
     const counts = new Map<string, number>();
     for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
+    else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
+    if (this.#programs.areAllKept) counts.delete('ProcessWrap');
     // The scheduled end of the turn and data that the agent has not read yet do not belong to the job.
     if (turn.isScheduled) counts.set('Immediate', (counts.get('Immediate') ?? 1) - 1);
     if (isWriting()) counts.set('SimpleWriteWrap', (counts.get('SimpleWriteWrap') ?? 1) - 1);

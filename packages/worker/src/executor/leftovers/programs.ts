@@ -33,6 +33,11 @@ export class Programs {
     return [...this.#starters.values()].some(mayStay);
   }
 
+  /** Whether children are running, and all of them may stay. */
+  get areAllKept(): boolean {
+    return this.#children.size > 0 && [...this.#children.values()].every(mayStay);
+  }
+
   isKept(pid: number): boolean {
     return mayStay(this.#children.get(pid));
   }
