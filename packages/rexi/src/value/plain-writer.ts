@@ -103,7 +103,11 @@ export abstract class PlainWriter extends ScalarWriter {
     if (depth > this.#limits.depth) return false;
     // Once it has read a field, V8 knows the prototype of a usual shape. Otherwise it has to call its runtime.
     // Any other field than `then`, which `await` reads too, could make a lazy value fetch its object.
-    if ((value as { readonly then?: unknown }).then === undefined && Object.getPrototypeOf(value) === Object.prototype)
+    if (
+      !Array.isArray(value) &&
+      (value as { readonly then?: unknown }).then === undefined &&
+      Object.getPrototypeOf(value) === Object.prototype
+    )
       return this.#record(value as Record<string, unknown>, depth, last, place);
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (prototype === Object.prototype || prototype === null)
