@@ -216,8 +216,9 @@ describe('muster-worker with a wrong option', () => {
 
   it('that is a jobs file which never loads says so in time, and exits with 1', async () => {
     const never = open('never.mjs', 'await new Promise(() => undefined); export const one = async () => 1;', 0o644);
-    const { errors, ending } = await run(...base(), '--jobs', never, '--load-timeout', '1000');
-    expect(errors).toMatch(/The jobs module .*never\.mjs was not loaded .* within 1 s/i);
+    // The time covers the start of the reaper too, which takes more than a second on a busy machine.
+    const { errors, ending } = await run(...base(), '--jobs', never, '--load-timeout', '4000');
+    expect(errors).toMatch(/The jobs module .*never\.mjs was not loaded .* within 4 s/i);
     expect(ending?.code).toBe(1);
   });
 

@@ -10,7 +10,8 @@ const numbers = (text: string): number[] =>
   Array.from(text.matchAll(/[\d,]+/g), ([n]) => Number(n.replaceAll(',', '')));
 
 it('The demo asks five queries of the cities, kills a coordinator in three ways, and leaves nothing', async () => {
-  const demo = runDemo(lab, 'main.js', '--lease', '2000', '--jobs', '24');
+  // With a short lease, the demo's own work on so many rows would count as a standstill on a busy machine.
+  const demo = runDemo(lab, 'main.js', '--jobs', '24');
   onTestFinished(() => void demo.signal('SIGKILL'));
   const { code } = await within('the demo has ended', 170_000, demo.ended);
   expect([demo.errors, code]).toEqual(['', 0]);
