@@ -46,6 +46,7 @@ const runBelow = [
   'docs/guides/write-a-connector.md: bucket.test.mjs',
   'docs/guides/write-a-job.md: images.mjs',
   'docs/guides/write-a-job.md: limited.mjs',
+  'docs/guides/write-a-job.md: prices.mjs',
   'packages/batch/README.md: mine.test.mjs',
   'packages/log/README.md: mine.test.mjs',
   'packages/muster/README.md: main.mjs',
@@ -142,6 +143,7 @@ describe('The program in', () => {
     const modules = [
       'actors/counters',
       'write-a-job/limited',
+      'write-a-job/prices',
       'nodes-that-join-and-leave/redis-nodes',
       'streams/kafka',
       'run-in-steps/backup',
