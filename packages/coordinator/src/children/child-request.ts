@@ -5,6 +5,7 @@ import type { NoticeSource, RequestOptions } from '../api/request.ts';
 import type { RowStream } from '../api/row-stream.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ChildArgs } from './child-args.ts';
+import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
 
 /** The answer to a job: its head, and a packed value or rows. */
@@ -15,9 +16,6 @@ export interface ChildReply {
 
 /** Runs the request with the coordinator's own methods. */
 export type Run = (begin: ChildBegin, args: ChildArgs, options: RequestOptions) => unknown;
-
-/** Maximum number of notices that wait for a job. Beyond that, the oldest ones are dropped. */
-const maxNotices = 1_024;
 
 /** One request of a job. */
 export class ChildRequest {
@@ -31,7 +29,7 @@ export class ChildRequest {
   #stream: RowStream<unknown> | undefined;
   #rows: ChildRows | undefined;
   #plan: RequestPlan | undefined;
-  #notices: ChildNotice[] = [];
+  readonly #notices: ChildNotices = new ChildNotices();
   #wake: (() => void) | undefined;
   #failure: ClusterError | undefined;
   over = false;
@@ -71,7 +69,7 @@ export class ChildRequest {
 
   /** Returns the notices of the request's jobs, as soon as there are any or the request is over. */
   async news(): Promise<ChildReply> {
-    if (this.#notices.length === 0 && !this.over) await new Promise<void>((resolve) => (this.#wake = resolve));
+    if (this.#notices.isEmpty && !this.over) await new Promise<void>((resolve) => (this.#wake = resolve));
     return this.#reply({ is: 'news', over: this.over });
   }
 
@@ -103,7 +101,7 @@ export class ChildRequest {
 
   /** Adds the waiting notices to an answer, so that they arrive in order. */
   #reply(head: ChildAnswer, body?: Uint8Array): ChildReply {
-    const notices = this.#notices.splice(0);
+    const notices = this.#notices.take();
     return { head: notices.length === 0 ? head : { ...head, notices }, ...(body && { body }) };
   }
 
@@ -115,8 +113,10 @@ export class ChildRequest {
   #optionsOf({ options, news, explain }: ChildBegin): RequestOptions {
     const listener =
       (of: ChildNotice['of']) =>
-      (value: unknown, part: ChildNotice['part'], from: NoticeSource): void =>
-        this.#addNotice({ of, value, part, from });
+      (value: unknown, part: ChildNotice['part'], from: NoticeSource): void => {
+        this.#notices.add({ of, value, part, from });
+        this.#wakeReader();
+      };
     return {
       ...options,
       signal: this.#cancelling.signal,
@@ -124,12 +124,6 @@ export class ChildRequest {
       ...(news.log && { onLog: listener('log') }),
       ...(explain && { explain: (plan: RequestPlan) => void (this.#plan = plan) }),
     };
-  }
-
-  #addNotice(notice: ChildNotice): void {
-    this.#notices.push(notice);
-    if (this.#notices.length > maxNotices) this.#notices.shift();
-    this.#wakeReader();
   }
 
   #wakeReader(): void {
