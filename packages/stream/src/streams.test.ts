@@ -135,6 +135,31 @@ describe('A stream', () => {
     expect(events[1]?.metadata).toEqual({ n4: true, n5: true, last: 5 });
   });
 
+  it('gives an aggregated event the id of its only value, or one that the ids of all its values decide', async () => {
+    const { producer, consumer } = lab();
+    const reader = await consumer();
+    const sender = producer({ aggregate: (values) => values });
+    for (const ids of [['a'], ['a', 'b'], ['a', 'b'], ['c', 'b'], ['a', undefined], ['a', undefined]])
+      await Promise.all(ids.map((id) => sender.send('frames', 1, { id })));
+    await expect(sender.send('frames', 1, { id: '' })).rejects.toMatchObject({ code: 'bad_options' });
+    await sender.close();
+    const ids = (await all(reader)).map(({ id }) => id);
+    expect(ids[0]).toBe('a');
+    expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 1, 3, 4, 5]);
+  });
+
+  it.each([['cam-1'], [[7, 8]], [new Date(5)], [new Map([[1, 2]])]])(
+    'keeps the last metadata of aggregated values whole if it has no fields to merge: %o',
+    async (metadata) => {
+      const { producer, consumer } = lab();
+      const reader = await consumer();
+      const sender = producer({ aggregate: (values) => values });
+      const sent = ['first', metadata, undefined].map((each) => sender.send('frames', 1, { metadata: each }));
+      await Promise.all([...sent, sender.close()]);
+      expect((await all(reader)).map((event) => event.metadata)).toEqual([metadata]);
+    },
+  );
+
   it('aggregates the state that an object had at each send, also if it cannot travel itself', async () => {
     const { producer, consumer } = lab();
     const reader = await consumer();

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { Clock, Timer } from '@muster/rexi';
 import { plainCopy } from '@muster/rexi';
 
@@ -6,7 +7,9 @@ interface Together {
   readonly values: unknown[];
   bytes: number;
   /** Of all values; of one field that several have, the last. */
-  metadata: object | undefined;
+  metadata: unknown;
+  /** Of the values that have one. */
+  readonly ids: string[];
   readonly sent: Promise<void>;
   readonly resolve: (sending: Promise<void>) => void;
   timer: Timer | undefined;
@@ -21,7 +24,7 @@ export interface AggregationOptions {
   readonly ms: number;
   readonly clock: Clock;
   /** Makes an event of the values, and sends it. */
-  send(values: readonly unknown[], metadata: object | undefined): Promise<void>;
+  send(values: readonly unknown[], metadata: unknown, id: string | undefined): Promise<void>;
 }
 
 /** Collects the values of a topic, and sends one event for all that came together. */
@@ -34,7 +37,7 @@ export class Aggregation {
   }
 
   /** Resolves when the event with this value was accepted. */
-  add(value: unknown, metadata: unknown): Promise<void> {
+  add(value: unknown, metadata: unknown, id: string | undefined): Promise<void> {
     // The sender may reuse its objects.
     const copy = plainCopy(value);
     const bytes = this.#options.bytes === Infinity ? 0 : this.#options.sizeOf(copy);
@@ -42,8 +45,8 @@ export class Aggregation {
     const together = (this.#next ??= this.#begin());
     together.values.push(copy);
     together.bytes += bytes;
-    if (typeof metadata === 'object' && metadata !== null)
-      together.metadata = { ...together.metadata, ...plainCopy(metadata) };
+    if (id !== undefined) together.ids.push(id);
+    together.metadata = merged(together.metadata, plainCopy(metadata));
     if (together.values.length >= this.#options.count) this.flush();
     return together.sent;
   }
@@ -55,7 +58,7 @@ export class Aggregation {
     this.#next = undefined;
     together.timer?.cancel();
     try {
-      together.resolve(this.#options.send(together.values, together.metadata));
+      together.resolve(this.#options.send(together.values, together.metadata, idOf(together)));
     } catch (error) {
       together.resolve(Promise.reject(error));
     }
@@ -65,7 +68,7 @@ export class Aggregation {
     const { ms, clock } = this.#options;
     let resolve: Together['resolve'] = () => {};
     const sent = new Promise<void>((settle) => (resolve = settle));
-    const together: Together = { values: [], bytes: 0, metadata: undefined, sent, resolve, timer: undefined };
+    const together: Together = { values: [], ids: [], bytes: 0, metadata: undefined, sent, resolve, timer: undefined };
     const due = (): void => {
       if (this.#next === together) this.flush();
     };
@@ -73,4 +76,19 @@ export class Aggregation {
     else clock.soon(due);
     return together;
   }
+}
+
+function merged(earlier: unknown, later: unknown): unknown {
+  if (hasFields(later)) return hasFields(earlier) ? { ...earlier, ...later } : { ...later };
+  return later ?? earlier ?? later;
+}
+
+function hasFields(metadata: unknown): metadata is object {
+  return Object.prototype.toString.call(metadata) === '[object Object]';
+}
+
+/** Only events of the same values may share an id: a consumer that skips repeated events would lose the other values. */
+function idOf({ values, ids }: Together): string | undefined {
+  if (ids.length < values.length) return undefined;
+  return ids.length === 1 ? ids[0] : createHash('sha256').update(JSON.stringify(ids)).digest('base64url');
 }

@@ -50,7 +50,8 @@ export interface StreamProducerOptions extends TopicSettings {
   /**
    * Makes one value of those that leave together, as `batch` says; `bytes` counts only if it is given. It gets copies of plain
    * data. Its result is one value: if that cannot be sent, the `send` of each of them fails. Their metadata is merged; of a field that
-   * several have, the last counts.
+   * several have, the last counts. Metadata without fields, such as a string or a list, replaces what came before. The event has the
+   * `id` of its only value, or a hash of the ids if each of its values has one; otherwise a unique id.
    */
   readonly aggregate?: ((values: readonly unknown[], topic: string) => unknown) | undefined;
   readonly clock?: Clock | undefined;
@@ -163,7 +164,10 @@ export class StreamProducer implements AsyncDisposable {
       if (sending.closing) throw closed(topic);
       const { filter } = this.#options;
       if (filter && !filter(value, options?.metadata, topic)) return Promise.resolve();
-      return sending.aggregation?.add(value, options?.metadata) ?? this.#sendOne(topic, sending, value, options);
+      const id = options?.id;
+      if (id !== undefined && !(id.length > 0 && Buffer.byteLength(id) <= 255))
+        throw new ClusterError('bad_options', `id must have 1 to 255 bytes; got ${Buffer.byteLength(id)}.`);
+      return sending.aggregation?.add(value, options?.metadata, id) ?? this.#sendOne(topic, sending, value, options);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -222,8 +226,6 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   #labels({ metadata, id }: SendOptions): Pick<PackedEvent, 'id' | 'metadata'> {
-    if (id !== undefined && !(id.length > 0 && Buffer.byteLength(id) <= 255))
-      throw new ClusterError('bad_options', `id must have 1 to 255 bytes; got ${Buffer.byteLength(id)}.`);
     return { metadata: metadata === undefined ? undefined : this.#codec.encode(metadata), id };
   }
 
@@ -273,7 +275,7 @@ export class StreamProducer implements AsyncDisposable {
         bytes: this.#options.batch?.bytes ?? Infinity,
         sizeOf: (value) => this.#sizeOf(value),
         clock: this.#clock,
-        send: (values, metadata) => this.#sendOne(name, sending, aggregate(values, name), { metadata }),
+        send: (values, metadata, id) => this.#sendOne(name, sending, aggregate(values, name), { metadata, id }),
       });
     const drafts = this.#draftsOf(name, opened);
     const sending: Sending = { outbox, aggregation, opened, drafts, figures: sentFigures(name), next: 1 };
