@@ -108,7 +108,11 @@ function handler(state: State): ProxyHandler<object> {
       return member(state, at(`of ${String(name)}`), name);
     },
     set: (_, name, value) => Reflect.set(at(`to set ${String(name)}`), name, value),
-    has: (_, name) => Reflect.has(at(`of ${String(name)}`), name),
+    has(_, name) {
+      // The result of a job is asked for this, to tell a value from rows.
+      if (state.value === undefined && name === Symbol.asyncIterator) return false;
+      return Reflect.has(at(`of ${String(name)}`), name);
+    },
     deleteProperty: (_, name) => Reflect.deleteProperty(at(`to delete ${String(name)}`), name),
     ownKeys: (target) => withFixed(target, Reflect.ownKeys(at('of its keys'))),
     getOwnPropertyDescriptor(target, name) {

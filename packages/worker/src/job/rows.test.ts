@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/rexi';
+import { lazy, MemoryConnector, Store } from '@muster/store';
 import { describe, expect, it } from 'vitest';
 import type { JobContext } from './context.ts';
 import { job } from './job.ts';
@@ -109,4 +110,10 @@ it.each<[unknown, RegExp]>([
   const refused = (): unknown => loadJobs({ it: job({ stream: stream as boolean, run: count }) });
   expect(refused).toThrow(ClusterError);
   expect(refused).toThrow(says);
+});
+
+it('a lazy value that a job returns is not fetched to see whether it is rows', async () => {
+  const store = new Store({ name: 'values', connector: new MemoryConnector() });
+  const value = lazy(await store.put({ n: 1 }));
+  expect(() => checkValue('pass', value)).not.toThrow();
 });
