@@ -200,3 +200,10 @@ describe('An executor that sends', () => {
 function bound(rig: Rig): { notices: Notices; sent: Notice[]; endTurn: () => void } {
   return { notices: rig.notices, sent: rig.sent, endTurn: () => rig.endTurn() };
 }
+
+it.each([
+  ['items', Array.from({ length: 1_100_000 }, () => 0)],
+  ['bytes', new Uint8Array(20_000_000)],
+])('A line whose fields have more %s than any value keeps its message', (_, field) => {
+  expect(codec.unpack(packLine(codec, 'hello', { field }))).toEqual({ message: 'hello…', fields: { clipped: true } });
+});

@@ -54,13 +54,21 @@ export function packProgress(
   );
 }
 
-/** A line that is too long is truncated, with its original size as a field, because logging must never end a job. */
+/**
+ * A line that is too long is truncated, because logging must never end a job. The field `clipped` is its original size,
+ * or true if it is too large to be packed and measured.
+ */
 export function packLine(codec: ValueCodec, message: string, fields?: Readonly<Record<string, unknown>>): Uint8Array {
-  const truncate = (bytes: number): Uint8Array =>
+  const truncate = (bytes: number | true): Uint8Array =>
     codec.pack({ message: `${message.slice(0, truncatedLength)}…`, fields: { clipped: bytes } }, 'log');
   if (message.length > maxBytesPerLine) return truncate(Buffer.byteLength(message));
-  const packed = codec.pack(fields === undefined ? { message } : { message, fields }, 'log');
-  return packed.length > maxBytesPerLine ? truncate(packed.length) : packed;
+  try {
+    const packed = codec.pack(fields === undefined ? { message } : { message, fields }, 'log');
+    return packed.length > maxBytesPerLine ? truncate(packed.length) : packed;
+  } catch (error) {
+    if (error instanceof ClusterError && /more than \d+ (?:items|bytes)/.test(error.message)) return truncate(true);
+    throw error;
+  }
 }
 
 /** Checks a notice of an executor before the node forwards it. @throws InvalidMessage; ProtocolError `badValue` */
