@@ -27,6 +27,13 @@ const jobs = {
     progress(Buffer.alloc(mb, Number(part)));
     await allHeard;
   },
+  diary: actor({
+    durable: true,
+    throws: 'reply',
+    init: () => ({}),
+    apply: () => {},
+    handlers: { add: async (_: object, depths: readonly number[], ctx) => ctx.record(...depths.map(nested)) },
+  }),
   ledger: actor({
     durable: true,
     idleMs: 1_000,
@@ -135,6 +142,19 @@ describe('A durable actor', () => {
     const { down } = ledger.monitor();
     await world.run(down, 3_600_000);
     expect(await world.run(ledger.call('add', [1]))).toBe(20 * mb + 1);
+  });
+
+  it.each([1, 2])('records %i events of 31 levels, and refuses one level more', async (count) => {
+    const { world, cluster } = await up(['w1'], { module: jobs });
+    const add = (depth: number): Promise<unknown> =>
+      world.run(
+        cluster.actor('diary', 'a').call(
+          'add',
+          some(count, () => depth),
+        ),
+      );
+    await add(valueLimits.depth - 1);
+    await expect(add(valueLimits.depth)).rejects.toThrow(/nested deeper/);
   });
 
   it.each([
