@@ -31,7 +31,7 @@ const jobs = {
     durable: true,
     throws: 'reply',
     init: () => ({}),
-    apply: () => {},
+    apply: (state: object, last: unknown) => void Object.assign(state, { last }),
     handlers: { add: async (_: object, depths: readonly number[], ctx) => ctx.record(...depths.map(nested)) },
   }),
   ledger: actor({
