@@ -9,7 +9,7 @@ import type { Writable } from 'node:stream';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
-import { until } from '../harness/wait.ts';
+import { throughout, until } from '../harness/wait.ts';
 
 function pour(into: Writable): void {
   const timer = setInterval(() => into.write('x'.repeat(100)), 50);
@@ -130,6 +130,31 @@ describe.concurrent('Work that goes on after its job', () => {
     expect(await add(0)).toEqual({ count: 2, pid });
   });
 
+  it('does not move an actor whose snapshot has begun to fail while a stream kept it there', async () => {
+    const { cluster } = await start();
+    const [stays, moves, crashes] = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
+    const watching = stays!.stream('watch');
+    const { value: pid } = await watching.next();
+    await Promise.all([moves!.call('add'), crashes!.call('startInterval')]);
+    await expect(crashes!.call('crash')).rejects.toMatchObject({ code: 'job_failed' });
+    await until('the other actor has moved', async () => ((await moves!.call('add')) as { pid: number }).pid !== pid);
+    await Promise.all([stays!.call('add'), stays!.call('breakSnapshot')]);
+    await watching.return();
+    await throughout(
+      'it keeps its state',
+      500,
+      async () => ((await stays!.call('add')) as { pid: number }).pid === pid,
+    );
+    expect(hasEnded(pid)).toBe(false);
+  });
+
+  it('is not kept alive by an actor that starts next', async () => {
+    const { cluster } = await start();
+    const pid = await cluster.call('leaves', { way: 'queries between timers', ports });
+    expect(await cluster.actor('counter', 'next').call('add')).not.toMatchObject({ pid });
+    await until('the process has ended', () => hasEnded(pid));
+  });
+
   it.each([
     ['a connection', inUse],
     ['anything else', standing],
@@ -210,6 +235,22 @@ describe.concurrent('A process is used again', () => {
     expect(third.executor).toBe(first.executor);
     await use({ version: 3 });
     await until('the process has ended', () => hasEnded(third.executor));
+  });
+});
+
+describe.concurrent('A timer of an actor', () => {
+  it('ends before the last snapshot is taken', async () => {
+    const { cluster } = await start();
+    const look = () => cluster.actor('bank', 'one').call('look') as Promise<{ sum: number; pid: number }>;
+    const { pid } = await look();
+    await until('the idle actor has ended', () => hasEnded(pid));
+    expect((await look()).sum).toBe(100);
+  });
+
+  it('waits until the log was replayed', async () => {
+    const { cluster } = await start();
+    const starts = () => cluster.actor('early', 'one').call('starts');
+    expect(await until('it has recorded', starts)).toBe(1);
   });
 });
 

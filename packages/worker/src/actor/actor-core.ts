@@ -22,6 +22,8 @@ export type ActorEffect<M> =
   /** Handle this message now. */
   | { readonly do: 'run'; readonly message: M }
   | { readonly do: 'refuse'; readonly message: M; readonly refusal: Refusal }
+  /** Let the actor secure its state for a move. */
+  | { readonly do: 'prepare' }
   /** Stop the actor and its supervisor. */
   | { readonly do: 'stop'; readonly why: ActorEnd }
   /** Nothing is left of the actor, so it can be forgotten. */
@@ -52,8 +54,8 @@ export class ActorCore<M extends Letter> {
   #failed: { readonly until: number; readonly cause: string } | undefined;
   /** Whether it must not become idle, although it gets no messages. */
   #held = false;
-  /** Whether it should start again in another process. */
-  #moves = false;
+  /** Its way into another process. From `preparing` on, no message starts. */
+  #move: 'none' | 'wanted' | 'preparing' | 'ready' = 'none';
 
   constructor(rules: ActorRules) {
     this.#rules = rules;
@@ -126,7 +128,7 @@ export class ActorCore<M extends Letter> {
   crashed(cause: string): ActorEffect<M>[] {
     if (this.#phase !== 'ready') return [];
     this.#phase = 'restarting';
-    this.#moves = false;
+    this.#move = 'none';
     this.#idleSince = undefined;
     if (this.#rules.waiting === 'keep') return [];
     return this.#mailbox.empty().map((message) => refuse(message, { code: 'executor_lost', detail: 'crashed', cause }));
@@ -152,20 +154,28 @@ export class ActorCore<M extends Letter> {
   }
 
   /**
-   * Starts the actor again as soon as no message is running. Until then messages begin as usual, since a running one may wait for them.
+   * Prepares to start the actor again as soon as no message is running. Until then messages begin as usual, since a running one may wait for them.
    * While it is held, it stays: the other actor of a link would end with it.
    */
   move(now: number): ActorEffect<M>[] {
-    this.#moves = true;
+    if (this.#move === 'none') this.#move = 'wanted';
+    return this.#next(now);
+  }
+
+  /** If its state could not be secured, it stays and goes on. */
+  prepared(isSafe: boolean, now: number): ActorEffect<M>[] {
+    if (this.#move !== 'preparing') return [];
+    this.#move = isSafe ? 'ready' : 'none';
+    if (isSafe) this.#ending ??= 'reloaded';
     return this.#next(now);
   }
 
   /** The actor and its supervisor have ended. `cause`: the error, if that was not intended. */
   over(cause: string | undefined, now: number): ActorEffect<M>[] {
-    const hasMoved = this.#moves && this.#ending === 'reloaded';
+    const hasMoved = this.#move === 'ready' && this.#ending === 'reloaded';
     this.#phase = 'terminated';
     this.#ending = undefined;
-    this.#moves = false;
+    this.#move = 'none';
     if (cause === undefined) return this.#restartOrForget(hasMoved);
     this.#failed = { until: now + this.#rules.withinMs, cause };
     return this.#mailbox.empty().map((message) => refuse(message, { code: 'unavailable', detail: 'gave up', cause }));
@@ -189,7 +199,11 @@ export class ActorCore<M extends Letter> {
   }
 
   #next(now: number): ActorEffect<M>[] {
-    if (this.#moves && this.#phase === 'ready' && this.running === 0 && !this.#held) this.#ending ??= 'reloaded';
+    const isFree = this.#phase === 'ready' && this.running === 0 && !this.#held && this.#ending === undefined;
+    if (this.#move === 'wanted' && isFree) {
+      this.#move = 'preparing';
+      return [{ do: 'prepare' }];
+    }
     const effects = [...this.#turns()];
     const isIdle = this.#phase === 'ready' && this.running === 0 && this.waiting === 0 && !this.#held;
     this.#idleSince = isIdle ? now : undefined;
@@ -216,6 +230,7 @@ export class ActorCore<M extends Letter> {
 
   /** One non-concurrent message at a time, and as many concurrent ones as the mailbox can hold. */
   #mayRun({ concurrent }: Letter): boolean {
+    if (this.#move === 'preparing' || this.#move === 'ready') return false;
     // No message starts in an actor that should end.
     if (this.#phase !== 'ready' || (this.#ending !== undefined && this.#ending !== 'idle')) return false;
     return concurrent ? this.#concurrent.size < this.#rules.size : this.#exclusive === undefined;

@@ -32,8 +32,10 @@ export interface InstanceOptions {
   readonly up: (instance: Instance) => void;
   /** Called synchronously when it has ended, before anything else. */
   readonly down: (cause: string | undefined) => void;
-  /** Called when its process is to be replaced, and its state is known to be safe. */
+  /** Called when its process is to be replaced, and it may be able to continue in another one. */
   readonly movable: (instance: Instance) => void;
+  /** The answer to `prepareMove`: whether its state is safe. */
+  readonly prepared: (instance: Instance, isSafe: boolean) => void;
   /** Called when its own work exceeds the time limit. */
   readonly hung: (instance: Instance, cause: string) => void;
 }
@@ -65,6 +67,8 @@ export class Instance implements Running {
   #up: (() => void) | undefined;
   #over!: (error?: ClusterError) => void;
   #isOver = false;
+  /** The request with which it has offered to move. */
+  #offer = 0;
   /** Whether it was asked to end. */
   #isAsked = false;
   #why: ActorEnd = 'closing';
@@ -79,7 +83,7 @@ export class Instance implements Running {
     // The owner is this run, or the kind, so that no other tasks share the executor.
     const owner = rules.isolation === 'exclusive' ? `actor ${task}` : `actors ${kind}`;
     let executor: Executor;
-    do executor = await executors.acquire('shared', owner, { left: () => signal });
+    do executor = await executors.acquire('shared', owner, { left: () => signal, fresh: true });
     while (executor.ending);
     const instance = new Instance(options, executor, owner);
     if (signal.aborted) {
@@ -130,6 +134,16 @@ export class Instance implements Running {
     this.#crash = new ClusterError('job_failed', cause);
     this.#ask('crashed');
     this.#options.clock.after(this.#options.rules.stopMs, () => this.#forceEnd('it did not end after its crash'));
+  }
+
+  /** No message is running or will start. The actor finishes its own work, and secures its state. */
+  prepareMove(): void {
+    this.executor.answer(this.#offer, true, empty);
+  }
+
+  #offered(request: number): void {
+    this.#offer = request;
+    this.#options.movable(this);
   }
 
   /** Calls its `trapExit` between two messages. `failed` is called if that throws. */
@@ -218,7 +232,8 @@ export class Instance implements Running {
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
         if (operation === 'snapshot') this.#options.storeSnapshot(Uint8Array.prototype.slice.call(payload));
-        else if (operation === 'movable') this.#options.movable(this);
+        else if (operation === 'move') this.#offered(request);
+        else if (operation === 'prepared') this.#options.prepared(this, payload.length > 0);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);
         else if (logOperations.has(operation)) this.#operate(request, operation, payload);
         else this.executor.answer(request, false, noObjects);

@@ -227,6 +227,8 @@ export class LiveActor {
         this.#why = effect.why;
         this.#instance?.setStopReason(effect.why);
         return void this.#supervisor?.close();
+      case 'prepare':
+        return this.#instance?.prepareMove();
       case 'forget':
         return this.#options.forget();
     }
@@ -283,6 +285,8 @@ export class LiveActor {
       down,
       hung,
       movable: (instance) => this.#move(instance),
+      prepared: (instance, isSafe) =>
+        instance === this.#instance && this.#perform(this.#core.prepared(isSafe, this.#now)),
       storeSnapshot: keep,
       operate,
       said,

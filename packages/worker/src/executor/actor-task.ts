@@ -38,6 +38,8 @@ export class ActorTask extends RunningTask {
   readonly #bound: Map<string, LoadedJob> = new Map();
   #state: unknown;
   #made = false;
+  /** Once it is `ready`, its state must not change any more. */
+  #move: 'none' | 'offered' | 'ready' = 'none';
   #why: ActorEnd = 'closing';
   /** Timeout for an `init` whose actor was already ended. */
   #initTimeout: Timer | undefined;
@@ -47,6 +49,7 @@ export class ActorTask extends RunningTask {
    */
   #begunSnapshots = 0;
   #sentSnapshot = 0;
+  #openSnapshots = 0;
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
 
@@ -58,6 +61,8 @@ export class ActorTask extends RunningTask {
   }
 
   begin(): void {
+    // Timers that `init` sets wait for the state.
+    this.#gate.enter(this, () => undefined);
     this.host.inside(this, () => {
       try {
         Promise.resolve(this.#make()).then(this.#initiated, this.#failed);
@@ -186,6 +191,7 @@ export class ActorTask extends RunningTask {
       this.host.send({ type: 'taken', task: this.id });
       this.#planSnapshot();
       if (this.host.isSpoiled) this.offerMove();
+      this.#gate.leave(this);
     } else if (this.#initTimeout !== undefined) void this.#terminateLate();
   };
 
@@ -204,13 +210,25 @@ export class ActorTask extends RunningTask {
     this.#initTimeout?.cancel();
   }
 
-  /** Its process is to be replaced. It tells the agent if another one can continue it: from its log, or from a snapshot that succeeds now. */
+  /**
+   * Its process is to be replaced. The agent answers when no message runs, and starts no more. If the state is safe then, in the log or in
+   * a snapshot, the actor ends and continues in another process. Otherwise it stays.
+   */
   offerMove(): void {
-    if (!this.isUp) return;
-    const offer = (): void =>
-      this.host.send({ type: 'request', task: this.id, request: 0, operation: 'movable', payload: empty });
-    if (this.#durable !== undefined) offer();
-    else if (this.#options.snapshot !== undefined) this.#after(0, async () => (await this.#snapshot()) && offer());
+    const { host } = this;
+    if (!this.isUp || this.#move !== 'none' || (this.#durable ?? this.#options.snapshot) === undefined) return;
+    this.#move = 'offered';
+    const prepare = async (): Promise<void> => {
+      const isSafe = this.#durable !== undefined || (await this.#snapshot());
+      if (this.state !== 'open') return;
+      this.#move = isSafe ? 'ready' : 'none';
+      host.send({ type: 'request', task: this.id, request: 0, operation: 'prepared', payload: isSafe ? one : empty });
+    };
+    // An earlier agent refuses.
+    host.ask(this, 'move', empty).then(
+      () => this.#after(0, prepare),
+      () => undefined,
+    );
   }
 
   /** Runs between two messages, like the actor's own timers. */
@@ -219,7 +237,7 @@ export class ActorTask extends RunningTask {
     if (snapshotMs === 0) return;
     this.#after(snapshotMs, async () => {
       if (this.#durable !== undefined) return this.#keep(this.#durable);
-      await this.#snapshot();
+      if ((await this.#snapshot()) && this.host.isSpoiled) this.offerMove();
       this.#planSnapshot();
     });
   }
@@ -237,6 +255,7 @@ export class ActorTask extends RunningTask {
   async #snapshot(): Promise<boolean> {
     const { snapshot } = this.#options;
     const number = (this.#begunSnapshots += 1);
+    this.#openSnapshots += 1;
     try {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
@@ -248,18 +267,31 @@ export class ActorTask extends RunningTask {
     } catch (error) {
       this.#log('the snapshot failed', { error: described(error).message });
       return false;
+    } finally {
+      this.#openSnapshots -= 1;
     }
   }
 
   async #terminate(): Promise<void> {
-    if (this.#why !== 'crashed' && this.#durable === undefined && this.#options.snapshot !== undefined)
-      await this.#snapshot();
+    // A snapshot that is under way changes nothing.
+    if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
+    const needsNone = this.#why === 'crashed' || this.#durable !== undefined || this.#move === 'ready';
+    if (!needsNone && this.#options.snapshot !== undefined) await this.#snapshot();
     try {
       await this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
     } catch (error) {
       this.#log('terminate failed', { error: described(error).message });
     }
     this.finish({ type: 'stopped', task: this.id });
+  }
+
+  /** A timer may be half way through a change. One that ignores the signal leaves half of the time for the snapshot. */
+  #ownWorkEnded(): Promise<void> {
+    const { stopMs = 0 } = this.job.actor?.rules ?? {};
+    return new Promise((resolve) => {
+      const timer = this.host.clock.after(stopMs / 2, resolve);
+      this.#gate.enter(timer, () => (timer.cancel(), resolve()));
+    });
   }
 
   /** Writes a line to the node's log, because whoever ended the actor gets no errors. */
@@ -299,7 +331,7 @@ export class ActorTask extends RunningTask {
   }
 
   async #call(run: () => unknown): Promise<void> {
-    if (this.state !== 'open') return;
+    if (this.state !== 'open' || this.#move === 'ready') return;
     this.#reportOwnWork(true);
     try {
       await this.host.inside(this, run);

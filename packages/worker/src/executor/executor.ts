@@ -204,6 +204,8 @@ export interface Waiting {
    * Default: yes. Others do not wait for such executors.
    */
   readonly parks?: boolean;
+  /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
+  readonly fresh?: boolean;
   /** The required start options. Default: the usual ones. */
   readonly make?: Make | undefined;
 }

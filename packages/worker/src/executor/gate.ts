@@ -8,6 +8,10 @@ export class Gate {
   readonly #waiting: { readonly who: object; readonly enter: () => void }[] = [];
   #inside: object | undefined;
 
+  get isOccupied(): boolean {
+    return this.#inside !== undefined;
+  }
+
   /** Calls `enter` when no other task is inside. The next one follows after `leave`. */
   enter(who: object, enter: () => void): void {
     if (this.#inside !== undefined) return void this.#waiting.push({ who, enter });

@@ -49,6 +49,13 @@ describe('A value of ctx.local', () => {
     expect(await locals.get(job(), 'key', load, { valid: () => Promise.reject(new Error('broken')) })).toBe(2);
   });
 
+  it('is loaded by a waiting job if the load has failed with the abort of its own job', async () => {
+    const { locals, load } = counting();
+    const aborted = locals.get({ ...job(), state: 'aborting' }, 'key', () => Promise.reject(new Error('cancelled')));
+    const ends = await Promise.allSettled([aborted, locals.get(job(), 'key', load)]);
+    expect(ends).toMatchObject([{ status: 'rejected' }, { value: 1 }]);
+  });
+
   it('is not kept if its load fails', async () => {
     const { locals, load } = counting();
     await expect(locals.get(job(), 'key', () => Promise.reject(new Error('no file')))).rejects.toThrow('no file');

@@ -6,10 +6,16 @@ import { asLoaded } from './job-contexts.ts';
 const rules = { valid: aFunction, close: aFunction };
 const none = {};
 
+/** A job. */
+interface User extends Holder {
+  readonly state?: 'open' | 'aborting' | 'ended';
+}
+
 /** A value with everything that its load has opened. */
 interface Local extends Holder {
   isOver: boolean;
   readonly value: Promise<unknown>;
+  readonly loader: User;
   readonly close: ((value: never) => unknown) | undefined;
   /** Running jobs that have got it. */
   readonly users: Set<Holder>;
@@ -31,14 +37,20 @@ export class Locals {
   }
 
   /** A value that this call has loaded itself is not asked whether it is valid, so that it never loads twice. */
-  async get<T>(user: Holder, key: string, load: () => T | Promise<T>, options: LocalOptions<T> = none): Promise<T> {
+  async get<T>(user: User, key: string, load: () => T | Promise<T>, options: LocalOptions<T> = none): Promise<T> {
     if (options !== none) checkOptions(options, rules, { of: 'ctx.local' });
     for (let known = this.#all.get(key); known !== undefined; known = this.#all.get(key)) {
-      const value = (await this.#use(user, known)) as T;
+      // A failed load may have used the signal or the requests of its job, whose end says nothing about this one.
+      const isLoaded = await this.#use(user, known).then(
+        () => true,
+        () => false,
+      );
+      if (!isLoaded && (known.loader.state ?? 'open') !== 'open') continue;
+      const value = (await known.value) as T;
       if (options.valid === undefined || (await isValid(value, options.valid))) return value;
       await this.#drop(user, key, known);
     }
-    return (await this.#use(user, this.#load(key, load, options))) as T;
+    return (await this.#use(user, this.#load(user, key, load, options))) as T;
   }
 
   async drop(user: Holder, key: string): Promise<void> {
@@ -54,10 +66,16 @@ export class Locals {
     for (const local of used) void this.#leave(user, local);
   }
 
-  #load<T>(key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
+  #load<T>(loader: User, key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
     const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false };
     const value = this.#keeping(() => asLoaded(holder, async () => load()));
-    const local: Local = Object.assign(holder, { value, close, users: new Set<Holder>(), state: 'current' as const });
+    const local: Local = Object.assign(holder, {
+      value,
+      loader,
+      close,
+      users: new Set<Holder>(),
+      state: 'current' as const,
+    });
     this.#all.set(key, local);
     value.catch(() => {
       if (this.#all.get(key) === local) this.#all.delete(key);

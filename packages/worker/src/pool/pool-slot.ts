@@ -53,6 +53,9 @@ export class PoolSlot implements Slot {
   state: Slot['state'] = { is: 'starting' };
   spoiled = false;
   isReplaced = false;
+  /** It is to be replaced as soon as fewer others are. */
+  awaitsReplacement = false;
+  hasRunJobs = false;
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;

@@ -103,6 +103,11 @@ function isUp({ state }: PoolSlot): boolean {
   return state.is !== 'starting' && state.is !== 'ending';
 }
 
+/** Whether it has run jobs, and is free or about to be. */
+function isUsedSpare({ state, hasRunJobs }: PoolSlot): boolean {
+  return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
+}
+
 const ignoreError = (): void => undefined;
 
 /** Assigns executors to jobs, and starts, reuses and ends them. */
@@ -214,12 +219,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, make }: Waiting = {},
+    { left, parks = true, fresh = false, make }: Waiting = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
       parks,
+      fresh,
       make: make === undefined ? this.#defaultMake : keyOf(make),
     };
     if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);
@@ -236,6 +242,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (choice.do === 'evict') this.#end(choice.slot, 'its slot is needed');
     if (this.#starts.hopeless) return Promise.reject(this.#unavailable('No executor can be started.'));
     const executor = this.#waiters.add(wish, left?.());
+    this.#makeRoomForFresh(wish);
     this.#fill();
     return executor;
   }
@@ -245,6 +252,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (slot === undefined) return;
     const used = slot.executor?.used === true;
     if (used) this.#starts.succeeded();
+    slot.hasRunJobs ||= used;
     const { state } = slot;
     if (state.is === 'exclusive') return used ? this.#settle(slot) : this.#makeSpare(slot);
     if (state.is !== 'shared') return;
@@ -321,10 +329,20 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#suspensions.serve();
     this.#waiters.serve((wish) => {
       const slot = findSlot([...this.#slots], wish, this.#settings.limits);
+      if (slot === undefined) this.#makeRoomForFresh(wish);
       return slot && this.#take(slot, wish);
     });
     this.#refuseHopeless();
     this.#fill();
+  }
+
+  /** On a full node, a used spare gives its place to a new one. */
+  #makeRoomForFresh({ fresh }: ExecutorRequest): void {
+    if (fresh !== true || this.#room > 0) return;
+    const slots = [...this.#slots];
+    if (slots.some(({ state }) => state.is === 'starting' || state.is === 'ending')) return;
+    const used = slots.find((slot) => slot.hasRunJobs && slot.state.is === 'spare');
+    if (used !== undefined) this.#end(used, 'its slot is needed');
   }
 
   /** Refuses jobs that could only wait for an executor that may never be released. */
@@ -348,9 +366,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #wanted(): ReadonlyMap<string, number> {
     const { wishes } = this.#waiters;
     const makes = [...new Set([...wishes.map(({ make }) => make), this.#defaultMake, ...this.#makes])];
-    return new Map(
-      makes.map((make) => [make, this.#sparesOf(make) + executorsFor(wishes.filter((wish) => wish.make === make))]),
-    );
+    const count = (make: string): number => {
+      const own = wishes.filter((wish) => wish.make === make);
+      const used = own.some(({ fresh }) => fresh) ? [...this.#slots].filter(isUsedSpare).length : 0;
+      return Math.max(used, this.#sparesOf(make)) + executorsFor(own);
+    };
+    return new Map(makes.map((make) => [make, count(make)]));
   }
 
   /** Ends spares with other start options for waiting jobs, then asks idle users to give back theirs. */
@@ -475,7 +496,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   /** Its other jobs may run for hours, and new ones must not be refused for that long. So there may be twice as many executors. */
   #replace(slot: PoolSlot): void {
-    if ([...this.#slots].filter(({ isReplaced }) => isReplaced).length >= this.#settings.limits.executors) return;
+    const replaced = [...this.#slots].filter(({ isReplaced }) => isReplaced).length;
+    slot.awaitsReplacement = !slot.isReplaced && replaced >= this.#settings.limits.executors;
+    if (slot.awaitsReplacement) return;
     slot.isReplaced = true;
     this.#move(slot);
     this.#serve();
@@ -567,6 +590,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     const executor = slot.executor as E;
     this.#bySlot.delete(executor);
     this.#launcher.clear(executor).catch((error: unknown) => this.#settings.warn(String(error)));
+    for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
+    for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);
     this.#fill();
   }
 

@@ -26,6 +26,8 @@ export interface Slot {
   spoiled: boolean;
   /** It was spoiled while it had shared jobs, which may run for long. Another executor has its place. Default: no. */
   readonly isReplaced?: boolean;
+  /** Default: no. */
+  readonly hasRunJobs?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
   readonly aborted: number;
   /** All jobs in it were asked to end. */
@@ -46,6 +48,8 @@ export interface ExecutorRequest {
   readonly incarnation: string;
   /** The task may keep its executor for an unlimited time, so others cannot wait for its end. */
   readonly parks: boolean;
+  /** It takes no spare that has run jobs. Default: no. */
+  readonly fresh?: boolean;
   /** The required start options. */
   readonly make: string;
 }
@@ -97,7 +101,13 @@ export function choose<S extends Slot>(
  */
 export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorRequest, limits: Limits): S | undefined {
   const spare = (): S | undefined =>
-    all.find((slot) => slot.state.is === 'spare' && !slot.spoiled && slot.make === wish.make);
+    all.find(
+      (slot) =>
+        slot.state.is === 'spare' &&
+        !slot.spoiled &&
+        slot.make === wish.make &&
+        !(wish.fresh === true && slot.hasRunJobs === true),
+    );
   if (wish.isolation === 'exclusive') return spare();
   let idle: S | undefined;
   let least: S | undefined;
