@@ -35,8 +35,8 @@ async function run(command, words, { quiet = false, env = {}, cwd = root } = {})
 
 function checkNode() {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  if (major > 20 || (major === 20 && minor >= 19)) return;
-  console.error(`Muster needs Node 20.19 or newer; this is ${process.version}.`);
+  if (major > 22 || (major === 22 && minor >= 3) || (major === 20 && minor >= 19)) return;
+  console.error(`Muster needs Node 20.19 or newer, but not 21 to 22.2; this is ${process.version}.`);
   process.exit(1);
 }
 
