@@ -41,7 +41,7 @@ afterAll(async () => {
 async function start() {
   const args = ['--spares', '1', '--executors', '1'];
   const node = await lab.node(`n${(nodes += 1)}`, { args, jobs: jobsFile('leftovers.mjs') });
-  return { node, cluster: await lab.cluster([node.address]) };
+  return { node, cluster: await lab.cluster([node.address], { constants: { connect: 30_000 } }) };
 }
 
 const hasEnded = (pid: unknown): boolean => !existsSync(`/proc/${String(pid)}`);
@@ -252,6 +252,14 @@ describe.concurrent('A timer of an actor', () => {
     const starts = () => cluster.actor('early', 'one').call('starts');
     expect(await until('it has recorded', starts)).toBe(1);
   });
+});
+
+it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async () => {
+  const { cluster } = await start();
+  const add = () => cluster.actor('slowToPack', 'one').call('add') as Promise<{ count: number; pid: number }>;
+  const { pid } = await add();
+  await until('the idle actor has ended', () => hasEnded(pid));
+  expect((await add()).count).toBe(2);
 });
 
 describe('A shared process with a cancelled job', () => {

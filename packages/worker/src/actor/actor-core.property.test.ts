@@ -125,7 +125,8 @@ class World {
     } else if (effect.do === 'forget') {
       assert.deepEqual([this.supervised, this.running, this.waiting], [false, [], []]);
       this.forgotten = true;
-    } else this.settle(effect);
+    } else if (effect.do === 'prepare') assert.fail('nobody has asked it to move');
+    else this.settle(effect);
   }
 
   settle(effect: Extract<ActorEffect<Message>, { message: Message }>): void {

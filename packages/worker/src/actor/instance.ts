@@ -40,6 +40,9 @@ export interface InstanceOptions {
   readonly hung: (instance: Instance, cause: string) => void;
 }
 
+/** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
+export const maxPackingMs = 60_000;
+
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
 
@@ -69,6 +72,8 @@ export class Instance implements Running {
   #isOver = false;
   /** The request with which it has offered to move. */
   #offer = 0;
+  /** Until when it may pack its last snapshot. Undefined: it has not begun. */
+  #packsUntil: number | undefined;
   /** Whether it was asked to end. */
   #isAsked = false;
   #why: ActorEnd = 'closing';
@@ -141,6 +146,11 @@ export class Instance implements Running {
     this.executor.answer(this.#offer, true, empty);
   }
 
+  #store(snapshot: Uint8Array): void {
+    if (this.#packsUntil !== undefined) this.#packsUntil = 0;
+    this.#options.storeSnapshot(snapshot);
+  }
+
   #offered(request: number): void {
     this.#offer = request;
     this.#options.movable(this);
@@ -194,6 +204,8 @@ export class Instance implements Running {
   #forceEnd(why: string): void {
     if (this.#isOver) return;
     const { clock, rules } = this.#options;
+    if (clock.now() < (this.#packsUntil ?? 0))
+      return void clock.after(Math.max(100, rules.stopMs), () => this.#forceEnd(why));
     if (rules.isolation === 'exclusive') return this.#kill(why);
     if (this.#isAsked) {
       this.executor.abort(this.task, overdue);
@@ -231,7 +243,8 @@ export class Instance implements Running {
       exited: (cause) => this.#over(new ClusterError('executor_lost', `its executor died: ${cause}`)),
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
-        if (operation === 'snapshot') this.#options.storeSnapshot(Uint8Array.prototype.slice.call(payload));
+        if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
+        else if (operation === 'packing') this.#packsUntil ??= this.#options.clock.now() + maxPackingMs;
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#options.prepared(this, payload.length > 0);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);

@@ -10,7 +10,7 @@ import { ActorCore } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import { HeldEvents } from './held-events.ts';
-import { Instance } from './instance.ts';
+import { Instance, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
@@ -242,9 +242,9 @@ export class LiveActor {
       children: [specOf({ id: this.name, start, rules, nextRules: () => this.#nextRules })],
       autoShutdown: 'any-significant',
       intensity: intensityOf(rules),
-      // The time that a shared executor may need to abandon the actor and to end.
+      // The time that a shared executor may need to pack the state, to abandon the actor and to end.
       get killMs() {
-        return 5_000 + 3 * rules().stopMs;
+        return 5_000 + 3 * rules().stopMs + maxPackingMs;
       },
       seams: { clock },
     });

@@ -260,6 +260,7 @@ export class ActorTask extends RunningTask {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
+      if (this.state === 'aborting') this.#announceSnapshot();
       const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
       if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
@@ -270,6 +271,12 @@ export class ActorTask extends RunningTask {
     } finally {
       this.#openSnapshots -= 1;
     }
+  }
+
+  /** To pack a large state may take longer than the actor has to end. The agent waits for that. */
+  #announceSnapshot(): void {
+    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'packing', payload: empty });
+    this.host.flush();
   }
 
   async #terminate(): Promise<void> {

@@ -397,8 +397,10 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** When a suspended executor resumes, there may be too many. Then an unused one ends. */
   #endUnused(): void {
     this.#mayExceed &&= this.#room < 0;
-    const unused = this.#mayExceed && [...this.#slots].find((slot) => slot.state.is === 'spare' || isIdle(slot));
-    if (unused !== undefined && unused !== false) this.#end(unused, 'its slot is needed');
+    if (!this.#mayExceed) return;
+    // The newest, since the others have loaded more.
+    const unused = [...this.#slots].findLast((slot) => slot.state.is === 'spare' || isIdle(slot));
+    if (unused !== undefined) this.#end(unused, 'its slot is needed');
   }
 
   #fill(): void {
