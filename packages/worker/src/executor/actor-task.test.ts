@@ -312,7 +312,9 @@ describe('a snapshot that is larger than a value', () => {
     const [first, second] = [new Bench(kind), new Bench(kind)];
     await first.tell('a', life, { key: 'k' });
     await first.end('idle');
-    const [snapshot] = first.said.flatMap((word) => (word.type === 'request' ? [word.payload] : []));
+    const [snapshot] = first.said.flatMap((word) =>
+      word.type === 'request' && word.operation === 'snapshot' ? [word.payload] : [],
+    );
     const snapshots = { of: () => ({ read: async () => snapshot, write: async () => {} }), close: async () => {} };
     const keeping = new SnapshotWriter({ snapshots, note: () => {}, clock: first.clock, name: 'a/k', key: 'k' });
     await second.tellPacked('a', life, await keeping.args(true));
