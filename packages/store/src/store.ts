@@ -222,12 +222,20 @@ export class Store implements Resolver {
   }
 
   /**
-   * Copies a value as receivers would get it, to encode it later two levels deep. `bytes`: its size, or Infinity if it
-   * has lazy values that are not fetched yet.
+   * Copies a value as receivers would get it.
    * @internal
    * @throws ClusterError `not_serializable`
    */
-  copy<T>(value: T): { readonly value: T; readonly bytes: number } {
+  copy<T>(value: T): T {
+    return this.measuredCopy(value).value;
+  }
+
+  /**
+   * The same, to encode it later two levels deep. `bytes`: its size, or Infinity if it has lazy values that are not fetched yet.
+   * @internal
+   * @throws ClusterError `not_serializable`
+   */
+  measuredCopy<T>(value: T): { readonly value: T; readonly bytes: number } {
     this.#mustBeOpen();
     const { result, unresolved } = this.#unresolved.find(() => this.#codec.encode([[value]]));
     giveAway(result);

@@ -128,7 +128,7 @@ export class Topic<T> implements AsyncDisposable {
 
   #copy(value: T): Unsent<T> {
     try {
-      const copy = this.#ground.store.copy(value);
+      const copy = this.#ground.store.measuredCopy(value);
       return { ...copy, fits: copy.bytes <= this.#room };
     } catch (error) {
       throw error instanceof ClusterError && error.text.includes('nested deeper') ? tooDeep(error) : error;
