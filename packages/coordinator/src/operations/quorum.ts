@@ -71,10 +71,24 @@ function addReply<Value>(
 function isSame(one: unknown, other: unknown): boolean {
   if (isDeepStrictEqual(one, other)) return true;
   try {
-    return serialize(one).equals(serialize(other));
+    // The bytes of equal values may differ, since they show how V8 holds a list or a NaN. So they only come last.
+    return isDeepStrictEqual(comparable(one), comparable(other)) || serialize(one).equals(serialize(other));
   } catch {
     return false; // There is something that only our own codec can pack.
   }
+}
+
+const invalidDate = Symbol('an invalid date');
+
+/** A copy in which all invalid dates are one value. */
+function comparable(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Date) return Number.isNaN(value.getTime()) ? invalidDate : value;
+  if (Array.isArray(value)) return value.map(comparable);
+  if (value instanceof Set) return new Set([...value].map(comparable));
+  if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, comparable(item)]));
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, comparable(item)]));
 }
 
 function addMissing<Value>(state: QuorumState<Value>, missing: MissingPart): QuorumState<Value> {
