@@ -247,11 +247,38 @@ describe.concurrent('A timer of an actor', () => {
     expect((await look()).sum).toBe(100);
   });
 
+  it('does not cost the last snapshot if the end aborts it', async () => {
+    const actor = (await start()).cluster.actor('patient', 'one');
+    const { pid } = (await actor.call('add')) as { pid: number };
+    await actor.call('waitForEnd');
+    await until('the idle actor has ended', () => hasEnded(pid));
+    expect(await actor.call('add')).toMatchObject({ count: 2 });
+  });
+
+  it('keeps messages waiting even if it cancels itself', async () => {
+    const actor = (await start()).cluster.actor('patient', 'one');
+    await actor.call('debounce');
+    expect(await actor.call('isFlushing')).toBe(false);
+  });
+
   it('waits until the log was replayed', async () => {
     const { cluster } = await start();
     const starts = () => cluster.actor('early', 'one').call('starts');
     expect(await until('it has recorded', starts)).toBe(1);
   });
+});
+
+it('An actor starts on a full node under a steady load of jobs', async () => {
+  const { cluster } = await start();
+  const up = new AbortController();
+  const load = async (): Promise<void> => {
+    while (!up.signal.aborted) await cluster.call('naps');
+  };
+  const callers = Promise.allSettled(Array.from({ length: 4 }, load));
+  await cluster.call('naps');
+  const added = cluster.actor('counter', 'one').call('add');
+  expect(await added.finally(() => up.abort())).toMatchObject({ count: 1 });
+  await callers;
 });
 
 it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async () => {

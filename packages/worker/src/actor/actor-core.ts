@@ -77,6 +77,11 @@ export class ActorCore<M extends Letter> {
     return this.#phase === 'ready' && this.#idleSince !== undefined && this.#ending === undefined;
   }
 
+  /** Whether its state is secured, and it is about to start in another process. */
+  get isMoving(): boolean {
+    return this.#move === 'ready';
+  }
+
   get waiting(): number {
     return this.#mailbox.length;
   }
@@ -162,11 +167,11 @@ export class ActorCore<M extends Letter> {
     return this.#next(now);
   }
 
-  /** If its state could not be secured, it stays and goes on. */
+  /** If its state could not be secured, or it was linked meanwhile, it stays and goes on. */
   prepared(isSafe: boolean, now: number): ActorEffect<M>[] {
     if (this.#move !== 'preparing') return [];
-    this.#move = isSafe ? 'ready' : 'none';
-    if (isSafe) this.#ending ??= 'reloaded';
+    this.#move = isSafe && !this.#held ? 'ready' : 'none';
+    if (this.#move === 'ready') this.#ending ??= 'reloaded';
     return this.#next(now);
   }
 

@@ -34,14 +34,17 @@ export interface InstanceOptions {
   readonly down: (cause: string | undefined) => void;
   /** Called when its process is to be replaced, and it may be able to continue in another one. */
   readonly movable: (instance: Instance) => void;
-  /** The answer to `prepareMove`: whether its state is safe. */
-  readonly prepared: (instance: Instance, isSafe: boolean) => void;
+  /** The answer to `prepareMove`: whether its state is safe. Returns whether it moves. */
+  readonly prepared: (instance: Instance, isSafe: boolean) => boolean;
   /** Called when its own work exceeds the time limit. */
   readonly hung: (instance: Instance, cause: string) => void;
 }
 
 /** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
 export const maxPackingMs = 60_000;
+
+/** Packing blocks all actors of a process, so until then none of them is ended for being late. */
+const sparedUntil: WeakMap<Executor, number> = new WeakMap();
 
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
@@ -72,8 +75,7 @@ export class Instance implements Running {
   #isOver = false;
   /** The request with which it has offered to move. */
   #offer = 0;
-  /** Until when it may pack its last snapshot. Undefined: it has not begun. */
-  #packsUntil: number | undefined;
+  #packsSince: number | undefined;
   /** Whether it was asked to end. */
   #isAsked = false;
   #why: ActorEnd = 'closing';
@@ -146,8 +148,29 @@ export class Instance implements Running {
     this.executor.answer(this.#offer, true, empty);
   }
 
+  #prepared(request: number, isSafe: boolean): void {
+    this.executor.answer(request, true, this.#options.prepared(this, isSafe) ? Uint8Array.of(1) : empty);
+  }
+
+  #packing(): void {
+    this.#packsSince = this.#options.clock.now();
+    sparedUntil.set(this.executor, this.#packsSince + maxPackingMs);
+  }
+
+  /** Postpones `step` while an actor of its process packs a last snapshot. Returns whether it has. */
+  #postpone(step: () => void): boolean {
+    const { clock, rules } = this.#options;
+    const left = (sparedUntil.get(this.executor) ?? 0) - clock.now();
+    if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
+    return left > 0;
+  }
+
   #store(snapshot: Uint8Array): void {
-    if (this.#packsUntil !== undefined) this.#packsUntil = 0;
+    const { clock, rules } = this.#options;
+    // If that took long, `terminate` and the other actors need their own time now.
+    const took = this.#packsSince === undefined ? undefined : clock.now() - this.#packsSince;
+    if (took !== undefined) sparedUntil.set(this.executor, clock.now() + Math.min(took, rules.stopMs));
+    this.#packsSince = undefined;
     this.#options.storeSnapshot(snapshot);
   }
 
@@ -204,8 +227,7 @@ export class Instance implements Running {
   #forceEnd(why: string): void {
     if (this.#isOver) return;
     const { clock, rules } = this.#options;
-    if (clock.now() < (this.#packsUntil ?? 0))
-      return void clock.after(Math.max(100, rules.stopMs), () => this.#forceEnd(why));
+    if (this.#postpone(() => this.#forceEnd(why))) return;
     if (rules.isolation === 'exclusive') return this.#kill(why);
     if (this.#isAsked) {
       this.executor.abort(this.task, overdue);
@@ -217,7 +239,7 @@ export class Instance implements Running {
   }
 
   #kill(why: string): void {
-    if (!this.#isOver) void this.executor.kill(why);
+    if (!this.#isOver && !this.#postpone(() => this.#kill(why))) void this.executor.kill(why);
   }
 
   #operate(request: number, operation: string, payload: Uint8Array): void {
@@ -244,9 +266,9 @@ export class Instance implements Running {
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
         if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
-        else if (operation === 'packing') this.#packsUntil ??= this.#options.clock.now() + maxPackingMs;
+        else if (operation === 'packing') this.#packing();
         else if (operation === 'move') this.#offered(request);
-        else if (operation === 'prepared') this.#options.prepared(this, payload.length > 0);
+        else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);
         else if (logOperations.has(operation)) this.#operate(request, operation, payload);
         else this.executor.answer(request, false, noObjects);

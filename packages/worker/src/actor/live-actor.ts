@@ -285,8 +285,7 @@ export class LiveActor {
       down,
       hung,
       movable: (instance) => this.#move(instance),
-      prepared: (instance, isSafe) =>
-        instance === this.#instance && this.#perform(this.#core.prepared(isSafe, this.#now)),
+      prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
       storeSnapshot: keep,
       operate,
       said,
@@ -352,6 +351,12 @@ export class LiveActor {
       if (instance === this.#instance) this.#perform(this.#core.move(this.#now));
     });
     void instance.ended.then(withdraw, withdraw);
+  }
+
+  #prepared(instance: Instance, isSafe: boolean): boolean {
+    if (instance !== this.#instance) return false;
+    this.#perform(this.#core.prepared(isSafe, this.#now));
+    return this.#core.isMoving;
   }
 
   #run(message: Message): void {

@@ -61,8 +61,8 @@ export class ActorTask extends RunningTask {
   }
 
   begin(): void {
-    // Timers that `init` sets wait for the state.
-    this.#gate.enter(this, () => undefined);
+    // Timers that `init` sets wait until the log was replayed.
+    if (this.#durable !== undefined) this.#gate.enter(this, () => undefined);
     this.host.inside(this, () => {
       try {
         Promise.resolve(this.#make()).then(this.#initiated, this.#failed);
@@ -218,17 +218,22 @@ export class ActorTask extends RunningTask {
     const { host } = this;
     if (!this.isUp || this.#move !== 'none' || (this.#durable ?? this.#options.snapshot) === undefined) return;
     this.#move = 'offered';
-    const prepare = async (): Promise<void> => {
-      const isSafe = this.#durable !== undefined || (await this.#snapshot());
-      if (this.state !== 'open') return;
-      this.#move = isSafe ? 'ready' : 'none';
-      host.send({ type: 'request', task: this.id, request: 0, operation: 'prepared', payload: isSafe ? one : empty });
-    };
     // An earlier agent refuses.
     host.ask(this, 'move', empty).then(
-      () => this.#after(0, prepare),
+      () => this.#prepareMove(),
       () => undefined,
     );
+  }
+
+  /** Messages wait meanwhile, so it does not wait for a running timer, but offers again afterwards. */
+  #prepareMove(): void {
+    const tell = async (isSafe: boolean): Promise<void> => {
+      if (this.state !== 'open') return;
+      const answer = await this.host.ask(this, 'prepared', isSafe ? one : empty);
+      this.#move = answer.length > 0 ? 'ready' : 'none';
+    };
+    if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
+    else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshot())));
   }
 
   /** Runs between two messages, like the actor's own timers. */
@@ -260,7 +265,7 @@ export class ActorTask extends RunningTask {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
-      if (this.state === 'aborting') this.#announceSnapshot();
+      if (this.state === 'aborting' || this.#move === 'offered') this.#announceSnapshot();
       const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
       if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
@@ -321,20 +326,25 @@ export class ActorTask extends RunningTask {
   }
 
   #after(ms: number, run: () => unknown): Timer {
-    const { host } = this;
-    const timer = host.clock.after(ms, () => {
+    let hasBegun = false;
+    const timer = this.host.clock.after(ms, () => {
       this.#timers.delete(cancelling);
-      this.#gate.enter(cancelling, () => void this.#call(run).finally(() => this.#gate.leave(cancelling)));
+      this.#runBetweenMessages(cancelling, () => ((hasBegun = true), run()));
     });
     const cancelling: Timer = {
       cancel: () => {
         this.#timers.delete(cancelling);
-        this.#gate.leave(cancelling);
+        // A callback that cancels its own timer is still running.
+        if (!hasBegun) this.#gate.leave(cancelling);
         timer.cancel();
       },
     };
     this.#timers.add(cancelling);
     return cancelling;
+  }
+
+  #runBetweenMessages(who: object, run: () => unknown): void {
+    this.#gate.enter(who, () => void this.#call(run).finally(() => this.#gate.leave(who)));
   }
 
   async #call(run: () => unknown): Promise<void> {
@@ -343,7 +353,9 @@ export class ActorTask extends RunningTask {
     try {
       await this.host.inside(this, run);
     } catch (error) {
-      this.blame(asError(error));
+      // If the end of the actor has aborted the callback, the last snapshot must still be taken.
+      if (this.state === 'open') this.blame(asError(error));
+      else this.#log('a timer failed at the end', { error: described(error).message });
     }
     if (this.state === 'open') this.#reportOwnWork(false);
   }

@@ -6,6 +6,8 @@ import { asLoaded } from './job-contexts.ts';
 const rules = { valid: aFunction, close: aFunction };
 const none = {};
 
+type Keeping = <T>(load: () => Promise<T>, value: Holder) => Promise<T>;
+
 /** A job. */
 interface User extends Holder {
   readonly state?: 'open' | 'aborting' | 'ended';
@@ -27,13 +29,20 @@ interface Local extends Holder {
  * closed when the other jobs that have got it have ended.
  */
 export class Locals {
-  readonly #keeping: <T>(load: () => Promise<T>) => Promise<T>;
+  readonly #keeping: Keeping;
   readonly #all: Map<string, Local> = new Map();
   readonly #used: Map<Holder, Set<Local>> = new Map();
 
+  #closing = 0;
+
   /** `keeping` runs each load, so that its open resources may stay. Default: no check. */
-  constructor(keeping: <T>(load: () => Promise<T>) => Promise<T> = (load) => load()) {
+  constructor(keeping: Keeping = (load) => load()) {
     this.#keeping = keeping;
+  }
+
+  /** Whether a `close` is running. That work is no leftover. */
+  get isClosing(): boolean {
+    return this.#closing > 0;
   }
 
   /** A value that this call has loaded itself is not asked whether it is valid, so that it never loads twice. */
@@ -68,7 +77,7 @@ export class Locals {
 
   #load<T>(loader: User, key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
     const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false };
-    const value = this.#keeping(() => asLoaded(holder, async () => load()));
+    const value = this.#keeping(() => asLoaded(holder, async () => load()), holder);
     const local: Local = Object.assign(holder, {
       value,
       loader,
@@ -103,6 +112,7 @@ export class Locals {
     local.users.delete(user);
     if (local.state !== 'dropped' || local.users.size > 0) return;
     local.state = 'closed';
+    this.#closing += 1;
     try {
       const value = await local.value;
       await asLoaded(local, () => local.close?.(value as never));
@@ -110,6 +120,7 @@ export class Locals {
       // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
     }
     local.isOver = true;
+    this.#closing -= 1;
   }
 }
 

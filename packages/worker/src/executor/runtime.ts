@@ -128,7 +128,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.#jobs = jobs;
     this.#kinds = actorJobs(jobs.values());
     this.#quiet = quiet;
-    this.locals = new Locals((load) => (quiet.keeping === undefined ? load() : quiet.keeping(load)));
+    this.locals = new Locals((load, value) => quiet.keeping?.(load, value) ?? load());
     this.#lazyValues = lazyValues;
     const connector = agentConnector(
       (operation, payload) => this.#ask(operation, payload),
@@ -198,7 +198,7 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   get isReleasing(): boolean {
-    return this.#heldObjects.isReleasing;
+    return this.#heldObjects.isReleasing || this.locals.isClosing;
   }
 
   spoil(why: string): void {

@@ -327,13 +327,20 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** Gives free executors to waiting jobs, in order. */
   #serve(): void {
     this.#suspensions.serve();
-    this.#waiters.serve((wish) => {
-      const slot = findSlot([...this.#slots], wish, this.#settings.limits);
-      if (slot === undefined) this.#makeRoomForFresh(wish);
-      return slot && this.#take(slot, wish);
-    });
+    this.#waiters.serve((wish) => this.#executorFor(wish));
     this.#refuseHopeless();
     this.#fill();
+  }
+
+  /** Before other jobs: a steady load of them would use every new executor first. */
+  #serveFresh(): void {
+    this.#waiters.serve((wish) => (wish.fresh === true ? this.#executorFor(wish) : undefined));
+  }
+
+  #executorFor(wish: ExecutorRequest): Executor | undefined {
+    const slot = findSlot([...this.#slots], wish, this.#settings.limits);
+    if (slot === undefined) this.#makeRoomForFresh(wish);
+    return slot && this.#take(slot, wish);
   }
 
   /** On a full node, a used spare gives its place to a new one. */
@@ -547,6 +554,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#endIfDone(slot);
     this.#endUnused();
     if (this.#waiters.size === 0) return this.#fill();
+    this.#serveFresh();
     // The end of a job also frees a slot in its lane. The next job there may need this executor, and may come before
     // those that wait here.
     if (this.#serving) return;

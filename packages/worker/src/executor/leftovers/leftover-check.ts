@@ -34,7 +34,7 @@ const jobsModule: Holder = { title: 'the jobs module', isOver: false, isKept: tr
 /** The jobs of the executor. */
 export interface Tenants {
   readonly isIdle: boolean;
-  /** Whether objects of an ended job are being released. */
+  /** Whether objects of an ended job are being released, or a dropped value is being closed. */
   readonly isReleasing: boolean;
   /** The only job, if its promises are not tracked. */
   readonly untracked: Holder | undefined;
@@ -132,10 +132,10 @@ export class LeftoverCheck {
   }
 
   /** Loads a value that stays, with the resources that it opens and the variables that it sets. */
-  async keeping<T>(load: () => Promise<T>): Promise<T> {
+  async keeping<T>(load: () => Promise<T>, holder: Holder): Promise<T> {
     const before = this.#open();
     const value = await this.#options.surroundings.keeping(load);
-    this.#resources.adopt(before, this.#open());
+    this.#resources.adopt(before, this.#open(), holder);
     return value;
   }
 

@@ -37,6 +37,14 @@ describe('The check after a job', () => {
     expect(belongings.find(look({ Timeout: 3, FSEventWrap: 1 }))).toEqual({ left: '1 Timeout' });
   });
 
+  it('no longer allows those of a value that was dropped', () => {
+    const [belongings, value] = [settled(), { isOver: false }];
+    belongings.adopt(look({}), look({ FSEventWrap: 1 }), value);
+    expect(belongings.find(look({ FSEventWrap: 1 })).left).toBe('');
+    value.isOver = true;
+    expect(belongings.find(look({ FSEventWrap: 1 })).left).toBe('1 FSEventWrap');
+  });
+
   it('allows no more connections if consecutive jobs each leave another one, and at most 64', () => {
     const belongings = settled();
     const found = Array.from({ length: 9 }, (_, more) => belongings.find(look({ TCPSocketWrap: more + 1 })).left);

@@ -1,6 +1,10 @@
 /** The number of open resources by kind, with Node's names. */
 export type Open = ReadonlyMap<string, number>;
 
+interface Lasting {
+  readonly isOver: boolean;
+}
+
 /** Resources that libraries keep open between jobs. */
 const connections: ReadonlySet<string> = new Set(['TCPSocketWrap', 'PipeWrap', 'UDPWrap']);
 
@@ -26,14 +30,16 @@ export class OpenResources {
   /** The same plus those that jobs have opened since. */
   #base: Open = new Map();
   #growths = 0;
+  readonly #adopted: Map<Lasting, Open> = new Map();
 
   settle(open: Open): void {
     this.#own = this.#base = open;
   }
 
-  /** Resources that were opened between two checks may stay. */
-  adopt(before: Open, after: Open): void {
+  /** Resources that were opened between two checks may stay, until their holder is over. */
+  adopt(before: Open, after: Open, holder?: Lasting): void {
     const more = excess(after, before);
+    if (holder !== undefined && more.size > 0) this.#adopted.set(holder, more);
     this.#own = sum(this.#own, more);
     this.#base = sum(this.#base, more);
   }
@@ -45,6 +51,11 @@ export class OpenResources {
 
   /** Checks the open resources after a job. */
   find(open: Open): CheckResult {
+    for (const [holder, adopted] of this.#adopted) {
+      if (!holder.isOver) continue;
+      this.#adopted.delete(holder);
+      [this.#own, this.#base] = [excess(this.#own, adopted), excess(this.#base, adopted)];
+    }
     const more = excess(open, this.#base);
     if (more.size === 0) {
       this.#growths = 0;
