@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from 'node:util';
+import { isDeepStrictEqual, types } from 'node:util';
 import { serialize } from 'node:v8';
 import type { MissingPart } from '../request/exit-error.ts';
 import type { PartOutcome, PartReply } from './replies.ts';
@@ -83,7 +83,7 @@ const invalidDate = Symbol('an invalid date');
 /** A copy in which all invalid dates are one value. */
 function comparable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
-  if (value instanceof Date) return Number.isNaN(value.getTime()) ? invalidDate : value;
+  if (types.isDate(value)) return Number.isNaN(value.getTime()) ? invalidDate : value;
   if (Array.isArray(value)) return value.map(comparable);
   if (value instanceof Set) return new Set([...value].map(comparable));
   if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, comparable(item)]));

@@ -91,3 +91,13 @@ export class PoolSlot implements Slot {
     return this.executor?.leaving ?? false;
   }
 }
+
+/** Whether it has loaded the jobs and can run some. */
+export function isUp({ state }: PoolSlot): boolean {
+  return state.is !== 'starting' && state.is !== 'ending';
+}
+
+/** Whether it has run jobs, and is free or about to be. */
+export function isUsedSpare({ state, hasRunJobs }: PoolSlot): boolean {
+  return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
+}

@@ -10,6 +10,7 @@ import { keyOf } from './start-options.ts';
 import { oneLine } from '../log/one-line.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
+import { isUp, isUsedSpare } from './pool-slot.ts';
 import type { Limits, ExecutorRequest } from './slots.ts';
 import { choose, willBeFree, executorsFor, isBeyondLimit, isIdle, findSlot, tasksOf } from './slots.ts';
 import { Starts } from './starts.ts';
@@ -96,16 +97,6 @@ export function poolSettings({
 export function toErrorStream(): (line: string) => void {
   if (!process.stderr.listeners('error').includes(ignoreError)) process.stderr.on('error', ignoreError);
   return (line) => void process.stderr.write(`${line}\n`);
-}
-
-/** Whether it has loaded the jobs and can run some. */
-function isUp({ state }: PoolSlot): boolean {
-  return state.is !== 'starting' && state.is !== 'ending';
-}
-
-/** Whether it has run jobs, and is free or about to be. */
-function isUsedSpare({ state, hasRunJobs }: PoolSlot): boolean {
-  return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
 }
 
 const ignoreError = (): void => undefined;
