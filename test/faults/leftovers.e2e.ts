@@ -247,12 +247,25 @@ describe.concurrent('A timer of an actor', () => {
     expect((await look()).sum).toBe(100);
   });
 
-  it('does not cost the last snapshot if the end aborts it', async () => {
-    const actor = (await start()).cluster.actor('patient', 'one');
-    const { pid } = (await actor.call('add')) as { pid: number };
-    await actor.call('waitForEnd');
-    await until('the idle actor has ended', () => hasEnded(pid));
-    expect(await actor.call('add')).toMatchObject({ count: 2 });
+  it.each(['waitForEnd', 'waitInBackground'])(
+    'does not cost the last snapshot if the end aborts work (%s)',
+    async (how) => {
+      const actor = (await start()).cluster.actor('patient', 'one');
+      const { pid } = (await actor.call('add')) as { pid: number };
+      await actor.call(how);
+      await until('the idle actor has ended', () => hasEnded(pid));
+      expect(await actor.call('add')).toMatchObject({ count: 2 });
+    },
+  );
+
+  it('that a message has set runs before its actor moves', async () => {
+    const { cluster } = await start();
+    const [actor, crashes] = ['waits', 'crashes'].map((key) => cluster.actor('counter', key));
+    const { pid } = (await actor!.call('add')) as { pid: number };
+    await Promise.all([crashes!.call('startInterval'), actor!.call('addLater', 2_000)]);
+    await expect(crashes!.call('crash')).rejects.toMatchObject({ code: 'job_failed' });
+    await until('its process has ended', () => hasEnded(pid));
+    expect(await actor!.call('add')).toMatchObject({ count: 102 });
   });
 
   it('keeps messages waiting even if it cancels itself', async () => {

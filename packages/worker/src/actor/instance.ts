@@ -43,8 +43,8 @@ export interface InstanceOptions {
 /** How long an actor may pack its last snapshot, in ms, whatever its `stopMs`. */
 export const maxPackingMs = 60_000;
 
-/** Packing blocks all actors of a process, so until then none of them is ended for being late. */
-const sparedUntil: WeakMap<Executor, number> = new WeakMap();
+/** Packing blocks all actors of a process, so none of them is ended for being late before `until`. `grace`: the same without a packing that is under way. */
+const spared: WeakMap<Executor, { readonly until: number; readonly grace: number }> = new WeakMap();
 
 /** Maximum length of a log line. */
 const maxLineLength = 1_024;
@@ -154,13 +154,14 @@ export class Instance implements Running {
 
   #packing(): void {
     this.#packsSince = this.#options.clock.now();
-    sparedUntil.set(this.executor, this.#packsSince + maxPackingMs);
+    const { grace = 0 } = spared.get(this.executor) ?? {};
+    spared.set(this.executor, { until: this.#packsSince + maxPackingMs, grace });
   }
 
   /** Postpones `step` while an actor of its process packs a last snapshot. Returns whether it has. */
   #postpone(step: () => void): boolean {
     const { clock, rules } = this.#options;
-    const left = (sparedUntil.get(this.executor) ?? 0) - clock.now();
+    const left = (spared.get(this.executor)?.until ?? 0) - clock.now();
     if (left > 0) clock.after(Math.min(left, Math.max(100, rules.stopMs)), step);
     return left > 0;
   }
@@ -169,7 +170,10 @@ export class Instance implements Running {
     const { clock, rules } = this.#options;
     // If that took long, `terminate` and the other actors need their own time now.
     const took = this.#packsSince === undefined ? undefined : clock.now() - this.#packsSince;
-    if (took !== undefined) sparedUntil.set(this.executor, clock.now() + Math.min(took, rules.stopMs));
+    if (took !== undefined) {
+      const grace = Math.max(spared.get(this.executor)?.grace ?? 0, clock.now() + Math.min(took, rules.stopMs));
+      spared.set(this.executor, { until: grace, grace });
+    }
     this.#packsSince = undefined;
     this.#options.storeSnapshot(snapshot);
   }

@@ -410,7 +410,8 @@ export class LiveActor {
     this.#instance = undefined;
     const failed = end.why === 'gave-up' || end.why === 'start-failed';
     const cause = failed ? errorOf(end).text : undefined;
-    this.#watchers.tell(cause === undefined ? { reason: this.#why } : { reason: 'crashed', cause });
+    if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
+    else this.#watchers.tell({ reason: this.#why }, this.#core.isMoving && this.#why === 'reloaded');
     this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
     this.#notifyExit();
     this.#perform(this.#core.over(cause, this.#now));

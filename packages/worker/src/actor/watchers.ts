@@ -39,9 +39,10 @@ export class Watchers {
     return false;
   }
 
-  tell(down: ActorDown): void {
-    const watchers = [...this.#all.values()];
-    this.#all.clear();
-    for (const { told } of watchers) told(down);
+  /** `keepsLinks`: they were made while the actor was already on its way to another process, and belong to its next run. */
+  tell(down: ActorDown, keepsLinks: boolean = false): void {
+    const watchers = [...this.#all].filter(([, { linkedTo }]) => !keepsLinks || linkedTo === undefined);
+    for (const [job] of watchers) this.#all.delete(job);
+    for (const [, { told }] of watchers) told(down);
   }
 }

@@ -38,6 +38,9 @@ export class ActorTask extends RunningTask {
   readonly #bound: Map<string, LoadedJob> = new Map();
   #state: unknown;
   #made = false;
+  /** Pending timers that its messages have set. It does not move before they have run. */
+  readonly #owed: Set<Timer> = new Set();
+  #isInOwnTimer = false;
   /** Once it is `ready`, its state must not change any more. */
   #move: 'none' | 'offered' | 'ready' = 'none';
   #why: ActorEnd = 'closing';
@@ -151,6 +154,13 @@ export class ActorTask extends RunningTask {
     super.abort(reason);
   }
 
+  /** Work that the end of the actor has aborted may throw that. It must not cost the last snapshot. */
+  override blame(error: unknown): void {
+    const { reason } = this.context.signal as { readonly reason: unknown };
+    const isAbort = this.state === 'aborting' && (error === reason || asError(error).cause === reason);
+    if (!isAbort) super.blame(error);
+  }
+
   protected unwind(): void {
     if (this.state !== 'aborting') return;
     if (this.#made) return void this.#terminate();
@@ -169,7 +179,7 @@ export class ActorTask extends RunningTask {
 
   /** Its remaining work ends with this process, which accepts no new jobs and ends after its last actor. */
   #spoil(what: string): void {
-    const why = `an actor of the kind "${this.job.name}" was abandoned: ${what}`;
+    const why = `an actor of the kind "${this.job.actor?.kind ?? this.job.name}" was abandoned: ${what}`;
     this.host.spoil(why);
   }
 
@@ -232,8 +242,24 @@ export class ActorTask extends RunningTask {
       const answer = await this.host.ask(this, 'prepared', isSafe ? one : empty);
       this.#move = answer.length > 0 ? 'ready' : 'none';
     };
-    if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
-    else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshot())));
+    if (this.#gate.isOccupied || this.#owed.size > 0) void tell(false).then(() => this.#offerAgain());
+    else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshotInTime())));
+  }
+
+  #offerAgain(): void {
+    if (this.host.isSpoiled && this.isUp && this.#owed.size === 0) this.#after(0, () => this.offerMove());
+  }
+
+  /** A snapshot that comes later is discarded, since messages have run meanwhile. */
+  #snapshotInTime(): Promise<boolean> {
+    const { stopMs = 0 } = this.job.actor?.rules ?? {};
+    return new Promise((resolve) => {
+      const timer = this.host.clock.after(stopMs, () => {
+        this.#sentSnapshot = this.#begunSnapshots += 1;
+        resolve(false);
+      });
+      void this.#snapshot().then((isSent) => (timer.cancel(), resolve(isSent)));
+    });
   }
 
   /** Runs between two messages, like the actor's own timers. */
@@ -287,7 +313,7 @@ export class ActorTask extends RunningTask {
   async #terminate(): Promise<void> {
     // A snapshot that is under way changes nothing.
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
-    const needsNone = this.#why === 'crashed' || this.#durable !== undefined || this.#move === 'ready';
+    const needsNone = this.#why === 'crashed' || this.#durable !== undefined;
     if (!needsNone && this.#options.snapshot !== undefined) await this.#snapshot();
     try {
       await this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
@@ -320,9 +346,27 @@ export class ActorTask extends RunningTask {
       node: host.node,
       dataDir: host.dataDir,
       signal: context.signal,
-      after: (ms, run) => this.#after(ms, run),
+      after: (ms, run) => this.#afterOfUser(ms, run),
       record: (...events) => this.record(this, events),
     };
+  }
+
+  /** A timer that `init` or `restore` has set, or such a timer in turn, is set again in the next process. Any other one would be lost. */
+  #afterOfUser(ms: number, run: () => unknown): Timer {
+    if (!this.#made || this.#isInOwnTimer) {
+      return this.#after(ms, async () => {
+        this.#isInOwnTimer = true;
+        try {
+          await run();
+        } finally {
+          this.#isInOwnTimer = false;
+        }
+      });
+    }
+    const over = (): void => void (this.#owed.delete(timer) && this.#offerAgain());
+    const timer: Timer = this.#after(ms, () => (over(), run()));
+    this.#owed.add(timer);
+    return { cancel: () => (timer.cancel(), over()) };
   }
 
   #after(ms: number, run: () => unknown): Timer {

@@ -68,7 +68,8 @@ export abstract class RunningTask implements HostedTask {
   }
 
   get title(): string {
-    return `${this.job.actor === undefined ? 'the job' : 'an actor of the kind'} "${this.job.name}"`;
+    const { actor, name } = this.job;
+    return actor === undefined ? `the job "${name}"` : `an actor of the kind "${actor.kind}"`;
   }
 
   get isOver(): boolean {

@@ -133,6 +133,8 @@ export class LeftoverCheck {
 
   /** Loads a value that stays, with the resources that it opens and the variables that it sets. */
   async keeping<T>(load: () => Promise<T>, holder: Holder): Promise<T> {
+    // The handles of its predecessor are counted until the event loop has turned, and would hide its own.
+    if (this.#resources.hasClosedValues) await new Promise<void>((go) => void this.#options.clock.after(releaseMs, go));
     const before = this.#open();
     const value = await this.#options.surroundings.keeping(load);
     this.#resources.adopt(before, this.#open(), holder);

@@ -44,6 +44,11 @@ export class OpenResources {
     this.#base = sum(this.#base, more);
   }
 
+  /** Whether a value was closed since the last check. */
+  get hasClosedValues(): boolean {
+    return [...this.#adopted.keys()].some(({ isOver }) => isOver);
+  }
+
   /** Whether there are connections that jobs have opened. */
   hasConnections(open: Open): boolean {
     return countOf(excess(open, this.#own)) > 0;
