@@ -167,6 +167,11 @@ export class Instance implements Running {
   }
 
   #store(snapshot: Uint8Array): void {
+    this.#packed();
+    this.#options.storeSnapshot(snapshot);
+  }
+
+  #packed(): void {
     const { clock, rules } = this.#options;
     // If that took long, `terminate` and the other actors need their own time now.
     const took = this.#packsSince === undefined ? undefined : clock.now() - this.#packsSince;
@@ -175,7 +180,6 @@ export class Instance implements Running {
       spared.set(this.executor, { until: grace, grace });
     }
     this.#packsSince = undefined;
-    this.#options.storeSnapshot(snapshot);
   }
 
   #offered(request: number): void {
@@ -270,7 +274,8 @@ export class Instance implements Running {
       request: (_task, request, operation, payload) => {
         // The bytes belong to the socket's buffer.
         if (operation === 'snapshot') this.#store(Uint8Array.prototype.slice.call(payload));
-        else if (operation === 'packing') this.#packing();
+        else if (operation === 'packing' && payload.length > 0) this.#packing();
+        else if (operation === 'packing') this.#packed();
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);

@@ -38,10 +38,10 @@ export class ActorTask extends RunningTask {
   readonly #bound: Map<string, LoadedJob> = new Map();
   #state: unknown;
   #made = false;
-  /** Pending timers that its messages have set. It does not move before they have run. */
+  /** Pending timers that a new start would not set. It does not move before they have run. */
   readonly #owed: Set<Timer> = new Set();
-  #isInOwnTimer = false;
-  /** Once it is `ready`, its state must not change any more. */
+  /** The code of the timers that were set at its start. */
+  readonly #startTimers: Set<string> = new Set();
   #move: 'none' | 'offered' | 'ready' = 'none';
   #why: ActorEnd = 'closing';
   /** Timeout for an `init` whose actor was already ended. */
@@ -154,11 +154,14 @@ export class ActorTask extends RunningTask {
     super.abort(reason);
   }
 
-  /** Work that the end of the actor has aborted may throw that. It must not cost the last snapshot. */
+  /** Whether it ends in order. Work that this has aborted may throw, which must not cost the last snapshot. */
+  get isEnding(): boolean {
+    return this.state === 'aborting' && this.#made && this.#why !== 'crashed';
+  }
+
   override blame(error: unknown): void {
-    const { reason } = this.context.signal as { readonly reason: unknown };
-    const isAbort = this.state === 'aborting' && (error === reason || asError(error).cause === reason);
-    if (!isAbort) super.blame(error);
+    if (this.isEnding) this.#log('work failed at the end', { error: described(error).message });
+    else super.blame(error);
   }
 
   protected unwind(): void {
@@ -239,7 +242,7 @@ export class ActorTask extends RunningTask {
   #prepareMove(): void {
     const tell = async (isSafe: boolean): Promise<void> => {
       if (this.state !== 'open') return;
-      const answer = await this.host.ask(this, 'prepared', isSafe ? one : empty);
+      const answer = await this.host.ask(this, 'prepared', isSafe && this.#owed.size === 0 ? one : empty);
       this.#move = answer.length > 0 ? 'ready' : 'none';
     };
     if (this.#gate.isOccupied || this.#owed.size > 0) void tell(false).then(() => this.#offerAgain());
@@ -291,12 +294,13 @@ export class ActorTask extends RunningTask {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
-      if (this.state === 'aborting' || this.#move === 'offered') this.#announceSnapshot();
+      if (this.state === 'aborting' || this.#move === 'offered') this.#reportPacking(true);
       const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
       if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
       return true;
     } catch (error) {
+      if (this.state !== 'ended') this.#reportPacking(false);
       this.#log('the snapshot failed', { error: described(error).message });
       return false;
     } finally {
@@ -305,8 +309,8 @@ export class ActorTask extends RunningTask {
   }
 
   /** To pack a large state may take longer than the actor has to end. The agent waits for that. */
-  #announceSnapshot(): void {
-    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'packing', payload: empty });
+  #reportPacking(begins: boolean): void {
+    this.host.send({ type: 'request', task: this.id, request: 0, operation: 'packing', payload: begins ? one : empty });
     this.host.flush();
   }
 
@@ -351,18 +355,10 @@ export class ActorTask extends RunningTask {
     };
   }
 
-  /** A timer that `init` or `restore` has set, or such a timer in turn, is set again in the next process. Any other one would be lost. */
+  /** A timer with the code of one that `init` or `restore` has set is set again in the next process. Any other one would be lost. */
   #afterOfUser(ms: number, run: () => unknown): Timer {
-    if (!this.#made || this.#isInOwnTimer) {
-      return this.#after(ms, async () => {
-        this.#isInOwnTimer = true;
-        try {
-          await run();
-        } finally {
-          this.#isInOwnTimer = false;
-        }
-      });
-    }
+    if (!this.#made) this.#startTimers.add(String(run));
+    if (this.#startTimers.size > 0 && this.#startTimers.has(String(run))) return this.#after(ms, run);
     const over = (): void => void (this.#owed.delete(timer) && this.#offerAgain());
     const timer: Timer = this.#after(ms, () => (over(), run()));
     this.#owed.add(timer);
@@ -392,14 +388,12 @@ export class ActorTask extends RunningTask {
   }
 
   async #call(run: () => unknown): Promise<void> {
-    if (this.state !== 'open' || this.#move === 'ready') return;
+    if (this.state !== 'open') return;
     this.#reportOwnWork(true);
     try {
       await this.host.inside(this, run);
     } catch (error) {
-      // If the end of the actor has aborted the callback, the last snapshot must still be taken.
-      if (this.state === 'open') this.blame(asError(error));
-      else this.#log('a timer failed at the end', { error: described(error).message });
+      this.blame(asError(error));
     }
     if (this.state === 'open') this.#reportOwnWork(false);
   }

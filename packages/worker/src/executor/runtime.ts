@@ -174,7 +174,9 @@ export class Runtime implements Host, Tenants, Crowd {
    * False: it may affect any job, so the executor must end.
    */
   blame(error: unknown): boolean {
-    const blame = this.#blameOf(this.contexts.ownerOf(error));
+    const owner = this.contexts.ownerOf(error);
+    const holder = typeof owner === 'object' ? owner.holder : undefined;
+    const blame = holder instanceof ActorTask && holder.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
     return blame !== 'anybody';
   }
