@@ -258,14 +258,15 @@ describe.concurrent('A timer of an actor', () => {
     },
   );
 
-  it('that a message has set runs before its actor moves', async () => {
+  it('keeps its actor in a process that others leave', async () => {
     const { cluster } = await start();
-    const [actor, crashes] = ['waits', 'crashes'].map((key) => cluster.actor('counter', key));
+    const [actor, moves, crashes] = ['waits', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const { pid } = (await actor!.call('add')) as { pid: number };
-    await Promise.all([crashes!.call('startInterval'), actor!.call('addLater', 2_000)]);
+    await Promise.all([crashes!.call('startInterval'), actor!.call('addLater', 2_000), moves!.call('add')]);
     await expect(crashes!.call('crash')).rejects.toMatchObject({ code: 'job_failed' });
-    await until('its process has ended', () => hasEnded(pid));
-    expect(await actor!.call('add')).toMatchObject({ count: 102 });
+    await until('the other actor has moved', async () => ((await moves!.call('add')) as { pid: number }).pid !== pid);
+    await until('the timer has run', async () => ((await actor!.call('add')) as { count: number }).count > 1e6);
+    expect(await actor!.call('add')).toMatchObject({ pid });
   });
 
   it('keeps messages waiting even if it cancels itself', async () => {

@@ -38,10 +38,8 @@ export class ActorTask extends RunningTask {
   readonly #bound: Map<string, LoadedJob> = new Map();
   #state: unknown;
   #made = false;
-  /** Pending timers that a new start would not set. It does not move before they have run. */
-  readonly #owed: Set<Timer> = new Set();
-  /** The code of the timers that were set at its start. */
-  readonly #startTimers: Set<string> = new Set();
+  /** Its timers are code, which no snapshot holds. Such an actor does not move. */
+  #usesTimers = false;
   #move: 'none' | 'offered' | 'ready' = 'none';
   #why: ActorEnd = 'closing';
   /** Timeout for an `init` whose actor was already ended. */
@@ -229,7 +227,8 @@ export class ActorTask extends RunningTask {
    */
   offerMove(): void {
     const { host } = this;
-    if (!this.isUp || this.#move !== 'none' || (this.#durable ?? this.#options.snapshot) === undefined) return;
+    if (!this.isUp || this.#usesTimers) return;
+    if (this.#move !== 'none' || (this.#durable ?? this.#options.snapshot) === undefined) return;
     this.#move = 'offered';
     // An earlier agent refuses.
     host.ask(this, 'move', empty).then(
@@ -238,19 +237,15 @@ export class ActorTask extends RunningTask {
     );
   }
 
-  /** Messages wait meanwhile, so it does not wait for a running timer, but offers again afterwards. */
+  /** Messages wait meanwhile, so it does not wait for a running snapshot, but offers again afterwards. */
   #prepareMove(): void {
     const tell = async (isSafe: boolean): Promise<void> => {
       if (this.state !== 'open') return;
-      const answer = await this.host.ask(this, 'prepared', isSafe && this.#owed.size === 0 ? one : empty);
+      const answer = await this.host.ask(this, 'prepared', isSafe && !this.#usesTimers ? one : empty);
       this.#move = answer.length > 0 ? 'ready' : 'none';
     };
-    if (this.#gate.isOccupied || this.#owed.size > 0) void tell(false).then(() => this.#offerAgain());
+    if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
     else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshotInTime())));
-  }
-
-  #offerAgain(): void {
-    if (this.host.isSpoiled && this.isUp && this.#owed.size === 0) this.#after(0, () => this.offerMove());
   }
 
   /** A snapshot that comes later is discarded, since messages have run meanwhile. */
@@ -350,19 +345,9 @@ export class ActorTask extends RunningTask {
       node: host.node,
       dataDir: host.dataDir,
       signal: context.signal,
-      after: (ms, run) => this.#afterOfUser(ms, run),
+      after: (ms, run) => ((this.#usesTimers = true), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
     };
-  }
-
-  /** A timer with the code of one that `init` or `restore` has set is set again in the next process. Any other one would be lost. */
-  #afterOfUser(ms: number, run: () => unknown): Timer {
-    if (!this.#made) this.#startTimers.add(String(run));
-    if (this.#startTimers.size > 0 && this.#startTimers.has(String(run))) return this.#after(ms, run);
-    const over = (): void => void (this.#owed.delete(timer) && this.#offerAgain());
-    const timer: Timer = this.#after(ms, () => (over(), run()));
-    this.#owed.add(timer);
-    return { cancel: () => (timer.cancel(), over()) };
   }
 
   #after(ms: number, run: () => unknown): Timer {
