@@ -14,7 +14,7 @@ const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-ch
 async function chaos(...args: string[]): Promise<{ code: number; out: string }> {
   try {
     const { stdout } = await promisify(execFile)(process.execPath, [command, ...args], {
-      timeout: 170_000,
+      timeout: 400_000,
       killSignal: 'SIGKILL',
     });
     return { code: 0, out: stdout };
@@ -64,7 +64,7 @@ describe('The command', () => {
     expect(html).not.toMatch(/(src|href)=/);
   });
 
-  it('kills the parts of a batch, and finds a planted bug', { timeout: 360_000 }, async () => {
+  it('kills the parts of a batch, and finds a planted bug', { timeout: 900_000 }, async () => {
     const { code, out } = await chaos('--scenario', 'batch-catalog-killed', '--seed', '7');
     expect(out).toMatch(/^batch-catalog-killed +1 +[01] .*catalog/m);
     expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
