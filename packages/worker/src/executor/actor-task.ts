@@ -285,17 +285,19 @@ export class ActorTask extends RunningTask {
     const { snapshot } = this.#options;
     const number = (this.#begunSnapshots += 1);
     this.#openSnapshots += 1;
+    let isAnnounced = false;
     try {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
-      if (this.state === 'aborting' || this.#move === 'offered') this.#reportPacking(true);
+      isAnnounced = this.state === 'aborting' || this.#move === 'offered';
+      if (isAnnounced) this.#reportPacking(true);
       const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
       if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
       return true;
     } catch (error) {
-      if (this.state !== 'ended') this.#reportPacking(false);
+      if (isAnnounced) this.#reportPacking(false);
       this.#log('the snapshot failed', { error: described(error).message });
       return false;
     } finally {
