@@ -49,10 +49,10 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('keeps no process alive while nothing is under way', async () => {
-    const before = openSockets();
+    const before = openSockets(server);
     const store = await natsLogs({ servers: [server.url], stream: 'IDLE' });
     await store.open('a').append([Buffer.from('x')]);
-    expect(openSockets()).toBeLessThanOrEqual(before);
+    expect(openSockets(server)).toBeLessThanOrEqual(before);
     await store.close();
   });
 

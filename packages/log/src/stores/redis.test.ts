@@ -39,12 +39,12 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   });
 
   it('keeps no process alive while nothing is under way', async () => {
-    const before = openSockets();
+    const before = openSockets(server);
     const store = await redisLogs({ url: server.url, prefix: 'idle:' });
     const log = store.open('a');
     await log.append([Buffer.from('x')]);
     for await (const { position } of log.follow()) if (position === 1) break;
-    await expect.poll(openSockets).toBeLessThanOrEqual(before);
+    await expect.poll(() => openSockets(server)).toBeLessThanOrEqual(before);
     await store.close();
   });
 

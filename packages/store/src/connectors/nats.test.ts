@@ -124,10 +124,10 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('does not keep the process alive', async () => {
-    const before = openSockets();
+    const before = openSockets(server);
     const connector = await natsConnector(options());
     await connector.put(pattern(10));
-    expect(openSockets()).toBeLessThanOrEqual(before);
+    expect(openSockets(server)).toBeLessThanOrEqual(before);
     await connector.close();
   });
 

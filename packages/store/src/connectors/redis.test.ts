@@ -198,10 +198,10 @@ describe.skipIf(lacks('redis-server'))('On a cluster of two', () => {
   });
 
   it('does not keep the process alive', async () => {
-    const before = openSockets();
+    const before = openSockets(...servers);
     const connector = await redisConnector({ cluster: servers.map(({ url }) => url) });
     for (let n = 0; n < 8; n += 1) await connector.put(pattern(n));
-    expect(openSockets()).toBeLessThanOrEqual(before);
+    expect(openSockets(...servers)).toBeLessThanOrEqual(before);
     await connector.close();
   });
 

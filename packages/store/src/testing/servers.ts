@@ -167,7 +167,10 @@ export async function poll<T>(look: () => Promise<T | undefined> | T | undefined
   }
 }
 
-/** Number of connections that keep this process alive. */
-export function openSockets(): number {
-  return process.getActiveResourcesInfo().filter((type) => type === 'TCPSocketWrap').length;
+/** Number of connections to these servers that keep this process alive. Other test files in the process have connections too. */
+export function openSockets(...servers: readonly Pick<TestServer, 'port'>[]): number {
+  const handles = (
+    process as unknown as { _getActiveHandles(): { readonly remotePort?: number }[] }
+  )._getActiveHandles();
+  return handles.filter(({ remotePort }) => servers.some(({ port }) => port === remotePort)).length;
 }
