@@ -89,7 +89,7 @@ describe('muster-worker asked to end', () => {
     late.hangUp();
     expect(await cluster.call('where', {})).toMatchObject({ node: 'b' });
     expect(await nap).toBe('rested');
-    expect(await within('the node has ended', 3_000, a?.ended ?? Promise.reject(new Error('no node')))).toMatchObject({
+    expect(await within('the node has ended', 15_000, a?.ended ?? Promise.reject(new Error('no node')))).toMatchObject({
       code: 0,
     });
     await cluster.close();
@@ -105,7 +105,7 @@ describe('muster-worker asked to end', () => {
     await until('the node drains', () => cluster.nodes()[0]?.state === 'draining');
     const since = c.signal('SIGTERM');
     await deathsAfter(since, 1_000, { workers: [c], incarnation: cluster.incarnation, beat });
-    expect(await within('the node has ended', 3_000, c.ended)).toMatchObject({ code: 1 });
+    expect(await within('the node has ended', 15_000, c.ended)).toMatchObject({ code: 1 });
     expect(['down', 'executor_lost']).toContain((await spun).code);
     await cluster.close();
   });

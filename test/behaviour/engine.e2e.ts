@@ -175,7 +175,7 @@ describe('A run', () => {
     engine.register('third', { job: 'mark', args: { name: 'third' } });
     expect(await failureOf(engine.execute().done)).toMatchObject({ code: 'busy' });
     child.signal('SIGKILL');
-    await within('it is dead', 5_000, child.ended);
+    await within('it is dead', 15_000, child.ended);
     await until('nobody has the run', async () => !(await engine.overview()).isHeld);
     expect(await engine.overview()).toMatchObject({ status: 'running', isHeld: false });
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });

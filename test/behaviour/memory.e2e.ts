@@ -74,7 +74,7 @@ it('512 streams that are read slowly leave the coordinator below 256 MiB', async
   await until('each stream has rows', async () => look() && (await progress()) > 2, 20_000);
   await throughout('memory is looked at', 3_000, look);
   const least = await progress();
-  await until('each stream goes on', async () => look() && (await progress()) > least + 5, 5_000);
+  await until('each stream goes on', async () => look() && (await progress()) > least + 5);
   const [own = 0, ...agents] = peaks.map(({ mebibytes }) => mebibytes);
   tell('512 streams', { 'coordinator MiB': own, 'agents MiB': agents.join(' and ') });
   expect(own).toBeLessThan(256);

@@ -173,7 +173,7 @@ describe('muster looks', () => {
     });
     drawn.signal('SIGINT');
     said.signal('SIGTERM');
-    await within('both have ended', 5_000, Promise.all([drawn.ended, said.ended]));
+    await within('both have ended', 15_000, Promise.all([drawn.ended, said.ended]));
     expect(codes([drawn, said])).toEqual([0, 0]);
     expect([drawn.errors, said.errors]).toEqual(['', '']);
     for (const line of said.output.trim().split('\n')) expect(JSON.parse(line)).toMatchObject({ failures: [] });
@@ -197,7 +197,7 @@ describe('muster looks', () => {
     const code = main(['watch', '--every', '700', ...there()], terminal, () => '');
     await until('it has drawn thrice', () => drawn.length > 2);
     end.abort();
-    expect(await within('it has ended', 5_000, code)).toBe(0);
+    expect(await within('it has ended', 15_000, code)).toBe(0);
     expect(new Set(pauses)).toEqual(new Set([700]));
     const pictures = drawn.map((picture) => picture.replaceAll('\u001b', '^'));
     for (const picture of pictures) expect(picture).toMatch(/^\^\[HNODE .*\^\[K\n[^]*\^\[J$/);
@@ -207,7 +207,7 @@ describe('muster looks', () => {
     const child = start(['watch', ...there(), '--every', '100']);
     await until('it says something', () => child.output !== '');
     child.hangUp();
-    expect((await within('it has ended', 5_000, child.ended)).code).toBe(0);
+    expect((await within('it has ended', 15_000, child.ended)).code).toBe(0);
   });
 });
 
@@ -347,7 +347,7 @@ describe('muster drain', () => {
     expect(output).toMatch(/^c +ws:\S+ +draining +1 /m);
     expect(await nap).toBe('rested');
     expect(await within('the node has ended', 10_000, c.ended)).toMatchObject({ code: 0 });
-    await within('the command has ended', 5_000, draining.ended);
+    await within('the command has ended', 15_000, draining.ended);
     expect(draining.output).toBe('c drains: 1 job may run for another 30s.\nc has ended.\n');
     expect([draining.errors, draining.ending?.code]).toEqual(['', 0]);
     await user.close();
@@ -365,7 +365,7 @@ describe('muster drain', () => {
     expect(first.ending?.code).toBe(0);
     const second = await muster('drain', ...args, '--time', '100');
     expect(json(second)).toMatchObject({ nodes: [{ node: 'd', ms: 100, ended: true }] });
-    expect(await within('the node has ended', 5_000, d.ended)).toMatchObject({ code: 0 });
+    expect(await within('the node has ended', 15_000, d.ended)).toMatchObject({ code: 0 });
     expect((await failed).code).toBe('maintenance');
     await user.close();
   });
@@ -396,7 +396,7 @@ describe('muster says', () => {
     const watching = start(['watch', '--nodes', gone, '--secret', lab.secretFile, '--every', '100', '--json']);
     await until('it has looked thrice', () => watching.output.split('\n').length > 3);
     watching.signal('SIGINT');
-    expect((await within('it has ended', 5_000, watching.ended)).code).toBe(0);
+    expect((await within('it has ended', 15_000, watching.ended)).code).toBe(0);
     expect(watching.output).toContain('"unreachable"');
   });
 

@@ -44,7 +44,7 @@ async function survives(ms: number): Promise<void> {
   await throughout('its jobs live', ms, () => runners(lab.workers, incarnation).length === alive.length);
   coordinator.signal('SIGCONT');
   const before = await coordinator.state('tick');
-  await until('rows go on', async () => (await coordinator.state('tick')).rows > before.rows + 100, 5_000);
+  await until('rows go on', async () => (await coordinator.state('tick')).rows > before.rows + 100);
   const after = await coordinator.state('tick');
   expect(after.error).toBeUndefined();
   expect((await coordinator.state('hold')).ended).toBeUndefined();

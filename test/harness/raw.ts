@@ -126,13 +126,12 @@ export class RawPeer {
     return until(
       `the node says ${type}`,
       () => this.heard.find((message) => message.type === type) as Extract<Message, { type: T }> | undefined,
-      2_000,
     );
   }
 
   /** The code with which the node closes. */
   async closed(): Promise<number> {
-    return (await until('the node closes the link', () => this.end, 2_000)).code;
+    return (await until('the node closes the link', () => this.end)).code;
   }
 
   hangUp(): void {

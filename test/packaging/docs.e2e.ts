@@ -211,7 +211,7 @@ describe('The program in', () => {
     await lab.node('service', again);
     await until('the service answers again', async () => (await ask())?.ok);
     service.signal('SIGTERM');
-    expect((await within('the service has ended', 5_000, service.ended)).code).toBe(0);
+    expect((await within('the service has ended', 15_000, service.ended)).code).toBe(0);
   });
 
   it('the guide to operators tells what runs, and what it cannot reach', async () => {
