@@ -19,11 +19,15 @@ const names = [
   'batch',
   'metrics',
   'dashboard',
+  'base',
 ];
 /** Packages of the first release, which had a name of their own each. */
 const released = new Set(['store', 'worker', 'coordinator', 'rexi', 'testkit']);
 /** Entries that only the workspace uses. */
 const internal = new Set([
+  './base',
+  './base/cli',
+  './base/text',
   './rexi/core',
   './store/core',
   './worker/core',

@@ -1,3 +1,4 @@
+import { explained, MusterError } from '@muster/base';
 import { StoreError } from '@muster/store';
 
 /** How a call of a batch can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
@@ -18,25 +19,26 @@ export const batchCodes = {
 
 export type BatchErrorCode = keyof typeof batchCodes;
 
+const retryable: ReadonlySet<BatchErrorCode> = new Set(['timeout', 'storage', 'unavailable']);
+
 /** What an error says, without advice that is meant for others. */
 export function reasonOf(error: unknown): string {
   const { detail, message } = error as { detail?: unknown; message?: unknown };
   return typeof detail === 'string' && error instanceof StoreError ? detail : String(message ?? error);
 }
 
-/** Every failure of a batch. `code` tells them apart; the text is for people. */
-export class BatchError extends Error {
+/** Every failure of a batch. */
+export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';
-  readonly code: BatchErrorCode;
   /** What exactly was found. */
   readonly detail: string | undefined;
 
   constructor(code: BatchErrorCode, detail?: string, context: { readonly cause?: unknown } = {}) {
-    const { says, todo } = batchCodes[code];
-    const found = detail === undefined ? '' : `: ${detail.replace(/\.$/, '')}`;
-    const text = `${says[0]?.toUpperCase()}${says.slice(1)}${found}. ${todo}`;
-    super(text, 'cause' in context ? { cause: context.cause } : undefined);
-    this.code = code;
+    super(code, explained(batchCodes[code], detail?.replace(/\.$/, '')), context);
     this.detail = detail;
+  }
+
+  get retryable(): boolean {
+    return retryable.has(this.code);
   }
 }

@@ -1,3 +1,5 @@
+import { MusterError } from '@muster/base';
+
 /** All errors of the engine and its document: a closed list. `says` describes the error, and `todo` is advice. */
 export const engineCodes = {
   conflict: {
@@ -28,6 +30,8 @@ export const engineCodes = {
 
 export type EngineErrorCode = keyof typeof engineCodes;
 
+const retryable: ReadonlySet<EngineErrorCode> = new Set(['conflict', 'busy', 'unavailable']);
+
 /** One field that two transactions have changed. */
 export interface Conflict {
   /** The path of the node. */
@@ -47,10 +51,9 @@ export interface EngineErrorContext {
   readonly cause?: unknown;
 }
 
-/** Every failure of the engine. `code` tells them apart; the text is for people. */
-export class EngineError extends Error {
+/** Every failure of the engine. */
+export class EngineError extends MusterError<EngineErrorCode> {
   override readonly name: string = 'EngineError';
-  readonly code: EngineErrorCode;
   readonly detail: string | undefined;
   /** The fields that could not be merged. */
   readonly conflicts: readonly Conflict[];
@@ -67,11 +70,14 @@ export class EngineError extends Error {
     const isWhole = code === 'bad_options' && detail !== undefined;
     const sentence = isWhole ? detail : `${says}${detail === undefined ? '' : `: ${detail}`}`;
     const text = `${sentence[0]?.toUpperCase()}${sentence.slice(1)}`;
-    super(isWhole ? `${text}.` : `${text}. ${todo}`, 'cause' in context ? { cause: context.cause } : undefined);
+    super(code, isWhole ? `${text}.` : `${text}. ${todo}`, context);
     this.text = text;
     this.todo = todo;
-    this.code = code;
     this.detail = detail;
     this.conflicts = conflicts;
+  }
+
+  get retryable(): boolean {
+    return retryable.has(this.code);
   }
 }

@@ -1,3 +1,5 @@
+import { explained, MusterError } from '@muster/base';
+
 /** How a log operation can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
 export const logCodes = {
   conflict: {
@@ -22,6 +24,8 @@ export const logCodes = {
 
 export type LogErrorCode = keyof typeof logCodes;
 
+const retryable: ReadonlySet<LogErrorCode> = new Set(['full', 'unavailable']);
+
 export interface LogErrorContext {
   /** The name of the log. */
   readonly log?: string | undefined;
@@ -32,25 +36,23 @@ export interface LogErrorContext {
   readonly cause?: unknown;
 }
 
-/** Every failure of a log. `code` tells them apart; the text is for people. */
-export class LogError extends Error {
+/** Every failure of a log. */
+export class LogError extends MusterError<LogErrorCode> {
   override readonly name: string = 'LogError';
-  readonly code: LogErrorCode;
   readonly log: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;
 
   constructor(code: LogErrorCode, context: LogErrorContext = {}) {
-    super(sentence(code, context), 'cause' in context ? { cause: context.cause } : undefined);
-    this.code = code;
-    this.log = context.log;
-    this.store = context.store;
-    this.detail = context.detail;
+    const { log, store, detail } = context;
+    const about = [log && `log ${JSON.stringify(log)}`, store && `store ${store}`];
+    super(code, explained(logCodes[code], detail, about), context);
+    this.log = log;
+    this.store = store;
+    this.detail = detail;
   }
-}
 
-function sentence(code: LogErrorCode, { log, store, detail }: LogErrorContext): string {
-  const { says, todo } = logCodes[code];
-  const where = [log && `log ${JSON.stringify(log)}`, store && `store ${store}`].filter(Boolean).join(', ');
-  return `${says[0]?.toUpperCase()}${says.slice(1)}${detail ? `: ${detail}` : ''}. ${todo}${where && ` (${where})`}`;
+  get retryable(): boolean {
+    return retryable.has(this.code);
+  }
 }

@@ -1,9 +1,8 @@
-import type { Entropy } from './seams.ts';
+import { backoffDelay, type Entropy } from '@muster/base';
 
-const first = 50;
-/** Longest wait in the first minute, in ms. A call then works within a second after the node has returned. */
-const maxEarly = 500;
-const maxLate = 5_000;
+/** In the first minute, a call works within a second after the node has returned. */
+const early = { first: 50, max: 500 };
+const late = { first: 5_000, max: 5_000 };
 /** After this many attempts, about a minute, the longest wait applies. */
 export const lateAttempts = 160;
 
@@ -12,7 +11,5 @@ export const lateAttempts = 160;
  * random, so that peers spread out.
  */
 export function backoff(attempt: number, entropy: Entropy): number {
-  const full = attempt < lateAttempts ? Math.min(maxEarly, first * 2 ** Math.min(attempt, 16)) : maxLate;
-  const [byte = 0] = entropy.bytes(1);
-  return Math.round(full * (0.5 + byte / 512));
+  return Math.round(backoffDelay(attempt < lateAttempts ? early : late, attempt, entropy));
 }

@@ -1,4 +1,4 @@
-import { ClusterError } from './errors.ts';
+import { ClusterError } from '@muster/base';
 
 /** The protocol's one table of constants. Times in milliseconds, sizes in bytes. */
 export const defaults = {

@@ -1,10 +1,9 @@
 // What an executor needs of this package. Nobody imports it by name: see scripts/bundle.mjs.
 export { spoil } from '#chance';
-export * from './abort.ts';
+export * from '@muster/base';
 export * from './close-code.ts';
 export * from './constants.ts';
 export * from './ended-by.ts';
-export * from './errors.ts';
 export * from './formats.ts';
 export * from './message/layout.ts';
 export * from './nested/error-hook.ts';
@@ -15,9 +14,7 @@ export * from './reduction/groups.ts';
 export * from './reserved-name.ts';
 export * from './row-reader.ts';
 export * from './rows-name.ts';
-export * from './rules.ts';
 export * from './serial-map.ts';
-export * from './system.ts';
 export * from './turnover-map.ts';
 export * from './value/index.ts';
 export * from './verbs.ts';

@@ -1,4 +1,4 @@
-import { ClusterError } from './errors.ts';
+import { ClusterError } from '@muster/base';
 
 /**
  * Older builds may have to read stored data. So a new generation of formats is only written after the operator has

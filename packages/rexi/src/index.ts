@@ -23,8 +23,8 @@ export type {
 export { capabilities, firstBuild, ownBuild } from './capabilities.ts';
 export { peerOf } from './peer-of.ts';
 export type { Build, Capability } from './capabilities.ts';
-export { holdProcess, systemClock, systemEntropy } from './system.ts';
-export { onAbort } from './abort.ts';
+export { holdProcess, systemClock, systemEntropy } from '@muster/base';
+export { onAbort } from '@muster/base';
 export { placeOf, rendezvous, ringSize } from './key-hash.ts';
 export { CallerContext } from './caller-context.ts';
 export { makeDirectory } from './make-directory.ts';
@@ -40,10 +40,10 @@ export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
 
 export { tooOld } from './mismatch.ts';
-export { ClusterError, codes, JobError, ProtocolError } from './errors.ts';
-export type { ErrorCode, ErrorContext } from './errors.ts';
-export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from './rules.ts';
-export type { Rule, Rules } from './rules.ts';
+export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
+export type { ErrorCode, ErrorContext } from '@muster/base';
+export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
+export type { Rule, Rules } from '@muster/base';
 export { isReservedName } from './reserved-name.ts';
 export type { ReservedName } from './reserved-name.ts';
 export { rowsName, shownJobs, shownName, valueExpected } from './rows-name.ts';

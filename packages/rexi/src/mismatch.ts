@@ -1,4 +1,4 @@
-import { ClusterError } from './errors.ts';
+import { ClusterError } from '@muster/base';
 import type { Peer } from './seams.ts';
 import { version } from './version.ts';
 

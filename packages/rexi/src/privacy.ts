@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
 import { chmodSync, readFileSync, statSync, type Stats } from 'node:fs';
-import { ClusterError } from './errors.ts';
+import { ClusterError } from '@muster/base';
 
 /**
  * Who can read a file or enter a directory:

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { ClusterError } from './errors.ts';
+import { ClusterError } from '@muster/base';
 
 /** The largest counter. 48 bits fit exactly into a number and are short on the wire. */
 export const maxCounter: number = 2 ** 48 - 1;

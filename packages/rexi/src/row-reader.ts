@@ -1,5 +1,5 @@
+import { ClusterError } from '@muster/base';
 import { endedBy } from './ended-by.ts';
-import { ClusterError } from './errors.ts';
 
 /** The source of a request's rows. */
 export interface RowSource<Row> {

@@ -1,14 +1,7 @@
+import type { Trace } from '@muster/base';
 import type { CastTrace } from './message/message.ts';
 
-/** The trace of a request: W3C Trace Context and a correlation id. */
-export interface Trace {
-  /** A W3C `traceparent`: `00-<trace id>-<span id>-<flags>`. */
-  readonly traceparent?: string | undefined;
-  /** The W3C `tracestate`. Jobs get at most 512 characters of it, in whole entries. */
-  readonly tracestate?: string | undefined;
-  /** An id to find the request in logs: 1 to 128 characters without control characters. */
-  readonly correlationId?: string | undefined;
-}
+export type { Trace };
 
 const traceparent =
   /^(?:00-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}|(?!00|ff)[\da-f]{2}-(?!0{32})[\da-f]{32}-(?!0{16})[\da-f]{16}-[\da-f]{2}(?:-[\x21-\x7e]{0,456})?)$/;

@@ -1,3 +1,5 @@
+import { explained, MusterError } from '@muster/base';
+
 /** How a store operation can fail: a closed list. `says` is what happened, `todo` what to do about it. */
 export const storeCodes = {
   missing: {
@@ -63,6 +65,8 @@ export const storeCodes = {
 
 export type StoreErrorCode = keyof typeof storeCodes;
 
+const retryable: ReadonlySet<StoreErrorCode> = new Set(['lost', 'full', 'timeout', 'borrowed', 'pending']);
+
 /** What a store error is about, if known. */
 export interface StoreErrorContext {
   readonly key?: string | undefined;
@@ -73,20 +77,22 @@ export interface StoreErrorContext {
   readonly cause?: unknown;
 }
 
-/** Every failure of a store. `code` tells them apart; the text is for people. */
-export class StoreError extends Error {
+/** Every failure of a store. */
+export class StoreError extends MusterError<StoreErrorCode> {
   override readonly name: string = 'StoreError';
-  readonly code: StoreErrorCode;
   readonly key: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;
 
   constructor(code: StoreErrorCode, context: StoreErrorContext = {}) {
-    super(sentence(code, context), 'cause' in context ? { cause: context.cause } : undefined);
-    this.code = code;
+    super(code, sentence(code, context), context);
     this.key = context.key;
     this.store = context.store;
     this.detail = context.detail;
+  }
+
+  get retryable(): boolean {
+    return retryable.has(this.code);
   }
 }
 
@@ -102,12 +108,7 @@ function sentence(code: StoreErrorCode, { key, store, detail }: StoreErrorContex
   const { says } = storeCodes[code];
   const todo =
     detail === lostNames ? 'Upgrade every process that writes, and create the object again.' : storeCodes[code].todo;
-  const where = [key && `key ${printable(key)}`, store && `store ${printable(store)}`].filter(Boolean).join(', ');
-  return `${upper(says)}${detail ? `: ${detail}` : ''}. ${todo}${where && ` (${where})`}`;
-}
-
-function upper(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return explained({ says, todo }, detail, [key && `key ${printable(key)}`, store && `store ${printable(store)}`]);
 }
 
 /** A refused key may hold anything: what reaches a log is short and has no control characters. */

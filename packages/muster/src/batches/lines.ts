@@ -1,5 +1,5 @@
+import { duration, table } from '@muster/base/text';
 import type { CatalogStatus } from '@muster/batch';
-import { duration, table } from '../commands/table.ts';
 
 interface Line {
   readonly partition: string;

@@ -1,11 +1,11 @@
 /* oxlint-disable no-restricted-globals -- a command may read the date */
+import { table } from '@muster/base/text';
+import type { Column } from '@muster/base/text';
 import { ClusterError, makeDirectory, readSecretFile } from '@muster/rexi';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Authority, pinOfCertificate, type Issued, type Validity } from './authority.ts';
 import type { Command } from '../commands/command.ts';
-import type { Column } from '../commands/table.ts';
-import { table } from '../commands/table.ts';
 import type { CertsOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
 

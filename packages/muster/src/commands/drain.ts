@@ -1,10 +1,10 @@
+import { duration, many } from '@muster/base/text';
 import type { NodeAnswer, Operator } from '@muster/coordinator';
 import type { OperationAnswers } from '@muster/rexi';
 import { defaults, systemClock } from '@muster/rexi';
 import { bad, read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
-import { duration, many } from './table.ts';
 
 export const drain: Command = {
   says: 'lets nodes finish their jobs, and then ends them',

@@ -1,3 +1,4 @@
+import { many } from '@muster/base/text';
 import type { KillOutcome } from '@muster/coordinator';
 import type { KillOrder } from '@muster/rexi';
 import { mostListed, parseRef } from '@muster/rexi';
@@ -5,7 +6,6 @@ import type { Arguments } from './arguments.ts';
 import { bad, read, wrong } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
-import { many } from './table.ts';
 
 export const kill: Command = {
   says: 'kills jobs, or all jobs of a service',

@@ -1,4 +1,5 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
+import { printable } from '@muster/base/text';
 import type { NodeFailure, OperateOptions, Operator, OperatingRole } from '@muster/coordinator';
 import { nodesFrom, operate } from '@muster/coordinator';
 import type { TlsOptions } from '@muster/rexi';
@@ -10,7 +11,6 @@ import { hostname, userInfo } from 'node:os';
 import type { Arguments, Options } from './arguments.ts';
 import { bad } from './arguments.ts';
 import type { Terminal } from './command.ts';
-import { printable } from './table.ts';
 
 export const lookingOptions: Options = {
   nodes: 'text',

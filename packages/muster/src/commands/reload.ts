@@ -1,7 +1,7 @@
+import { many } from '@muster/base/text';
 import { bad, read } from './arguments.ts';
 import type { Command } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
-import { many } from './table.ts';
 
 /** Milliseconds for an answer: as long as a jobs module may take to load, and some. */
 const patience = 35_000;

@@ -1,10 +1,10 @@
+import { many, table } from '@muster/base/text';
+import type { Column } from '@muster/base/text';
 import type { NodeShare, Ring, Shard, ShardMap } from '@muster/coordinator';
 import { checkedMap, shardOf, sharesOf } from '@muster/coordinator';
 import { readFileSync } from 'node:fs';
 import { bad, read } from './arguments.ts';
 import type { Command } from './command.ts';
-import type { Column } from './table.ts';
-import { many, table } from './table.ts';
 
 export const shards: Command = {
   says: 'prints a shard map, and how even it is',

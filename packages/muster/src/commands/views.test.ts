@@ -1,8 +1,8 @@
+import { duration, printable, shortened, table } from '@muster/base/text';
 import type { Answers } from '@muster/coordinator';
 import type { FailureFacts, JobFacts, OperationAnswers } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import { duration, printable, shortened, table } from './table.ts';
 import { configLines, errorLines, jobLines, nodeLines, sessionLines } from './views.ts';
 
 const job = (ref: string, age: number): JobFacts => ({

@@ -1,9 +1,9 @@
 /** What commands show, as lines for people. */
+import { duration, many, shortened, table } from '@muster/base/text';
+import type { Column } from '@muster/base/text';
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { FailureFacts, JobFacts, NodeFacts, OperationAnswers, SessionFacts } from '@muster/rexi';
 import { firstVersion } from '@muster/rexi';
-import type { Column } from './table.ts';
-import { duration, many, shortened, table } from './table.ts';
 
 /** Something at a node. */
 type At<T> = T & { readonly node: string };

@@ -1,9 +1,9 @@
+import { printable } from '@muster/base/text';
 import type { Answers, Operator } from '@muster/coordinator';
 import type { NodeFacts, OperationAnswers } from '@muster/rexi';
 import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { failuresOf, looking, lookingOptions, lookingUsage } from './looking.ts';
-import { printable } from './table.ts';
 import { jobLines, jobsOf, nodeLines } from './views.ts';
 
 export const watch: Command = {

@@ -1,3 +1,4 @@
+import { many } from '@muster/base/text';
 import { ClusterError, makeDirectory } from '@muster/rexi';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
@@ -5,7 +6,6 @@ import { join, resolve } from 'node:path';
 import { bad, read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
-import { many } from '../commands/table.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { loadError, shortPath } from './messages.ts';
 import type { Page } from './page.ts';

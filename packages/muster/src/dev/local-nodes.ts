@@ -1,3 +1,4 @@
+import { printable } from '@muster/base/text';
 import { ClusterError, logLevels } from '@muster/rexi';
 import type { Log, WorkerNode } from '@muster/worker';
 import { startNode } from '@muster/worker';
@@ -5,7 +6,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { printable } from '../commands/table.ts';
 import type { Failure } from './messages.ts';
 import { jobError } from './messages.ts';
 

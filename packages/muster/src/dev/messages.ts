@@ -1,7 +1,7 @@
 /** How errors are shown to somebody who writes jobs: with file and line, in a form that editors and terminals can open. */
 import { relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { printable } from '../commands/table.ts';
+import { printable } from '@muster/base/text';
 
 /** A path as people write it: from the working directory if the file is below it. */
 export function shortPath(path: string): string {

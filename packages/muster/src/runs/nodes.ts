@@ -1,4 +1,5 @@
 /** Finds the nodes of a run: those of a cluster, or one on this machine that lives as long as the command. */
+import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect, nodesFrom } from '@muster/coordinator';
 import { ClusterError, isObject, logLevels } from '@muster/rexi';
@@ -10,7 +11,6 @@ import { join, resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import { bad } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
-import { printable } from '../commands/table.ts';
 import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
 
 export const nodesOptions: Options = {

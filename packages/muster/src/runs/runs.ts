@@ -1,9 +1,9 @@
+import { table } from '@muster/base/text';
 import type { Level, Run } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
 import { bad, read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
-import { table } from '../commands/table.ts';
 import { nodesOptions, nodesUsage, withNodes } from './nodes.ts';
 import { run as runCommand } from './run.ts';
 import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';

@@ -1,6 +1,6 @@
 /** A run as people see it: a bar for the whole, and one for each checkpoint. */
+import { printable, shortened } from '@muster/base/text';
 import type { Overview, RunLine, StepView } from '@muster/engine';
-import { printable, shortened } from '../commands/table.ts';
 
 const width = 24;
 

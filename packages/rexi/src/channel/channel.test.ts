@@ -1,7 +1,7 @@
+import { ProtocolError } from '@muster/base';
 import { describe, expect, it } from 'vitest';
 import { firstBuild } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import type { Message } from '../message/message.ts';
 import { readFrame } from './frame.ts';
 import { alive, frameOf, rows, talk, type Talk, type TalkOptions } from './testing/scripted-link.ts';

@@ -1,7 +1,7 @@
+import { ProtocolError } from '@muster/base';
 import { chance } from '#chance';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
-import { ProtocolError } from '../errors.ts';
 import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../message/codec.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';

@@ -1,5 +1,5 @@
+import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import { Reader } from '../message/layout.ts';
 import type { Traffic } from '../message/layouts.ts';
 

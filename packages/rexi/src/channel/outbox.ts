@@ -1,5 +1,5 @@
+import { ClusterError } from '@muster/base';
 import { defaults, type Constants } from '../constants.ts';
-import { ClusterError } from '../errors.ts';
 import type { Traffic } from '../message/layouts.ts';
 import { badState } from './violation.ts';
 import { FairQueue } from './fair-queue.ts';

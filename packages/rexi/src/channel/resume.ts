@@ -1,5 +1,5 @@
+import { ProtocolError } from '@muster/base';
 import type { Constants } from '../constants.ts';
-import { ProtocolError } from '../errors.ts';
 import { checkRole, encodeMessage, trafficOf, readMessage } from '../message/codec.ts';
 import type { Message, SessionRefused } from '../message/message.ts';
 import type { Clock, Link, LinkEnd } from '../seams.ts';

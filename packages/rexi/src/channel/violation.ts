@@ -1,5 +1,5 @@
+import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 
 /** The peer sent something that contradicts the state of the conversation. */
 export function badState(what: string): ProtocolError {

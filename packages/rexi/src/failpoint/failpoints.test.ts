@@ -1,5 +1,5 @@
+import { systemClock } from '@muster/base';
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../system.ts';
 import { chance as production, spoil as leave } from './off.ts';
 import { chance, spoil } from './on.ts';
 

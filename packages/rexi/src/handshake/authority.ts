@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 
 /** The transport of a link: plain, or with TLS. */
 export type Scheme = 'ws' | 'wss';

@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto';
+import { ClusterError } from '@muster/base';
 import { incarnationOf } from '../ref.ts';
-import { ClusterError } from '../errors.ts';
 import type { Entropy, Identity, Keys, Role } from '../seams.ts';
 
 /** Size in bytes of an Ed25519 seed and of a public key. */

@@ -1,4 +1,4 @@
-import { ClusterError, type ErrorCode } from '../errors.ts';
+import { ClusterError, type ErrorCode } from '@muster/base';
 
 /** Reasons for refusing a link (`Rexi-Refused`), with their HTTP status. */
 export const refusals = {

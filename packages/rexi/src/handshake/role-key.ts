@@ -1,5 +1,5 @@
 import { hkdfSync } from 'node:crypto';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import type { Credential, Role, RoleKey } from '../seams.ts';
 import { readBytes, writeBytes } from './header.ts';
 import { keyBytes } from './identity.ts';

@@ -1,7 +1,7 @@
+import { ProtocolError } from '@muster/base';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
 import { mostListed } from './layout.ts';
 import { layouts } from './layouts.ts';

@@ -1,6 +1,6 @@
+import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import type { Role } from '../seams.ts';
 import type { Form, Forms } from './frequent.ts';
 import { frequent } from './frequent.ts';

@@ -1,6 +1,6 @@
+import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import { isShortAscii, KnownTexts, writeAscii } from '../value/known-texts.ts';
 
 /** Reads the fields of one message, and never beyond its end. */

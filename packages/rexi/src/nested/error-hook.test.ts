@@ -1,5 +1,5 @@
+import { ClusterError, JobError } from '@muster/base';
 import { describe, expect, it } from 'vitest';
-import { ClusterError, JobError } from '../errors.ts';
 import { ValueCodec } from '../value/index.ts';
 import { errorHook } from './error-hook.ts';
 

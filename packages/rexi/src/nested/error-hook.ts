@@ -1,5 +1,5 @@
-import type { ErrorCode } from '../errors.ts';
-import { ClusterError, codes, JobError } from '../errors.ts';
+import { ClusterError, codes, JobError } from '@muster/base';
+import type { ErrorCode } from '@muster/base';
 import type { RefHook, ValueLimits } from '../value/index.ts';
 import { ValueCodec } from '../value/index.ts';
 

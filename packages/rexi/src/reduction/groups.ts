@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import type { Measure, Partial } from './measures.ts';
 import type { KeyPart } from './order.ts';
 import type { Best } from './top.ts';

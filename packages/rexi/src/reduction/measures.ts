@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
 import type { ExactSum } from './exact-sum.ts';

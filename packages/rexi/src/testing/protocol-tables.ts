@@ -1,7 +1,7 @@
+import { codes } from '@muster/base';
 import { capabilities } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import { defaults } from '../constants.ts';
-import { codes } from '../errors.ts';
 import type { Field } from '../message/layout.ts';
 import { layouts, type Layout } from '../message/layouts.ts';
 import type { MessageType } from '../message/message.ts';

@@ -1,11 +1,11 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
+import { systemClock } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, schemeOf } from '../handshake/authority.ts';
 import { plain } from '../handshake/certificate.ts';
 import { reply, type Answer } from '../handshake/client.ts';
-import { systemClock } from '../system.ts';
 import type { Clock, Identity, Role, Transport } from '../seams.ts';
 import { Reached } from '../transport/open-tcp.ts';
 import { openTls, type Connection } from '../transport/tls-connection.ts';

@@ -1,5 +1,5 @@
-import { onAbort } from '../abort.ts';
-import type { ClusterError } from '../errors.ts';
+import { onAbort } from '@muster/base';
+import type { ClusterError } from '@muster/base';
 import type { Clock, DialOptions, Link } from '../seams.ts';
 import { dialCancelled, dialTimeout } from './failure.ts';
 

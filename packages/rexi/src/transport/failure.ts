@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import { isWaitingName } from '../waiting/waiting-name.ts';
 
 /** The error for a timeout. */

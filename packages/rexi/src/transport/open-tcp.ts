@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { onAbort } from '../abort.ts';
+import { onAbort } from '@muster/base';
 import type { Clock } from '../seams.ts';
 import type { OpenWaiting } from '../waiting/accept-nodes.ts';
 import { isWaitingName } from '../waiting/waiting-name.ts';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { isIP } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import { hostAndPort } from '../handshake/authority.ts';
 import { pinOf, plain, type CertificateFlaw, type Underlay } from '../handshake/certificate.ts';
 import { uncertified } from '../handshake/client.ts';

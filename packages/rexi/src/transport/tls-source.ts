@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import { readSecretFile } from '../privacy.ts';
 import { certificateFlaw, certifiedRole, ownerOf, type Certificate } from '../handshake/certificate.ts';
 import type { Role } from '../seams.ts';

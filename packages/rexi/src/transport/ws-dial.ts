@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
+import { ClusterError } from '@muster/base';
 import { WebSocket } from 'ws';
-import { ClusterError } from '../errors.ts';
 import { authorityOf, isLoopback, schemeOf } from '../handshake/authority.ts';
 import { reply, refusalOf, type Answer, type Shown } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';

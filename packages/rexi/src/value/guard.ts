@@ -1,5 +1,5 @@
+import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import { extWeight, keyText } from './guard-ext.ts';
 import type { ValueLimits } from './limits.ts';
 import { valueLimits } from './limits.ts';

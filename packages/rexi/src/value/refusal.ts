@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 
 /** The key of a Map in a path. */
 export class MapKey {

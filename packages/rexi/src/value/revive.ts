@@ -1,5 +1,5 @@
+import { ProtocolError } from '@muster/base';
 import { CloseCode } from '../close-code.ts';
-import { ProtocolError } from '../errors.ts';
 import { rebuildError } from './error-form.ts';
 import type { RefHook } from './snapshot.ts';
 import { MARK, escapeKey } from './wire.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
+import { ProtocolError } from '@muster/base';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ProtocolError } from '../errors.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { types } from 'node:util';
 import { runInNewContext } from 'node:vm';
+import { ClusterError } from '@muster/base';
 import { describe, expect, test } from 'vitest';
-import { ClusterError } from '../errors.ts';
 import { ValueCodec } from './value-codec.ts';
 
 const codec = new ValueCodec();

@@ -1,7 +1,7 @@
 // The main module would load a native part at once.
+import { ClusterError, ProtocolError } from '@muster/base';
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
 import { CloseCode } from '../close-code.ts';
-import { ClusterError, ProtocolError } from '../errors.ts';
 import { addBallast } from './ballast.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';

@@ -1,5 +1,5 @@
+import { ClusterError } from '@muster/base';
 import { describe, expect, test } from 'vitest';
-import { ClusterError } from '../errors.ts';
 import { ValueCodec } from './value-codec.ts';
 
 const codec = new ValueCodec();

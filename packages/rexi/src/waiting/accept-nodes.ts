@@ -1,5 +1,5 @@
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
-import { onAbort } from '../abort.ts';
+import { onAbort } from '@muster/base';
 import { authority, hostAndPort } from '../handshake/authority.ts';
 import { nonceBytes } from '../handshake/transcript.ts';
 import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';

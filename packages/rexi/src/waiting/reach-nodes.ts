@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '@muster/base';
 import type { Clock, Credential, Role } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
 import { openTcp, Reached } from '../transport/open-tcp.ts';

@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
-import { onAbort } from '../abort.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, onAbort } from '@muster/base';
 import type { Clock, Entropy, ServiceDialOptions, Timer } from '../seams.ts';
 import { openTcp, type Reached } from '../transport/open-tcp.ts';
 import { probeAfter } from './accept-nodes.ts';

@@ -1,4 +1,4 @@
-import { Slots } from '../objects/slots.ts';
+import { Slots } from '@muster/base';
 
 /** Starts work at once or when it is its turn. Work that was cancelled before does not start. */
 type Limit = <T>(signal: AbortSignal, work: () => Promise<T>) => Promise<T>;

@@ -1,3 +1,4 @@
+import { Slots } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { ByteCache } from '../byte-cache.ts';
@@ -9,7 +10,6 @@ import type { ObjectPort } from './object-port.ts';
 import { ObjectProbe } from './object-probe.ts';
 import { ObjectReceiver } from './object-receiver.ts';
 import { bounded, SingleFlight } from '../single-flight.ts';
-import { Slots } from './slots.ts';
 import { defaultCredit, maxCredit, type AskingMachine, type ObjectAnswer, type ObjectAsk } from './transfer.ts';
 
 /** Options for fetching objects from other nodes. */

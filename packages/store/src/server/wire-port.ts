@@ -1,10 +1,10 @@
+import { Slots } from '@muster/base';
 import { onAbort, type Clock, type Message, type Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { ObjectReceiver } from '../objects/object-receiver.ts';
 import { ObjectSender } from '../objects/object-sender.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import type { Held } from '../objects/pieces.ts';
-import { Slots } from '../objects/slots.ts';
 import type { AskEvent } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
 import { decodeAnswer, decodeError, encodeCall, mostOpen, mostUploads, transferCredit } from './wire.ts';

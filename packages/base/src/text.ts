@@ -21,14 +21,14 @@ export function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]
   );
 }
 
-/** What jobs and nodes say is nobody's to move the cursor with: everything that is no letter on the screen becomes a dot. */
+/** Replaces control characters with a dot, so that text from jobs and nodes cannot move the cursor. */
 export function printable(text: string): string {
   return text.replaceAll(/\p{C}/gu, '·');
 }
 
-/** One line of at most so many characters. */
-export function shortened(text: string, most: number): string {
-  return text.length <= most ? text : `${text.slice(0, most - 1)}…`;
+/** One line of at most `max` characters. */
+export function shortened(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, max - 1)}…`;
 }
 
 /** Milliseconds as people read them: 850ms, 12s, 3m05s, 2h05m, 3d04h. */
@@ -43,6 +43,11 @@ export function duration(ms: number): string {
 }
 
 /** `1 job`, `2 jobs`. */
-export function many(count: number, word: string): string {
-  return `${count.toLocaleString('en')} ${word}${count === 1 ? '' : 's'}`;
+export function many(count: number, word: string, plural: string = `${word}s`): string {
+  return `${count.toLocaleString('en')} ${count === 1 ? word : plural}`;
+}
+
+/** A share from 0 to 1 as `12.5 %`. */
+export function percent(share: number, decimals = 0): string {
+  return `${(100 * share).toFixed(decimals)} %`;
 }

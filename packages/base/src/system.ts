@@ -61,6 +61,11 @@ export function clockOf(timers: SystemTimers): Clock {
 /** The machine's monotonic clock. */
 export const systemClock: Clock = clockOf({ setTimeout, clearTimeout, setImmediate, now, date });
 
+/** Milliseconds since 1970, for times that people read or that other machines must understand. It can jump. */
+export function wallClock(): number {
+  return Date.now();
+}
+
 /** One timer for all who hold the process, since another one for each call would cost more than the rest of it. */
 let alive: NodeJS.Timeout | undefined;
 let holds = 0;

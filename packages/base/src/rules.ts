@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { ClusterError, type ErrorContext } from './errors.ts';
+import { ClusterError, type ErrorContext } from './cluster-error.ts';
 
 /** What a value must be, as a test and as text. */
 export interface Rule {
@@ -15,6 +15,19 @@ export const aText: Rule = { holds: (value) => typeof value === 'string' && valu
 export const aSwitch: Rule = { holds: (value) => typeof value === 'boolean', is: 'true or false' };
 export const anObject: Rule = { holds: isObject, is: 'an object' };
 export const anything: Rule = { holds: () => true, is: 'anything' };
+
+/** Whether it is an integer from `min` to `max`. */
+export function isInteger(value: unknown, min = 0, max: number = Number.MAX_SAFE_INTEGER): value is number {
+  return Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
+}
+
+export function anInteger(min: number, max: number = Infinity): Rule {
+  const atLeast = ['a non-negative integer', 'a positive integer'][min] ?? `an integer of at least ${min}`;
+  return {
+    holds: (value) => isInteger(value, min, max),
+    is: max === Infinity ? atLeast : `an integer from ${min} to ${max}`,
+  };
+}
 
 export function oneOf(...values: readonly string[]): Rule {
   return { holds: (value) => values.includes(value as string), is: values.map((value) => `'${value}'`).join(' or ') };

@@ -1,4 +1,4 @@
-import { onAbort } from '@muster/rexi';
+import { onAbort } from './abort.ts';
 
 /**
  * Limits the number of simultaneous operations. Others wait in order, and can leave the queue.

@@ -1,4 +1,4 @@
-import type { Trace } from './trace.ts';
+import { MusterError } from './muster-error.ts';
 
 /** How a job can end without a value, and how a call can fail before or without one. A closed list. */
 export const codes = {
@@ -33,6 +33,16 @@ export const codes = {
 
 export type ErrorCode = keyof typeof codes;
 
+/** The trace of a request: W3C Trace Context and a correlation id. */
+export interface Trace {
+  /** A W3C `traceparent`: `00-<trace id>-<span id>-<flags>`. */
+  readonly traceparent?: string | undefined;
+  /** The W3C `tracestate`. Jobs get at most 512 characters of it, in whole entries. */
+  readonly tracestate?: string | undefined;
+  /** An id to find the request in logs: 1 to 128 characters without control characters. */
+  readonly correlationId?: string | undefined;
+}
+
 /** What an error is about, as far as it is known. */
 export interface ErrorContext {
   job?: string | undefined;
@@ -48,10 +58,9 @@ export interface ErrorContext {
   cause?: unknown;
 }
 
-/** Every failure that is Muster's own. `code` tells them apart; the text is for people. */
-export class ClusterError extends Error {
+/** A failure of a job, a request, a connection or an option. */
+export class ClusterError extends MusterError<ErrorCode> {
   override readonly name: string = 'ClusterError';
-  readonly code: ErrorCode;
   /** Whether another node, or the same one later, may well succeed. */
   readonly retryable: boolean;
   readonly job: string | undefined;
@@ -66,8 +75,7 @@ export class ClusterError extends Error {
   readonly #text: string;
 
   constructor(code: ErrorCode, message: string, context: ErrorContext = {}) {
-    super(message + where(context), 'cause' in context ? { cause: context.cause } : undefined);
-    this.code = code;
+    super(code, message + where(context), context);
     this.retryable = codes[code].retryable;
     this.job = context.job;
     this.node = context.node;

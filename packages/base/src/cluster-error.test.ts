@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CloseCode } from './close-code.ts';
-import { ClusterError, codes, JobError, ProtocolError, type ErrorCode } from './errors.ts';
+import { ClusterError, codes, JobError, ProtocolError, type ErrorCode } from './cluster-error.ts';
 
 /** The retryable codes, listed again because callers rely on them. */
 const retryable = ['down', 'executor_lost', 'lease_lost', 'maintenance', 'overloaded', 'unavailable', 'unreachable'];
@@ -32,12 +31,6 @@ it('The error of a job is a JobError with the code job_failed', () => {
 });
 
 it('A protocol violation has a close code', () => {
-  const error = new ProtocolError(CloseCode.tooLarge, 'x');
+  const error = new ProtocolError(4001, 'x');
   expect(error).toMatchObject({ name: 'ProtocolError', code: 'protocol_error', closeCode: 4001 });
-});
-
-it('Close codes are unique and within the private range', () => {
-  const all = Object.values(CloseCode);
-  expect(new Set(all).size).toBe(all.length);
-  for (const code of all) expect(code === 1000 || code === 1001 || (code >= 4000 && code < 5000)).toBe(true);
 });

@@ -1,0 +1,25 @@
+// Executors load this entry, as one file. What only commands need has entries of its own: `cli` and `text`.
+export { onAbort } from './abort.ts';
+export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
+export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
+export { Heap } from './heap.ts';
+export { explained, MusterError } from './muster-error.ts';
+export { backoffDelay, pause, retry } from './retry.ts';
+export type { BackoffPolicy } from './retry.ts';
+export {
+  aFunction,
+  anInteger,
+  anObject,
+  anything,
+  aSwitch,
+  aText,
+  checkOptions,
+  isInteger,
+  isObject,
+  oneOf,
+  shown,
+} from './rules.ts';
+export type { Rule, Rules } from './rules.ts';
+export type { Clock, Entropy, Keys, Timer } from './seams.ts';
+export { Slots } from './slots.ts';
+export { holdProcess, systemClock, systemEntropy, wallClock } from './system.ts';

@@ -1,0 +1,25 @@
+/** Every failure that is Muster's own. `code` tells them apart; the message is for people. */
+export abstract class MusterError<Code extends string = string> extends Error {
+  override readonly name: string = 'MusterError';
+  readonly code: Code;
+  /**
+   * Whether the same call may well succeed later, or at another node. The own fields of an error travel with it, so a
+   * class that was released without this one has a getter.
+   */
+  abstract readonly retryable: boolean;
+
+  constructor(code: Code, message: string, context: { readonly cause?: unknown }) {
+    super(message, 'cause' in context ? { cause: context.cause } : undefined);
+    this.code = code;
+  }
+}
+
+/** The message for a code: `What happened: detail. What to do. (about, about)` */
+export function explained(
+  { says, todo }: { readonly says: string; readonly todo: string },
+  detail: string | undefined,
+  about: readonly (string | undefined)[] = [],
+): string {
+  const where = about.filter(Boolean).join(', ');
+  return `${says.charAt(0).toUpperCase()}${says.slice(1)}${detail ? `: ${detail}` : ''}. ${todo}${where && ` (${where})`}`;
+}
