@@ -5,7 +5,7 @@ export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { Heap } from './heap.ts';
 export { explained, MusterError } from './muster-error.ts';
 export { backoffDelay, pause, retry } from './retry.ts';
-export type { BackoffPolicy } from './retry.ts';
+export type { BackoffPolicy, RetryOptions } from './retry.ts';
 export {
   aFunction,
   anInteger,

@@ -25,7 +25,7 @@ export function anInteger(min: number, max: number = Infinity): Rule {
   const atLeast = ['a non-negative integer', 'a positive integer'][min] ?? `an integer of at least ${min}`;
   return {
     holds: (value) => isInteger(value, min, max),
-    is: max === Infinity ? atLeast : `an integer from ${min} to ${max}`,
+    is: max >= Number.MAX_SAFE_INTEGER ? atLeast : `an integer from ${min} to ${max}`,
   };
 }
 

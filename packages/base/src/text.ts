@@ -48,6 +48,6 @@ export function many(count: number, word: string, plural: string = `${word}s`): 
 }
 
 /** A share from 0 to 1 as `12.5 %`. */
-export function percent(share: number, decimals = 0): string {
-  return `${(100 * share).toFixed(decimals)} %`;
+export function percent(share: number): string {
+  return `${(100 * share).toFixed(1)} %`;
 }

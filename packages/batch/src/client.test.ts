@@ -199,7 +199,7 @@ describe('BatchClient', () => {
     await expect(batches.put({ n: [1] }, { tokn: 'a' } as object)).rejects.toThrow('did you mean "token"');
     await expect(batches.open({ row: 5 } as object)).rejects.toThrow('did you mean "rows"');
     await expect(batches.claim(['n'], 1, undefined as never)).rejects.toThrow('task must be a non-empty string');
-    expect(() => batches.stream(['n'], { task: 't', size: 0 })).toThrow('size must be a positive whole number; got 0');
+    expect(() => batches.stream(['n'], { task: 't', size: 0 })).toThrow('size must be a positive integer; got 0');
     await expect(BatchClient.open({ catalog } as never)).rejects.toThrow('storage must be an object with a kind');
     await batches.close();
     await expect(batches.put({ n: [1] })).rejects.toMatchObject({ code: 'closed' });

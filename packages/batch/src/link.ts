@@ -1,17 +1,9 @@
-import {
-  ClusterError,
-  holdProcess,
-  onAbort,
-  systemClock,
-  systemEntropy,
-  type Clock,
-  type ErrorCode,
-} from '@muster/rexi';
+import { backoffDelay, pause, wallClock } from '@muster/base';
+import { ClusterError, onAbort, systemClock, systemEntropy, type Clock, type ErrorCode } from '@muster/rexi';
 import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { isRefused, type Answer, type Op, type Refused, type ResultOf } from './catalog/ops.ts';
 import { BatchError } from './errors.ts';
-import { wallClock } from './wall-clock.ts';
 
 /** How long a call may take. */
 export interface CallBounds {
@@ -74,7 +66,7 @@ const defaultTimeout = 30_000;
 const mostOps = 500;
 /** After so long, a waiting caller asks again, so that a node that drains need not wait for longer. */
 const parkMs = 5_000;
-const longestPause = 1_000;
+const backoff = { first: 10, max: 1_000 };
 
 const links = new WeakMap<CatalogHandle, CatalogLink>();
 
@@ -123,12 +115,12 @@ export class CatalogLink {
     const { timeout = defaultTimeout, signal } = bounds;
     const until = this.clock.now() + timeout;
     let call = op;
-    for (let pause = 10; ; pause = Math.min(2 * pause, longestPause)) {
+    for (let attempt = 0; ; attempt += 1) {
       if (signal?.aborted) throw cancelled(signal);
       try {
         return accepted<O>(await this.#enqueue(call));
       } catch (error) {
-        await this.#mayRepeat(error, until, pause);
+        await this.#mayRepeat(error, until, attempt);
         call = again(op);
       }
     }
@@ -141,30 +133,30 @@ export class CatalogLink {
     // Most calls need not wait, and so can share a message.
     let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal });
     let call = op;
-    for (let pause = 10; answer === 'empty' || answer === 'full';) {
+    for (let attempt = 0; answer === 'empty' || answer === 'full';) {
       const left = until - this.clock.now();
       if (left <= 0) throw new BatchError('timeout', `${op.op} waited for ${timeout} ms`);
       if (signal?.aborted) throw cancelled(signal);
       try {
         const args = { op: call, ms: Math.min(left, parkMs) };
         answer = accepted<O>(await this.#catalog.call('wait', args, { signal, timeout: Infinity }));
-        [call, pause] = [op, 10];
+        [call, attempt] = [op, 0];
       } catch (error) {
         if (signal?.aborted) throw cancelled(signal);
-        await this.#mayRepeat(error, until, pause);
-        [call, pause] = [again(op), Math.min(2 * pause, longestPause)];
+        await this.#mayRepeat(error, until, attempt);
+        [call, attempt] = [again(op), attempt + 1];
       }
     }
     return answer as Exclude<ResultOf<O>, 'empty' | 'full'>;
   }
 
-  async #mayRepeat(error: unknown, until: number, pause: number): Promise<void> {
+  async #mayRepeat(error: unknown, until: number, attempt: number): Promise<void> {
     if (error instanceof BatchError) throw error;
     const isPassing = error instanceof ClusterError && passing.has(error.code);
-    if (!isPassing || this.clock.now() + pause > until)
+    const delay = backoffDelay(backoff, attempt);
+    if (!isPassing || this.clock.now() + delay > until)
       throw new BatchError('unavailable', error instanceof Error ? error.message : String(error), { cause: error });
-    const letGo = holdProcess();
-    await new Promise<void>((resolve) => void this.clock.after(pause, resolve)).finally(letGo);
+    await pause(delay, { clock: this.clock, holdsProcess: true });
   }
 
   #enqueue(op: Op): Promise<Answer> {

@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import { anObject, anything, aText, checkOptions, isObject, type Clock, type Rule, type Rules } from '@muster/rexi';
 import type { PartitionOptions } from './catalog/ops.ts';
 import type { SomeRows } from './claim.ts';
@@ -78,9 +79,8 @@ export function checkCall(
   checkOptions({ ...Object.fromEntries(needed.map((name) => [name, null])), ...options }, rules, { of });
 }
 
-const isWhole = (value: unknown, least: number): boolean => Number.isSafeInteger(value) && (value as number) >= least;
-const positive: Rule = { holds: (value) => isWhole(value, 1), is: 'a positive whole number' };
-const count: Rule = { holds: (value) => isWhole(value, 0), is: 'a whole number from 0 on' };
+const positive: Rule = anInteger(1, Number.MAX_SAFE_INTEGER);
+const count: Rule = anInteger(0, Number.MAX_SAFE_INTEGER);
 const bounds: Rules<CallBounds> = {
   timeout: { holds: (value) => typeof value === 'number' && value >= 0, is: 'a number of milliseconds' },
   signal: { holds: (value) => value instanceof AbortSignal, is: 'an AbortSignal' },

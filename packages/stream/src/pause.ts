@@ -1,32 +1,45 @@
-/* oxlint-disable no-restricted-globals -- this shell owns what keeps the process alive */
-import { ClusterError, onAbort, type Clock, type Timer } from '@muster/rexi';
+import {
+  backoffDelay,
+  ClusterError,
+  holdProcess,
+  pause,
+  retry,
+  systemEntropy,
+  type Clock,
+  type Timer,
+} from '@muster/base';
 
 /** A timer that keeps the process alive, since something is going to happen then. */
 export function holding(clock: Clock, ms: number, fire: () => void): Timer {
-  const hold = setInterval(() => undefined, 2 ** 30);
+  const release = holdProcess();
   const timer = clock.after(ms, () => {
-    clearInterval(hold);
+    release();
     fire();
   });
   return {
     cancel() {
-      clearInterval(hold);
+      release();
       timer.cancel();
     },
   };
 }
 
-/** Waits before something is tried again. @throws ClusterError `cancelled` */
-export async function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
-  await new Promise<void>((resolve) => {
-    if (signal?.aborted) return resolve();
-    const over = (): void => {
-      timer.cancel();
-      forget?.();
-      resolve();
-    };
-    const timer = holding(clock, ms, () => over());
-    const forget = signal && onAbort(signal, () => over());
-  });
+/** Waits until a full topic is checked again. @throws ClusterError `cancelled` */
+export async function waitForRoom(attempt: number, clock: Clock, signal: AbortSignal | undefined): Promise<void> {
+  await pause(backoffDelay({ first: 5, max: 200 }, attempt), { clock, signal, holdsProcess: true });
   if (signal?.aborted) throw new ClusterError('cancelled', 'The caller cancelled.', { cause: signal.reason });
+}
+
+/** Retries while the server is away: a reader has handled the event, and no other should get it. */
+export function retryWhileAway<T>(
+  call: () => Promise<T>,
+  clock: Clock,
+  isTemporary: (error: unknown) => boolean,
+): Promise<T> {
+  const backoff = { first: 20, max: 1_000 };
+  return retry(call, { clock, backoff, entropy: systemEntropy, isTemporary, holdsProcess: true });
+}
+
+export function isRetryable(error: unknown): boolean {
+  return error instanceof ClusterError && error.retryable;
 }

@@ -1,6 +1,6 @@
+import { pause } from '@muster/base';
 import type { Store } from '@muster/store';
 import type { Clock } from '@muster/rexi';
-import { pause } from './pause.ts';
 
 /** Milliseconds before each further try to remove an object. Afterwards it is left to the lease of its store. */
 const retries = [100, 1_000, 5_000];
@@ -24,7 +24,9 @@ export class Removal {
 
   /** The same after `ms`, for readers that tell nobody when they are done. */
   async removeLater(store: Pick<Store, 'ref'>, keys: readonly string[], ms: number): Promise<void> {
-    const removing = pause(this.#clock, ms).then(() => Promise.all(keys.map((key) => this.#remove(store, key))));
+    const removing = pause(ms, { clock: this.#clock, holdsProcess: true }).then(() =>
+      Promise.all(keys.map((key) => this.#remove(store, key))),
+    );
     this.#under.add(removing);
     await removing;
     this.#under.delete(removing);
@@ -40,7 +42,7 @@ export class Removal {
       try {
         return await store.ref(key).drop();
       } catch {
-        if (wait !== undefined) await pause(this.#clock, wait);
+        if (wait !== undefined) await pause(wait, { clock: this.#clock, holdsProcess: true });
       }
     }
   }

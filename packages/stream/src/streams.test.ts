@@ -417,7 +417,7 @@ describe('A group', () => {
 describe('A wrong option', () => {
   it.each<[Partial<StreamConsumerOptions>, string]>([
     [{ from: 'latest' as 'new' }, "from must be 'new', 'oldest', { position } or { time } with a Date"],
-    [{ window: 0 }, 'window must be a positive whole number'],
+    [{ window: 0 }, 'window must be a positive integer'],
     [{ grup: 'a' } as object, 'did you mean "group"?'],
   ])('of a consumer is named: %o', async (options, sentence) => {
     await expect(lab().consumer(options)).rejects.toMatchObject({
@@ -428,7 +428,7 @@ describe('A wrong option', () => {
 
   it('of a producer is named, and an id that is too long', async () => {
     const { producer } = lab();
-    expect(() => producer({ batch: { count: 0 } })).toThrow('batch.count must be a positive whole number');
+    expect(() => producer({ batch: { count: 0 } })).toThrow('batch.count must be a positive integer');
     await expect(producer().send('frames', 1, { id: 'x'.repeat(256) })).rejects.toMatchObject({ code: 'bad_options' });
   });
 });

@@ -1,6 +1,6 @@
+import { wallClock } from '@muster/base';
 import { onAbort, systemClock } from '@muster/rexi';
 import { actor, type Actor, type ActorContext, type MessageContext } from '@muster/worker/jobs';
-import { wallClock } from '../wall-clock.ts';
 import { Catalog, type Entry } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';
 import { Desk, type Record } from './desk.ts';

@@ -1,5 +1,5 @@
+import { wallClock } from '@muster/base';
 import { shared } from '@muster/metrics';
-import { wallClock } from '../wall-clock.ts';
 import type { Catalog } from './catalog.ts';
 import type { Partition } from './partition.ts';
 import type { Task } from './task.ts';

@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import { types } from 'node:util';
 import { isObject } from '@muster/rexi';
 import { BatchError } from '../errors.ts';
@@ -9,7 +10,7 @@ type Holds = (value: unknown) => boolean;
 const text: Holds = (value) => typeof value === 'string' && value !== '' && value.length <= 1_000;
 const isText: Holds = (value) => typeof value === 'string';
 const isSwitch: Holds = (value) => typeof value === 'boolean';
-const whole: Holds = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+const whole: Holds = (value) => isInteger(value);
 const positive: Holds = (value) => whole(value) && value !== 0;
 const maybe =
   (holds: Holds): Holds =>

@@ -1,3 +1,5 @@
+import { isInteger } from '@muster/base';
+
 /** A list of numbers as runs: `[first, count, first, count, …]`. Rows of one put are neighbours, so a run says most lists. */
 export type Runs = readonly number[];
 
@@ -44,9 +46,5 @@ export function sliceRuns(runs: Runs, start: number, end: number): number[] {
 
 /** Whether a value is a list of runs: whole numbers from 0 on, with counts from 1 on. */
 export function isRuns(value: unknown): value is Runs {
-  return (
-    Array.isArray(value) &&
-    value.length % 2 === 0 &&
-    value.every((part, at) => Number.isSafeInteger(part) && (part as number) >= at % 2)
-  );
+  return Array.isArray(value) && value.length % 2 === 0 && value.every((part, at) => isInteger(part, at % 2));
 }

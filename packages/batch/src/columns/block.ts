@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import type { BlockFacts, ColumnForm } from '../catalog/ops.ts';
 import { countOf, isRuns, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
@@ -153,7 +154,7 @@ function headerOf(text: Buffer): Header | undefined {
 
 /** `room`: the bytes behind the header. */
 function isSound({ count, rows, columns }: Header, room: number): boolean {
-  const isSize = (size: number): boolean => Number.isSafeInteger(size) && size >= 0;
+  const isSize = (size: number): boolean => isInteger(size);
   const fits = ({ name, at, bytes }: Header['columns'][number]): boolean =>
     typeof name === 'string' && isSize(at) && isSize(bytes) && at + bytes <= room;
   return isSize(count) && (rows === undefined || (isRuns(rows) && countOf(rows) === count)) && columns.every(fits);

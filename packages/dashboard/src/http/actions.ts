@@ -1,3 +1,4 @@
+import { many } from '@muster/base/text';
 import type { NodeFailure } from '@muster/coordinator';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
@@ -70,10 +71,6 @@ function texts(name: string, value: unknown): readonly string[] {
 
 function jobs(count: number): string {
   return many(count, 'job');
-}
-
-function many(count: number, thing: string): string {
-  return `${count} ${thing}${count === 1 ? '' : 's'}`;
 }
 
 function sentence(parts: readonly (string | false)[], failures: readonly NodeFailure[]): string {

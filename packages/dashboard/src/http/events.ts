@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import type { Watcher } from '../watch/watcher.ts';
 import { beginning } from '../watch/task-stream.ts';
@@ -53,7 +54,7 @@ export async function* eventsOf({ watcher, clock, hello, signal, mayStay }: Even
       }
       if (bars.isFirst || bars.bars.length > 0) chunk += event('bars', bars);
       if (chunk !== '') yield chunk;
-      await pause(clock, tickMs, signal);
+      await pause(tickMs, { clock, signal });
     }
   } finally {
     leave();
@@ -81,18 +82,5 @@ function unlessAborted(answer: Promise<boolean>, signal: AbortSignal): Promise<b
     const end = (): void => resolve(false);
     signal.addEventListener('abort', end, { once: true });
     void answer.then(resolve).finally(() => signal.removeEventListener('abort', end));
-  });
-}
-
-function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = clock.after(ms, done);
-    function done(): void {
-      timer.cancel();
-      signal.removeEventListener('abort', done);
-      resolve();
-    }
-    signal.addEventListener('abort', done);
-    if (signal.aborted) done();
   });
 }

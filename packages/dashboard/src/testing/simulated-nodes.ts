@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { Clock, JobFacts, NodeEvent, NodeFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
@@ -219,7 +220,7 @@ class SimulatedNode {
     const began = this.#clock.now();
     this.#pass();
     while (this.#events.length <= seq && this.#clock.now() - began < ms) {
-      await new Promise<void>((resolve) => void this.#clock.after(100, resolve));
+      await pause(100, { clock: this.#clock });
       this.#pass();
     }
   }

@@ -1,4 +1,5 @@
 /** Questions about a tree, which its owner answers. */
+import { isInteger } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { Path, Step } from './paths.ts';
 import { parsePath } from './paths.ts';
@@ -133,7 +134,7 @@ function* below(tree: Tree, id: string, levels: number, filter: Filter): Generat
   const top = recordIn(tree, id);
   if (top === undefined) throw missing(id);
   const { name, type, count = page, depth = levels, after } = filter;
-  if (!(Number.isInteger(count) && count >= 1 && count <= mostNodes))
+  if (!isInteger(count, 1, mostNodes))
     throw new EngineError('bad_options', { detail: `count must be 1 to ${mostNodes}; got ${String(count)}` });
   if (!(depth >= 1)) throw new EngineError('bad_options', { detail: `depth must be 1 or more; got ${String(depth)}` });
   // Most questions for a name are about children, where an index knows it.

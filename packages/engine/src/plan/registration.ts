@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import { aText, checkOptions, shown } from '@muster/rexi';
 import type { Rule, Rules } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
@@ -60,7 +61,7 @@ const rules: Rules<CheckpointOptions> = {
   parallel: { holds: (value) => typeof value === 'boolean', is: 'true or false' },
   insertBefore: aName,
   estimate: { holds: (value) => Number(value) > 0 && Number.isFinite(value), is: 'a positive number of seconds' },
-  retry: { holds: (value) => Number.isInteger(value) && Number(value) >= 0, is: 'a non-negative integer' },
+  retry: anInteger(0),
   compensate: aText,
   reads: paths,
   writes: paths,

@@ -1,4 +1,5 @@
 /** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
+import { pause, wallClock } from '@muster/base';
 import type { Clock, Timer } from '@muster/rexi';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { Operation } from '../document/operations.ts';
@@ -19,7 +20,6 @@ import type { Ownership } from './ownership.ts';
 import { runFigures } from './run-figures.ts';
 import { RunLog } from './run-log.ts';
 import type { Begun, RunEvent, Tokens } from './run-state.ts';
-import { wallClock } from '../wall-clock.ts';
 
 /** Something outside of the document that a run changes: a directory, a dataset, a database. */
 export interface ResourceOptions {
@@ -266,7 +266,7 @@ export class Conductor {
     if (attempt > 1) {
       // Two attempts must never change the same resource.
       const left = (this.#mayRun.get(step.name) ?? 0) - this.#options.clock.now();
-      if (left > 0) await new Promise<void>((resolve) => void this.#options.clock.after(left, resolve));
+      if (left > 0) await pause(left, { clock: this.#options.clock });
       await this.#clean(step);
     }
     const events: RunEvent[] = [];

@@ -1,3 +1,4 @@
+import { anInteger, pause, wallClock } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { aSwitch, aText, checkOptions, ClusterError, systemClock } from '@muster/rexi';
 import type { Rules } from '@muster/rexi';
@@ -20,7 +21,6 @@ import { Ownership } from './ownership.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, Run } from './run.ts';
 import type { ListedRun } from './run-state.ts';
-import { wallClock } from '../wall-clock.ts';
 
 export interface EngineOptions extends RunOptions {
   /** Words with which `muster runs resume` continues the run. Default: none. */
@@ -44,7 +44,7 @@ const rules: Rules<ExecuteOptions> = {
   backTo: aText,
   dryRun: aSwitch,
   stopOnError: aSwitch,
-  concurrency: { holds: (value) => Number.isInteger(value) && Number(value) > 0, is: 'a positive integer' },
+  concurrency: anInteger(1),
   takeOver: aSwitch,
 };
 
@@ -247,7 +247,7 @@ export class Engine extends Run {
     const command = this.#command && { command: this.#command };
     const run: ListedRun = { name: this.run, status, by, time: wallClock(), ...command };
     const list = this.#cluster.actor(runsKind, listKey);
-    const patience = new Promise<void>((resolve) => void this.#clock.after(listMs, resolve));
+    const patience = pause(listMs, { clock: this.#clock });
     await Promise.race([list.call('list', run, { timeout: Infinity }).catch(() => undefined), patience]);
   }
 

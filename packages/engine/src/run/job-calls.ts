@@ -1,10 +1,10 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
+import { wallClock } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import type { CheckpointOrder, FailureText, Notice, Outcome } from './checkpoint.ts';
 import type { JobLine, LogLine } from './lines.ts';
 import type { WithActors } from './owner-client.ts';
-import { wallClock } from '../wall-clock.ts';
 
 /** The part of a cluster handle that the engine uses. */
 export interface EngineCluster extends WithActors {

@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { DocumentChange, Draft } from '../document/owner.ts';
@@ -48,7 +49,7 @@ export class OwnerClient implements DocumentPort {
         return valueOf(await this.#actor.call(handler, args, { timeout: Infinity }));
       } catch (error) {
         if (!isPassing(error) || attempt === attempts) throw explained(error);
-        await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve));
+        await pause(pauseMs, { clock: this.#clock });
       }
     }
   }
@@ -92,7 +93,7 @@ export class OwnerClient implements DocumentPort {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve));
+        await pause(pauseMs, { clock: this.#clock });
       }
     }
   }

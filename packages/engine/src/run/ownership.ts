@@ -1,4 +1,5 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
+import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { LogLine } from './lines.ts';
@@ -98,7 +99,7 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        await new Promise<void>((resolve) => void clock.after(50, resolve));
+        await pause(50, { clock });
       }
     }
   }

@@ -2,12 +2,12 @@
  * The lines of one attempt, in a file of its node. Each line is written at once, so that none is lost when the process is
  * killed, even in a busy loop. Most jobs are done before anybody reads the file: their last lines come with the result.
  */
+import { pause, wallClock } from '@muster/base';
 import { systemClock } from '@muster/rexi';
 import type { Timer } from '@muster/rexi';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { inspect } from 'node:util';
-import { wallClock } from '../wall-clock.ts';
 import type { JobLine, Level } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
 
@@ -95,7 +95,7 @@ export async function readSpool(
       rmSync(path, { force: true });
       return lines;
     }
-    await new Promise<void>((resolve) => void systemClock.after(noticeMs, resolve));
+    await pause(noticeMs, { clock: systemClock });
   }
 }
 

@@ -5,7 +5,7 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { backoff, patiently, pause, within } from './waiting.ts';
+import { backOff, patiently, within } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. */
@@ -73,7 +73,7 @@ export class BackedLog implements Log {
           await within(rung, { clock, signals });
         } catch (error) {
           if (this.#options.errorOf(error).code !== 'unavailable') throw error;
-          await pause(backoff((attempt += 1)), { clock, signals });
+          await backOff((attempt += 1), { clock, signals });
         }
       }
     } finally {

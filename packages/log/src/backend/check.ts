@@ -1,11 +1,11 @@
+import { isInteger } from '@muster/base';
 import { anObject, checkOptions, ClusterError, shown } from '@muster/rexi';
 import type { AppendOptions, ReadOptions } from '../log.ts';
 
 /** Bytes of a log's name: more than the name of any actor has. */
 const maxNameBytes = 700;
 
-const isPosition = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
-const position = { holds: isPosition, is: 'a position: a whole number, 0 or more' };
+const position = { holds: isInteger, is: 'a position: a whole number, 0 or more' };
 
 /** @throws ClusterError `bad_options` */
 export function checkName(name: string): void {
@@ -30,7 +30,7 @@ export function checkRead(options: ReadOptions): void {
 
 /** @throws ClusterError `bad_options` */
 export function checkPosition(name: string, value: number): void {
-  if (!isPosition(value)) throw bad(`${name} must be ${position.is}; got ${shown(value)}.`);
+  if (!isInteger(value)) throw bad(`${name} must be ${position.is}; got ${shown(value)}.`);
 }
 
 function isSignal(value: unknown): boolean {

@@ -1,3 +1,4 @@
+import { backoffDelay, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { onAbort } from '@muster/rexi';
 import { LogError } from '../errors.ts';
@@ -39,9 +40,11 @@ export function within<T>(work: Promise<T>, { clock, timeout, signals = [] }: Bo
   });
 }
 
-/** Waits so many milliseconds. @throws LogError like `within` */
-export async function pause(ms: number, bounds: Omit<Bounds, 'timeout'>): Promise<void> {
-  await within(new Promise<void>((resolve) => void bounds.clock.after(ms, resolve)), bounds);
+const backoff = { first: 20, max: 500 };
+
+/** Waits before another attempt. @throws LogError like `within` */
+export async function backOff(attempt: number, bounds: Omit<Bounds, 'timeout'>): Promise<void> {
+  await within(pause(backoffDelay(backoff, attempt), bounds), bounds);
 }
 
 export interface Patience extends Bounds {
@@ -62,15 +65,10 @@ export async function patiently<T>(work: (attempt: number) => Promise<T>, patien
       return await within(work(attempt), { ...patience, timeout: left });
     } catch (error) {
       const failure = errorOf(error);
-      if (failure.code !== 'unavailable' || clock.now() + backoff(attempt) >= until) throw failure;
-      await pause(backoff(attempt), patience);
+      if (failure.code !== 'unavailable' || clock.now() + backoffDelay(backoff, attempt) >= until) throw failure;
+      await backOff(attempt, patience);
     }
   }
-}
-
-/** Milliseconds before the next attempt: 20, doubling, at most 500. */
-export function backoff(attempt: number): number {
-  return Math.min(500, 20 * 2 ** Math.min(attempt, 10));
 }
 
 function abortedBy({ reason }: AbortSignal): LogError {

@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import { createHash } from 'node:crypto';
 import type { Rules } from '@muster/rexi';
 import { holdRedis, importPeer, openRedis, redisAddress, someTime, type RedisClient } from '@muster/store/clients';
@@ -27,7 +28,7 @@ export interface RedisLogsOptions extends LogSeams {
 const rules: Rules<Omit<RedisLogsOptions, 'name' | keyof LogSeams>> = {
   ...redisAddress,
   prefix: { holds: (value) => typeof value === 'string', is: 'a text' },
-  replicas: { holds: (value) => Number.isInteger(value) && (value as number) >= 0, is: 'a whole number, 0 or more' },
+  replicas: anInteger(0),
   timeout: someTime,
 };
 

@@ -1,6 +1,7 @@
+import { badUsage } from '@muster/base/cli';
 import type { CatalogStatus } from '@muster/batch';
 import { connect, nodesFrom } from '@muster/coordinator';
-import { bad, read } from '../commands/arguments.ts';
+import { read } from '../commands/arguments.ts';
 import type { Command } from '../commands/command.ts';
 import { clusterSecret, printJson } from '../commands/looking.ts';
 import { batchLines } from './lines.ts';
@@ -19,7 +20,7 @@ export const batches: Command = {
   async run(argv, terminal) {
     const args = read(argv, { nodes: 'text', secret: 'text', json: 'switch', help: 'switch' }, 'words');
     const [name, ...more] = args.words;
-    if (name === undefined || more.length > 0) throw bad('Name one catalog, as in muster batches corpus.');
+    if (name === undefined || more.length > 0) throw badUsage('Name one catalog, as in muster batches corpus.');
     const nodes = nodesFrom(args.need('nodes'), { secure: false });
     await using cluster = await connect({ nodes, secret: clusterSecret(args.need('secret')) });
     const [status] = (await cluster.actor('catalog', name).call('ask', [{ op: 'status' }])) as [CatalogStatus];

@@ -1,6 +1,6 @@
-import { ClusterError, isId } from '@muster/rexi';
+import { badUsage, flag, parseCommandLine, text, texts } from '@muster/base/cli';
+import { isId } from '@muster/rexi';
 import { isIP } from 'node:net';
-import { parseArgs } from 'node:util';
 import type { CertifiedRole, Holder } from './authority.ts';
 
 export const usage = `muster certs: makes certificates for wss://, from an authority of your own, for tests and small private clusters.
@@ -35,7 +35,7 @@ export function readOptions(argv: readonly string[]): CertsOptions {
   const { values, positionals } = parse(argv);
   const [dir, ...more] = positionals;
   if (dir === undefined || dir === '' || more.length > 0)
-    throw bad('Name one directory for the certificates: muster certs DIR.');
+    throw badUsage('Name one directory for the certificates: muster certs DIR.');
   const holders = [
     ...(values.node ?? []).map(worker),
     ...(['coordinator', 'operator', 'observer'] as const).flatMap((role) =>
@@ -51,8 +51,8 @@ function joined(holders: readonly Holder[]): Holder[] {
   for (const { id, roles, hosts } of holders) {
     const known = byId.get(id);
     const role = roles.find((one): one is CertifiedRole => known?.roles.includes(one) === true);
-    if (id === 'ca') throw bad('The id "ca" is the authority; choose another one.');
-    if (role !== undefined) throw bad(`The id "${id}" is given twice as ${role}; each ${role} needs its own.`);
+    if (id === 'ca') throw badUsage('The id "ca" is the authority; choose another one.');
+    if (role !== undefined) throw badUsage(`The id "${id}" is given twice as ${role}; each ${role} needs its own.`);
     byId.set(id, { ...(hosts && { hosts }), ...known, id, roles: [...(known?.roles ?? []), ...roles] });
   }
   return [...byId.values()];
@@ -60,23 +60,18 @@ function joined(holders: readonly Holder[]): Holder[] {
 
 /** Inferred: what `parseArgs` returns for these options has no shorter name. */
 function parse(argv: readonly string[]) {
-  const many = { type: 'string', multiple: true } as const;
-  try {
-    return parseArgs({
-      args: [...argv],
-      allowPositionals: true,
-      options: {
-        node: many,
-        coordinator: many,
-        operator: many,
-        observer: many,
-        days: { type: 'string' },
-        help: { type: 'boolean' },
-      },
-    });
-  } catch (error) {
-    throw bad(`${error instanceof Error ? error.message.split(/\. |\n/)[0] : String(error)} (see --help)`);
-  }
+  return parseCommandLine({
+    args: [...argv],
+    allowPositionals: true,
+    options: {
+      node: texts,
+      coordinator: texts,
+      operator: texts,
+      observer: texts,
+      days: text,
+      help: flag,
+    },
+  });
 }
 
 function worker(text: string): Holder {
@@ -84,7 +79,7 @@ function worker(text: string): Holder {
   const hosts = rest.length === 0 ? loopback : rest.join('=').split(',');
   const wrong = hosts.find((host) => isIP(host) === 0 && !/^[A-Za-z0-9.*-]+$/.test(host));
   if (wrong !== undefined) {
-    throw bad(
+    throw badUsage(
       `--node ${text}: ${JSON.stringify(wrong)} is not a host name; write it without scheme and port, like a=node-a.internal.`,
     );
   }
@@ -94,7 +89,7 @@ function worker(text: string): Holder {
 /** The id also becomes a file name. */
 function checkId(option: string, id: string): string {
   if (isId(id) && /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,63}$/.test(id)) return id;
-  throw bad(
+  throw badUsage(
     `--${option} ${JSON.stringify(id)}: an id must have 1 to 64 of the characters A-Z a-z 0-9 . _ - and not begin with a dot.`,
   );
 }
@@ -102,9 +97,5 @@ function checkId(option: string, id: string): string {
 function days(text: string): number {
   const value = Number(text);
   if (/^\d+$/.test(text) && value >= 1 && value <= mostDays) return value;
-  throw bad(`--days ${JSON.stringify(text)}: it must be a whole number from 1 to ${mostDays}.`);
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
+  throw badUsage(`--days ${JSON.stringify(text)}: it must be a whole number from 1 to ${mostDays}.`);
 }

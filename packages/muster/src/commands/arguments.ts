@@ -1,6 +1,5 @@
-import { ClusterError } from '@muster/rexi';
+import { badUsage, badValue, parseCommandLine } from '@muster/base/cli';
 import type { ParseArgsConfig } from 'node:util';
-import { parseArgs } from 'node:util';
 
 /** An option of a command: a text, or a switch. */
 export type Options = Readonly<Record<string, 'text' | 'switch'>>;
@@ -14,56 +13,38 @@ export interface Arguments {
   need(name: string): string;
   is(name: string): boolean;
   /** A whole number. @throws ClusterError `bad_options` */
-  whole(name: string, least: number, most: number): number | undefined;
+  whole(name: string, min: number, max: number): number | undefined;
 }
 
 /** Reads a command line. @throws ClusterError `bad_options` with a sentence that says what to do. */
 export function read(argv: readonly string[], options: Options, words: 'words' | 'no words' = 'no words'): Arguments {
-  const values = parse(argv, options, words === 'words');
+  const types = Object.entries(options).map(([name, kind]) => [name, { type: kind === 'text' ? 'string' : 'boolean' }]);
+  const known = Object.fromEntries(types) as NonNullable<ParseArgsConfig['options']>;
+  const { values, positionals } = parseCommandLine({
+    args: [...argv],
+    options: known,
+    allowPositionals: words === 'words',
+  });
   const text = (name: string): string | undefined => {
-    const value = values.options[name];
-    if (value === '') throw wrong(name, '', 'it must not be empty');
+    const value = values[name];
+    if (value === '') throw badValue(name, '', 'it must not be empty');
     return typeof value === 'string' ? value : undefined;
   };
   return {
-    words: values.words,
+    words: positionals,
     text,
     need(name) {
       const value = text(name);
-      if (value === undefined) throw bad(`--${name} is missing (see --help).`);
+      if (value === undefined) throw badUsage(`--${name} is missing (see --help).`);
       return value;
     },
-    is: (name) => values.options[name] === true,
-    whole(name, least, most) {
+    is: (name) => values[name] === true,
+    whole(name, min, max) {
       const said = text(name);
       if (said === undefined) return undefined;
       const value = Number(said);
-      if (/^\d+$/.test(said) && value >= least && value <= most) return value;
-      throw wrong(name, said, `it must be a whole number from ${least} to ${most}`);
+      if (/^\d+$/.test(said) && value >= min && value <= max) return value;
+      throw badValue(name, said, `it must be a whole number from ${min} to ${max}`);
     },
   };
-}
-
-function parse(
-  argv: readonly string[],
-  options: Options,
-  allowPositionals: boolean,
-): { options: Readonly<Record<string, unknown>>; words: string[] } {
-  const types = Object.entries(options).map(([name, kind]) => [name, { type: kind === 'text' ? 'string' : 'boolean' }]);
-  const known = Object.fromEntries(types) as NonNullable<ParseArgsConfig['options']>;
-  try {
-    const { values, positionals } = parseArgs({ args: [...argv], options: known, allowPositionals });
-    return { options: values, words: positionals };
-  } catch (error) {
-    throw bad(`${error instanceof Error ? error.message.split(/\. |\n/)[0] : String(error)} (see --help)`);
-  }
-}
-
-/** One sentence that names the option and its value. */
-export function wrong(name: string, text: string, why: string): ClusterError {
-  return bad(`--${name} ${/^[\w.:=,/+-]+$/.test(text) ? text : JSON.stringify(text)}: ${why}.`);
-}
-
-export function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

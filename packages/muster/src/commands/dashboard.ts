@@ -1,9 +1,10 @@
+import { badUsage } from '@muster/base/cli';
 import type { Operator, OperatingRole } from '@muster/coordinator';
 import type { Role } from '@muster/dashboard';
 import { readSecret } from '@muster/worker';
 import { readFileSync } from 'node:fs';
 import type { Arguments } from './arguments.ts';
-import { bad, read } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { certificates, looking, lookingOptions, lookingUsage, operatorOf } from './looking.ts';
 
@@ -45,7 +46,7 @@ ${lookingUsage.replace(/\n {2}--json .*\n/, '\n')}`,
     const [word, name, ...more] = args.words;
     if (word === undefined) return serve(args, terminal);
     if (word !== 'login' || name === undefined || more.length > 0)
-      throw bad(`Unknown words ${JSON.stringify(args.words.join(' '))}; there is "login NAME" (see --help).`);
+      throw badUsage(`Unknown words ${JSON.stringify(args.words.join(' '))}; there is "login NAME" (see --help).`);
     return login(name, args, terminal);
   },
 };
@@ -85,7 +86,7 @@ function actor(args: Arguments): Operator | undefined {
 async function login(name: string, args: Arguments, terminal: Terminal): Promise<number> {
   const role = args.text('role') ?? 'observer';
   if (role !== 'observer' && role !== 'operator')
-    throw bad(`--role must be observer or operator; got ${JSON.stringify(role)}.`);
+    throw badUsage(`--role must be observer or operator; got ${JSON.stringify(role)}.`);
   const { loginLine } = await import('@muster/dashboard');
   if (terminal.isScreen) terminal.err('Password, then Enter and Ctrl-D:\n');
   const password = readSecret('-').replace(/\r?\n$/, '');
@@ -97,7 +98,7 @@ function httpsOf(args: Arguments): { readonly cert: string; readonly key: string
   const [cert, key] = [fileOf(args, 'cert'), fileOf(args, 'key')];
   if (cert !== undefined && key !== undefined) return { cert, key };
   if (cert === undefined && key === undefined) return undefined;
-  throw bad('HTTPS takes both --cert and --key.');
+  throw badUsage('HTTPS takes both --cert and --key.');
 }
 
 function fileOf(args: Arguments, name: string): string | undefined {
@@ -106,6 +107,6 @@ function fileOf(args: Arguments, name: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');
   } catch (error) {
-    throw bad(`--${name} ${file} cannot be read: ${(error as Error).message}.`);
+    throw badUsage(`--${name} ${file} cannot be read: ${(error as Error).message}.`);
   }
 }

@@ -1,8 +1,9 @@
+import { badUsage } from '@muster/base/cli';
 import { duration, many } from '@muster/base/text';
 import type { NodeAnswer, Operator } from '@muster/coordinator';
 import type { OperationAnswers } from '@muster/rexi';
 import { defaults, systemClock } from '@muster/rexi';
-import { bad, read } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
 
@@ -21,7 +22,7 @@ ${lookingUsage}`,
   async run(argv, terminal) {
     const args = read(argv, { ...lookingOptions, all: 'switch', time: 'text', 'no-wait': 'switch' }, 'words');
     if (args.is('all') === args.words.length > 0) {
-      throw bad('Name nodes, or say --all, but not both (see --help).');
+      throw badUsage('Name nodes, or say --all, but not both (see --help).');
     }
     const ms = args.whole('time', 0, 2 ** 31 - 1);
     const only = args.is('all') ? {} : { only: args.words };

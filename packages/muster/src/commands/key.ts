@@ -1,6 +1,7 @@
+import { badUsage, badValue } from '@muster/base/cli';
 import { formatRoleKey } from '@muster/rexi';
 import type { OperatingRole } from '@muster/coordinator';
-import { bad, read, wrong } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 import { clusterSecret } from './looking.ts';
 
@@ -20,10 +21,10 @@ levels. Neither can start jobs. Keep the key in a file of mode 0600.
   async run(argv, terminal) {
     const args = read(argv, { role: 'text', secret: 'text', help: 'switch' });
     const role = args.need('role');
-    if (!isRole(role)) throw wrong('role', role, 'it must be observer or operator');
+    if (!isRole(role)) throw badValue('role', role, 'it must be observer or operator');
     const secret = Buffer.from(clusterSecret(args.need('secret')).trim());
     if (secret.length < leastSecret) {
-      throw bad(`--secret: the cluster secret must have at least ${leastSecret} bytes; it has ${secret.length}.`);
+      throw badUsage(`--secret: the cluster secret must have at least ${leastSecret} bytes; it has ${secret.length}.`);
     }
     terminal.out(`${formatRoleKey(secret, role)}\n`);
     return 0;

@@ -1,9 +1,10 @@
+import { badUsage, badValue } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import type { KillOutcome } from '@muster/coordinator';
 import type { KillOrder } from '@muster/rexi';
 import { mostListed, parseRef } from '@muster/rexi';
 import type { Arguments } from './arguments.ts';
-import { bad, read, wrong } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
 
@@ -38,17 +39,17 @@ function orderOf(args: Arguments): KillOrder {
   const coordinator = args.text('coordinator');
   const refs = args.words;
   if ((coordinator === undefined) === (refs.length === 0)) {
-    throw bad('Name references, or --coordinator, but not both (see --help).');
+    throw badUsage('Name references, or --coordinator, but not both (see --help).');
   }
   if (why !== undefined && why.length > 1_000)
-    throw bad(`--why must have at most 1000 characters; it has ${why.length}.`);
+    throw badUsage(`--why must have at most 1000 characters; it has ${why.length}.`);
   if (coordinator !== undefined) {
     if (!/^[0-9a-f]{16}$/.test(coordinator))
-      throw wrong('coordinator', coordinator, 'it must be 16 hexadecimal digits');
+      throw badValue('coordinator', coordinator, 'it must be 16 hexadecimal digits');
     return { coordinator, ...reason };
   }
   for (const ref of refs) parseRef(ref);
-  if (refs.length > mostListed) throw bad(`Name at most ${mostListed} references at a time, not ${refs.length}.`);
+  if (refs.length > mostListed) throw badUsage(`Name at most ${mostListed} references at a time, not ${refs.length}.`);
   return { refs, ...reason };
 }
 

@@ -1,6 +1,7 @@
+import { badUsage } from '@muster/base/cli';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
-import { bad, read } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
 
@@ -16,7 +17,7 @@ ${lookingUsage}`,
   async run(argv, terminal) {
     const args = read(argv, lookingOptions, 'words');
     const [level, ...only] = args.words;
-    if (!logLevels.includes(level as LogLevel)) throw bad(`Name a level: ${logLevels.join(', ')}.`);
+    if (!logLevels.includes(level as LogLevel)) throw badUsage(`Name a level: ${logLevels.join(', ')}.`);
     return looking(args, 'operator', terminal, async (operator) => {
       const { answers, failures } = await operator.logLevel(level as LogLevel, only.length > 0 ? { only } : {});
       if (args.is('json')) {

@@ -1,4 +1,5 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
+import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { NodeFailure, OperateOptions, Operator, OperatingRole } from '@muster/coordinator';
 import { nodesFrom, operate } from '@muster/coordinator';
@@ -9,7 +10,6 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import type { Arguments, Options } from './arguments.ts';
-import { bad } from './arguments.ts';
 import type { Terminal } from './command.ts';
 
 export const lookingOptions: Options = {
@@ -85,12 +85,12 @@ export function certificates(args: Arguments, roles: string = '--observer or --o
   if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key, ...(pins && { pins }) };
   if ([ca, cert, key, pins].every((given) => given === undefined)) {
     if (!/\bwss:/i.test(args.text('nodes') ?? '')) return undefined;
-    throw bad(
+    throw badUsage(
       `wss:// needs certificates: --tls-ca, --tls-cert and --tls-key (muster certs makes some, with ${roles}).`,
     );
   }
   const missing = names.filter((name) => args.text(name) === undefined).map((name) => `--${name}`);
-  throw bad(
+  throw badUsage(
     `TLS takes --tls-ca, --tls-cert and --tls-key; ${missing.join(' and ')} ${missing.length > 1 ? 'are' : 'is'} missing.`,
   );
 }
@@ -109,16 +109,18 @@ type Proof = Pick<OperateOptions, 'secret' | 'roleKey' | 'role'>;
 /** With the key of an operator one may look as well; with that of an observer nobody is an operator. */
 function proof(args: Arguments, role: OperatingRole): Proof {
   const [secretFile, keyFile] = [args.text('secret'), args.text('role-key')];
-  if (secretFile !== undefined && keyFile !== undefined) throw bad('--secret and --role-key: give one of the two.');
+  if (secretFile !== undefined && keyFile !== undefined)
+    throw badUsage('--secret and --role-key: give one of the two.');
   if (keyFile !== undefined) return { roleKey: readSecret(keyFile), ...(role === 'operator' && { role }) };
-  if (secretFile === undefined) throw bad('--secret is missing, or --role-key; --help tells what they are.');
+  if (secretFile === undefined) throw badUsage('--secret is missing, or --role-key; --help tells what they are.');
   return { secret: clusterSecret(secretFile), role };
 }
 
 /** @throws ClusterError `bad_options` where it is another key, or cannot be read. */
 export function clusterSecret(file: string): string {
   const secret = readSecret(file);
-  if (looksLikeRoleKey(secret)) throw bad(`In ${file} there is the key of a role, and not the secret: say --role-key.`);
+  if (looksLikeRoleKey(secret))
+    throw badUsage(`In ${file} there is the key of a role, and not the secret: say --role-key.`);
   return secret;
 }
 

@@ -1,5 +1,6 @@
+import { badUsage } from '@muster/base/cli';
 import { many } from '@muster/base/text';
-import { bad, read } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
 
@@ -20,7 +21,7 @@ ${lookingUsage.replace('(default 5000)', `(default ${patience})`)}`,
   async run(argv, terminal) {
     const args = read(argv, { ...lookingOptions, all: 'switch' }, 'words');
     if (args.is('all') === args.words.length > 0) {
-      throw bad('Name nodes, or say --all, but not both (see --help).');
+      throw badUsage('Name nodes, or say --all, but not both (see --help).');
     }
     const only = args.is('all') ? {} : { only: args.words };
     return looking(

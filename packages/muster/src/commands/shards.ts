@@ -1,9 +1,10 @@
-import { many, table } from '@muster/base/text';
+import { badUsage } from '@muster/base/cli';
+import { many, percent, table } from '@muster/base/text';
 import type { Column } from '@muster/base/text';
 import type { NodeShare, Ring, Shard, ShardMap } from '@muster/coordinator';
 import { checkedMap, shardOf, sharesOf } from '@muster/coordinator';
 import { readFileSync } from 'node:fs';
-import { bad, read } from './arguments.ts';
+import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 
 export const shards: Command = {
@@ -20,7 +21,7 @@ the map as JSON, as connect takes it; - reads it from standard input. It names g
   async run(argv, terminal) {
     const args = read(argv, { key: 'text', json: 'switch', help: 'switch' }, 'words');
     const [file, ...more] = args.words;
-    if (file === undefined || more.length > 0) throw bad('Name one file with a shard map, or - (see --help).');
+    if (file === undefined || more.length > 0) throw badUsage('Name one file with a shard map, or - (see --help).');
     const map = mapIn(file);
     const key = args.text('key');
     const lines = key === undefined ? (args.is('json') ? jsonLines(map) : mapLines(map)) : keyLines(map, key);
@@ -34,7 +35,7 @@ function mapIn(file: string): ShardMap {
   try {
     given = JSON.parse(readFileSync(file === '-' ? 0 : file, 'utf8'));
   } catch (error) {
-    throw bad(`${file} cannot be read as a shard map: ${error instanceof Error ? error.message : String(error)}.`);
+    throw badUsage(`${file} cannot be read as a shard map: ${error instanceof Error ? error.message : String(error)}.`);
   }
   return checkedMap(given as ShardMap);
 }
@@ -44,7 +45,7 @@ function isRing(map: ShardMap): map is Ring {
 }
 
 function keyLines(map: ShardMap, key: string): string[] {
-  if (!isRing(map)) throw bad('This map is not a ring, so --key does not work.');
+  if (!isRing(map)) throw badUsage('This map is not a ring, so --key does not work.');
   const { id, nodes } = shardOf(map, key);
   return [`${key} is in shard ${id}, on ${nodes.join(', ')}`];
 }
@@ -106,8 +107,4 @@ function evenness(shares: readonly NodeShare[]): string {
 function sizeOf(range: Shard['range']): number {
   const [first, last] = range as readonly [number, number];
   return (last - first + 1) / 2 ** 32;
-}
-
-function percent(share: number): string {
-  return `${(100 * share).toFixed(1)} %`;
 }

@@ -1,9 +1,10 @@
+import { badUsage } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, makeDirectory } from '@muster/rexi';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { bad, read } from '../commands/arguments.ts';
+import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
 import { LocalNodes } from './local-nodes.ts';
@@ -31,9 +32,9 @@ tsconfig.json. As long as the module cannot be loaded, the nodes keep the previo
   async run(argv, terminal) {
     const args = read(argv, { count: 'text', port: 'text', secret: 'text', data: 'text', help: 'switch' }, 'words');
     const [file, ...more] = args.words;
-    if (file === undefined || more.length > 0) throw bad('Name one file, as in muster dev jobs.ts (see --help).');
+    if (file === undefined || more.length > 0) throw badUsage('Name one file, as in muster dev jobs.ts (see --help).');
     const jobs = resolve(file);
-    if (!existsSync(jobs)) throw bad(`There is no file ${file}.`);
+    if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
     const options = {
       count: args.whole('count', 1, 16) ?? 2,
       port: args.whole('port', 1, 65_000) ?? 7_101,

@@ -1,4 +1,5 @@
 /** Finds the nodes of a run: those of a cluster, or one on this machine that lives as long as the command. */
+import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect, nodesFrom } from '@muster/coordinator';
@@ -9,7 +10,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
-import { bad } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
 
@@ -72,14 +72,14 @@ async function onNodes<T>(
   const found = find(dir);
   if (found !== undefined) {
     if (jobs !== undefined)
-      throw bad(
+      throw badUsage(
         `--data ${dir}: another command (process ${found.pid}) runs its node there; wait for it, or name another directory.`,
       );
     await using cluster = await connect({ nodes: [found.address], secret: found.secret });
     return await work(cluster);
   }
   if (jobs === undefined && !existsSync(dir))
-    throw bad(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
+    throw badUsage(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
   return alone(dir, jobs ?? import.meta.resolve('@muster/engine/jobs'), terminal, work);
 }
 

@@ -1,8 +1,9 @@
+import { badUsage, badValue } from '@muster/base/cli';
 import type { ExecuteOptions, LogLine, RunDefinition, RunHandle } from '@muster/engine';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import type { Arguments } from '../commands/arguments.ts';
-import { bad, read, wrong } from '../commands/arguments.ts';
+import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { nodesOptions, nodesUsage, withNodes } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
@@ -36,7 +37,8 @@ ${nodesUsage}`,
       'words',
     );
     const [file, ...more] = args.words;
-    if (file === undefined || more.length > 0) throw bad('Name one file, as in muster run release.mjs (see --help).');
+    if (file === undefined || more.length > 0)
+      throw badUsage('Name one file, as in muster run release.mjs (see --help).');
     const path = resolve(file);
     const { name, definition } = await definitionIn(path, args.text('define'));
     const { Engine } = await import('@muster/engine');
@@ -70,15 +72,15 @@ async function definitionIn(
   try {
     module = (await import(pathToFileURL(path).href)) as object;
   } catch (error) {
-    throw bad(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
+    throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
   }
   const found = runsIn(module);
   const [name = ''] = wanted === undefined && found.size === 1 ? found.keys() : [wanted];
   const definition = found.get(name);
   if (definition !== undefined) return { name, definition };
   if (found.size === 0)
-    throw bad(`${path} defines no run; export one that defineRun() of muster/engine/jobs has made.`);
-  throw bad(`${path} defines the runs ${[...found.keys()].join(', ')}; choose one with --define.`);
+    throw badUsage(`${path} defines no run; export one that defineRun() of muster/engine/jobs has made.`);
+  throw badUsage(`${path} defines the runs ${[...found.keys()].join(', ')}; choose one with --define.`);
 }
 
 function jsonOf(args: Arguments): unknown {
@@ -87,7 +89,7 @@ function jsonOf(args: Arguments): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw wrong('args', text, 'it must be JSON');
+    throw badValue('args', text, 'it must be JSON');
   }
 }
 

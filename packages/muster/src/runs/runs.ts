@@ -1,7 +1,8 @@
+import { badUsage } from '@muster/base/cli';
 import { table } from '@muster/base/text';
 import type { Level, Run } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
-import { bad, read } from '../commands/arguments.ts';
+import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
 import { nodesOptions, nodesUsage, withNodes } from './nodes.ts';
@@ -31,7 +32,7 @@ const verbs: Readonly<Record<string, Verb>> = {
   level: async (run, [level = '', checkpoint]) => {
     const { levels } = await import('@muster/engine');
     if (!isLevel(level, levels))
-      throw bad(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
+      throw badUsage(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
     await run.level(level, checkpoint);
     return 0;
   },
@@ -65,17 +66,19 @@ ${nodesUsage}`,
       return withNodes(args, undefined, terminal, (cluster) => list(cluster, args.is('json'), terminal));
     const known = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
     if (known === undefined && verb !== 'resume')
-      throw bad(`Unknown verb ${JSON.stringify(verb)}; there are start, resume, ${Object.keys(verbs).join(', ')}.`);
-    if (name === undefined) throw bad(`Name the run, as in muster runs ${verb} release.`);
+      throw badUsage(
+        `Unknown verb ${JSON.stringify(verb)}; there are start, resume, ${Object.keys(verbs).join(', ')}.`,
+      );
+    if (name === undefined) throw badUsage(`Name the run, as in muster runs ${verb} release.`);
     const { listRuns, Run } = await import('@muster/engine');
     if (known !== undefined)
       return withNodes(args, undefined, terminal, (cluster) => known(new Run(cluster, { run: name }), words, terminal));
     const found = await withNodes(args, undefined, terminal, listRuns);
     const entry = found.find((run) => run.name === name);
     if (entry === undefined)
-      throw bad(`There is no run "${name}"; there are ${found.map((run) => run.name).join(', ') || 'none'}.`);
+      throw badUsage(`There is no run "${name}"; there are ${found.map((run) => run.name).join(', ') || 'none'}.`);
     if (entry.command === undefined)
-      throw bad(`"${name}" was not started by muster run; execute it where it is defined.`);
+      throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
     return runCommand.run(entry.command, terminal);
   },
 };

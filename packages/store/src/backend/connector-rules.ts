@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import { aFunction, anything, checkOptions, ClusterError, type Rule, type Rules } from '@muster/rexi';
 import type { ConnectorSeams } from './backend-connector.ts';
 
@@ -10,7 +11,7 @@ const common: Readonly<Record<string, Rule>> = {
   report: aFunction,
 };
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) > 0;
+const isCount = (value: unknown): boolean => isInteger(value, 1);
 const isText = (value: unknown): boolean => typeof value === 'string';
 
 export const someBytes: Rule = { holds: isCount, is: 'a whole number of bytes above 0' };

@@ -1,9 +1,10 @@
+import { backoffDelay } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { waitFor } from '../single-flight.ts';
 import type { Answer, Backend } from './backend.ts';
 import { reasonOf } from './reason.ts';
-import { retry } from './retry.ts';
+import { retryCall } from './retry.ts';
 import { Silence } from './silence.ts';
 
 /** The functions that read and change objects. */
@@ -19,9 +20,8 @@ interface SteadyOptions {
 
 type Work<T> = () => Answer<T>;
 
-/** Delay in ms before opening another connection. It doubles each time. */
-const firstPause = 50;
-const longestPause = 2_000;
+/** Delays before opening another connection. */
+const reconnecting = { first: 50, max: 2_000 };
 
 /**
  * The calls of a backend with recovery, as far as it is supported: temporary errors are retried, missing requirements
@@ -73,7 +73,7 @@ export class SteadyCalls implements BackendCalls {
     const silent = Math.ceil(this.#silence?.length ?? 0);
     if (this.#cut === undefined && silent >= timeout) {
       this.#cut = new StoreError('lost', { detail: `nothing was heard for ${silent} ms` });
-      void this.#reconnect(firstPause);
+      void this.#reconnect(0);
     }
     return this.#trouble;
   }
@@ -109,12 +109,12 @@ export class SteadyCalls implements BackendCalls {
       if (is) this.#trouble = error;
       return is && !this.#isDown;
     };
-    const attempt = (answer: Answer<T>): Promise<T> =>
-      isWrite ? this.#prepared(answer, work) : Promise.resolve(answer);
-    const retryAfter = (failed: unknown): Promise<T> =>
-      retry({ clock, entropy, isTemporary }, signal, () => attempt(work()), failed);
+    const attempt = (count: number): Promise<T> => {
+      const answer = count === 0 ? Promise.reject(error) : work();
+      return isWrite ? this.#prepared(answer, work) : Promise.resolve(answer);
+    };
     try {
-      const value = await attempt(Promise.reject(error)).catch(retryAfter);
+      const value = await retryCall(attempt, { clock, entropy, signal }, isTemporary);
       this.#worked();
       return value;
     } catch (last) {
@@ -142,7 +142,7 @@ export class SteadyCalls implements BackendCalls {
     }
   }
 
-  async #reconnect(pause: number): Promise<void> {
+  async #reconnect(attempt: number): Promise<void> {
     const { backend, clock, timeout } = this.#options;
     try {
       await waitFor(Promise.resolve(backend.reconnect?.()), { timeout }, { clock, about: {} });
@@ -153,7 +153,7 @@ export class SteadyCalls implements BackendCalls {
       if (this.#isClosed) return;
       const detail = `it has fallen silent, and connecting again fails: ${reasonOf(cause)}`;
       this.#cut = new StoreError('lost', { detail, cause });
-      this.#timer = clock.after(pause, () => void this.#reconnect(Math.min(pause * 2, longestPause)));
+      this.#timer = clock.after(backoffDelay(reconnecting, attempt), () => void this.#reconnect(attempt + 1));
     }
   }
 }

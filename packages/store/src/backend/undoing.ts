@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import type { Clock, Timer } from '@muster/rexi';
 import { settleEach, type Answer } from './backend.ts';
 import { StoreError } from '../errors.ts';
@@ -17,12 +18,11 @@ interface UndoingOptions {
 const width = 64;
 /** Timeout in ms for one attempt, and for all remaining objects when the connector closes. */
 const patience = 10_000;
-const firstPause = 500;
-const longestPause = 60_000;
+const backoff = { first: 500, max: 60_000 };
 /** Time in ms after which an object that cannot be removed is given up. */
 const longest = 3_600_000;
 /** Maximum number of objects that wait for another attempt. Further ones are given up. */
-const mostLeft = 100_000;
+const maxLeft = 100_000;
 
 /**
  * Removes objects whose put failed or was cancelled, because nobody has their keys. While the backend is unavailable,
@@ -36,7 +36,7 @@ export class Undoing {
   /** Objects to remove once more, after 10 s. */
   readonly #late = new Set<string>();
   #timer: Timer | undefined;
-  #pause = firstPause;
+  #failedRounds = 0;
   #isEnding = false;
 
   constructor(options: UndoingOptions) {
@@ -71,12 +71,12 @@ export class Undoing {
   }
 
   #keep(ids: readonly string[], giveUpAt: number): void {
-    for (const id of ids) if (this.#left.size < mostLeft) this.#left.set(id, giveUpAt);
+    for (const id of ids) if (this.#left.size < maxLeft) this.#left.set(id, giveUpAt);
     this.#schedule();
   }
 
   #removeLate(ids: readonly string[], giveUpAt: number): void {
-    if (this.#isEnding || this.#late.size >= mostLeft) return;
+    if (this.#isEnding || this.#late.size >= maxLeft) return;
     for (const id of ids) this.#late.add(id);
     this.#options.clock.after(patience, () => {
       for (const id of ids) this.#late.delete(id);
@@ -86,7 +86,7 @@ export class Undoing {
 
   #schedule(): void {
     if (this.#isEnding || this.#timer !== undefined || this.#left.size === 0) return;
-    this.#timer = this.#options.clock.after(this.#pause, () => void this.#again());
+    this.#timer = this.#options.clock.after(backoffDelay(backoff, this.#failedRounds), () => void this.#again());
   }
 
   /** Continues while removals succeed. An unavailable backend gets only a few attempts, not one per object. */
@@ -103,7 +103,7 @@ export class Undoing {
       }
       isHelping = failed.size < some.length;
     }
-    this.#pause = isHelping ? firstPause : Math.min(this.#pause * 2, longestPause);
+    this.#failedRounds = isHelping ? 0 : this.#failedRounds + 1;
     this.#timer = undefined;
     this.#schedule();
   }

@@ -1,5 +1,4 @@
-import { parseArgs } from 'node:util';
-import { ClusterError } from '@muster/rexi';
+import { badUsage, flag, parseCommandLine, parseSize, text } from '@muster/base/cli';
 import type { ServerSettings } from '../server/settings.ts';
 import { policies, type WhenFull } from '../server/room.ts';
 
@@ -33,7 +32,7 @@ export interface ObjectsOptions extends Omit<ServerSettings, 'secret'> {
 export function readOptions(argv: readonly string[]): ObjectsOptions {
   const { values } = parse(argv);
   const only = values.owned ? 'owned' : values.help ? 'help' : values.version ? 'version' : undefined;
-  if (values.secret === undefined && only === undefined) throw bad('--secret is missing (see --help).');
+  if (values.secret === undefined && only === undefined) throw badUsage('--secret is missing (see --help).');
   const whenFull = policy(values['when-full'], values.spill);
   return {
     only,
@@ -53,82 +52,61 @@ export function readOptions(argv: readonly string[]): ObjectsOptions {
 
 /** The type is inferred, because the result of `parseArgs` has no shorter name. */
 function parse(argv: readonly string[]) {
-  const text = { type: 'string' } as const;
-  const flag = { type: 'boolean' } as const;
-  try {
-    const options = {
-      secret: text,
-      name: text,
-      listen: text,
-      advertise: text,
-      budget: text,
-      largest: text,
-      'when-full': text,
-      spill: text,
-      'spill-to': text,
-      'tls-ca': text,
-      'tls-cert': text,
-      'tls-key': text,
-      plaintext: flag,
-      'metrics-port': text,
-      owned: flag,
-      help: flag,
-      version: flag,
-    };
-    return parseArgs({ args: [...argv], options });
-  } catch (error) {
-    throw bad(`${error instanceof Error ? error.message : String(error)} (see --help)`);
-  }
+  const options = {
+    secret: text,
+    name: text,
+    listen: text,
+    advertise: text,
+    budget: text,
+    largest: text,
+    'when-full': text,
+    spill: text,
+    'spill-to': text,
+    'tls-ca': text,
+    'tls-cert': text,
+    'tls-key': text,
+    plaintext: flag,
+    'metrics-port': text,
+    owned: flag,
+    help: flag,
+    version: flag,
+  };
+  return parseCommandLine({ args: [...argv], options });
 }
 
 function policy(text: string | undefined, directory: string | undefined): WhenFull | undefined {
   if (text !== undefined && !policies.includes(text as WhenFull)) {
-    throw bad(`--when-full must be one of ${policies.join(', ')}; got ${text}.`);
+    throw badUsage(`--when-full must be one of ${policies.join(', ')}; got ${text}.`);
   }
-  if (text === 'spill' && directory === undefined) throw bad('--when-full spill needs --spill DIR.');
-  if (text !== 'spill' && directory !== undefined) throw bad('--spill DIR needs --when-full spill.');
+  if (text === 'spill' && directory === undefined) throw badUsage('--when-full spill needs --spill DIR.');
+  if (text !== 'spill' && directory !== undefined) throw badUsage('--spill DIR needs --when-full spill.');
   return text as WhenFull | undefined;
 }
 
 function spill(directory: string, kind: string): ServerSettings['spill'] {
   if (kind === 'file') return { kind, name: 'spill', directory };
   if (kind === 'lmdb') return { kind, name: 'spill', directory, fsync: false };
-  throw bad(`--spill-to must be file or lmdb; got ${kind}.`);
+  throw badUsage(`--spill-to must be file or lmdb; got ${kind}.`);
 }
 
 function pageAddress(text: string | undefined): ServerSettings['metrics'] {
   if (text === undefined) return undefined;
   const [, host, digits = ''] = /^(?:(.+):)?(\d{1,5})$/.exec(text) ?? [];
   const port = Number(digits);
-  if (digits === '' || port > 65_535) throw bad(`--metrics-port must be a port, or HOST:PORT; got ${text}.`);
+  if (digits === '' || port > 65_535) throw badUsage(`--metrics-port must be a port, or HOST:PORT; got ${text}.`);
   return host === undefined ? { port } : { port, host: host.replace(/^\[(.*)\]$/, '$1') };
 }
 
-const units: Readonly<Record<string, number>> = {
-  '': 1,
-  kb: 1e3,
-  mb: 1e6,
-  gb: 1e9,
-  kib: 2 ** 10,
-  mib: 2 ** 20,
-  gib: 2 ** 30,
-};
-
 function size(name: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const [, digits = '', unit = ''] = /^(\d+) ?([kmg]i?b)?$/i.exec(text) ?? [];
-  const value = Number(digits) * (units[unit.toLowerCase()] ?? 0);
-  if (value >= 1 && Number.isSafeInteger(value)) return value;
-  throw bad(`--${name} must be a number of bytes, or one with KiB, MiB, GiB, kB, MB or GB; got ${text}.`);
+  const value = parseSize(text);
+  if (value !== undefined) return value;
+  throw badUsage(`--${name} must be a number of bytes, or one with KiB, MiB, GiB, kB, MB or GB; got ${text}.`);
 }
 
 function certificates(values: { 'tls-ca'?: string; 'tls-cert'?: string; 'tls-key'?: string }): ServerSettings['tls'] {
   const { 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key } = values;
   if (ca === undefined && cert === undefined && key === undefined) return undefined;
   if (ca !== undefined && cert !== undefined && key !== undefined) return { ca, cert, key };
-  throw bad('Give --tls-ca, --tls-cert and --tls-key together.');
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
+  throw badUsage('Give --tls-ca, --tls-cert and --tls-key together.');
 }

@@ -1,3 +1,4 @@
+import { backoffDelay, systemEntropy } from '@muster/base';
 import type * as Redis from '@redis/client';
 import type { Clock, Rule } from '@muster/rexi';
 import { systemClock } from '@muster/rexi';
@@ -55,7 +56,7 @@ export async function openRedis(
   const state = { reached: false };
   // The first connection fails if there is no server. Later ones wait, because it may be restarting.
   const reconnectStrategy = (tries: number, cause: Error): number | Error =>
-    state.reached ? Math.min(2_000, 50 * 2 ** tries) : cause;
+    state.reached ? backoffDelay({ first: 50, max: 2_000 }, tries, systemEntropy) : cause;
   const common = { disableOfflineQueue: true, socket: { connectTimeout: timeout, reconnectStrategy } };
   // Calls have their own timeout. The client's would create a signal per command, which takes as long as a small
   // command.

@@ -4,7 +4,7 @@ import type { AwsClient } from 'aws4fetch';
 import { isBrokenConnection } from '../backend/broken-connection.ts';
 import { limitTo } from '../backend/limit.ts';
 import { reasonOf } from '../backend/reason.ts';
-import { retry } from '../backend/retry.ts';
+import { retryCall } from '../backend/retry.ts';
 
 interface S3Request {
   readonly method: 'DELETE' | 'GET' | 'HEAD' | 'POST' | 'PUT';
@@ -74,9 +74,8 @@ export class S3Requests {
   /** @throws Refused for an error response, and what `fetch` throws if there is none. */
   async send(request: S3Request): Promise<S3Response> {
     const exchange = (): Promise<S3Response> => this.#limited(request.signal, () => this.#exchange(request));
-    const retrying = { ...this.#options, isTemporary };
     try {
-      return await exchange().catch((error: unknown) => retry(retrying, request.signal, exchange, error));
+      return await retryCall(exchange, { ...this.#options, signal: request.signal }, isTemporary);
     } catch (error) {
       throw explained(error);
     }

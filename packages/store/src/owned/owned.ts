@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -124,7 +125,7 @@ export function held(ms: number = usualOwner): number | undefined {
 
 /** The server accepts whole milliseconds. @throws ClusterError `bad_options` */
 export function checkedMs(ms: number): number {
-  if (Number.isInteger(ms) && ms >= 1 && ms < 2 ** 48) return ms;
+  if (isInteger(ms, 1, 2 ** 48 - 1)) return ms;
   throw new ClusterError('bad_options', `ms must be a positive integer (milliseconds); got ${String(ms)}.`, {
     detail: 'ms',
   });

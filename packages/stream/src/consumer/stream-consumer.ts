@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import { types } from 'node:util';
 import {
   aFunction,
@@ -58,7 +59,6 @@ export interface StreamConsumerOptions {
   readonly clock?: Clock | undefined;
 }
 
-const aCount: Rule = { holds: (value) => Number.isInteger(value) && Number(value) > 0, is: 'a positive whole number' };
 const aStart: Rule = {
   holds: (value) =>
     value === 'new' ||
@@ -75,10 +75,10 @@ const rules: Rules<StreamConsumerOptions> = {
   from: aStart,
   store: anObject,
   filter: aFunction,
-  window: aCount,
-  attempts: aCount,
+  window: anInteger(1),
+  attempts: anInteger(1),
   deadLetters: anObject,
-  producers: aCount,
+  producers: anInteger(1),
   signal: anObject,
   clock: anObject,
 };

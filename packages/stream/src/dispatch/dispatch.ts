@@ -1,17 +1,8 @@
-import {
-  aFunction,
-  anObject,
-  checkOptions,
-  systemClock,
-  type Clock,
-  type Rule,
-  type Rules,
-  type Timer,
-} from '@muster/rexi';
+import { anInteger, backoffDelay, ClusterError, MusterError, pause } from '@muster/base';
+import { aFunction, anObject, checkOptions, systemClock, type Clock, type Rules, type Timer } from '@muster/rexi';
 import PQueue from 'p-queue';
 import type { StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
-import { pause } from '../pause.ts';
 
 /** A job of a cluster, such as `cluster.jobs.resize`, or any function like it. */
 export type DispatchedJob<Args, Result> = (
@@ -52,12 +43,11 @@ export interface DispatchOptions<T, Args, Result> {
   readonly clock?: Clock | undefined;
 }
 
-const aCount: Rule = { holds: (value) => Number.isInteger(value) && Number(value) > 0, is: 'a positive whole number' };
 const rules: Rules<DispatchOptions<unknown, unknown, unknown>> = {
-  concurrency: aCount,
+  concurrency: anInteger(1),
   args: aFunction,
   key: aFunction,
-  attempts: aCount,
+  attempts: anInteger(1),
   backoff: { holds: (value) => Number(value) >= 0, is: 'a number of milliseconds' },
   onResult: aFunction,
   onProgress: aFunction,
@@ -164,7 +154,8 @@ class Dispatch<T, Args, Result> {
       } else attempt += 1;
       this.#retried += 1;
       const tries = attempt - event.attempt + passing;
-      await pause(this.#clock, Math.min(backoff * 2 ** (tries - 1), longestPause), this.#signal).catch(() => {});
+      const delay = backoffDelay({ first: backoff, max: longestPause }, tries - 1);
+      await pause(delay, { clock: this.#clock, signal: this.#signal, holdsProcess: true });
     }
   }
 
@@ -202,5 +193,7 @@ class Dispatch<T, Args, Result> {
 
 /** Errors of the cluster that say that the same call may well succeed later. */
 function isPassing(error: Error): boolean {
+  // A store that stays full or lost must not keep an event from the dead letters for ever.
+  if (error instanceof MusterError && !(error instanceof ClusterError)) return false;
   return 'retryable' in error && error.retryable === true;
 }

@@ -1,3 +1,4 @@
+import { wallClock } from '@muster/base';
 import { ClusterError, onAbort, systemClock, type Clock } from '@muster/rexi';
 import type {
   CloseOptions,
@@ -12,7 +13,6 @@ import type {
   TopicSettings,
 } from '../events.ts';
 import { holding } from '../pause.ts';
-import { wallClock } from '../wall-clock.ts';
 import type { Group } from './group.ts';
 import { Topic } from './topic.ts';
 import type { Entry } from './entry.ts';

@@ -1,8 +1,9 @@
+import { pause } from '@muster/base';
 import { ClusterError, type Timer } from '@muster/rexi';
 import type { StreamInfo } from '@nats-io/jetstream';
 import type { Msg, Subscription as NatsSubscription } from '@nats-io/transport-node';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
-import { pause } from '../pause.ts';
+import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { Nats } from './connection.ts';
 import { ackWait, isLog, type Places } from './places.ts';
 import { Trimmer } from './trimmer.ts';
@@ -93,9 +94,9 @@ export class JetStreamReader implements Subscription {
         this.#ask(most);
         if (this.#waiting.length === 0 && !this.#mayBeOver) await this.#change();
       } catch (error) {
-        if (!(error instanceof ClusterError && error.retryable)) throw error;
+        if (!isRetryable(error)) throw error;
         this.#asked = 0;
-        await pause(this.#options.nats.clock, 100);
+        await pause(100, { clock: this.#options.nats.clock, holdsProcess: true });
       }
     }
     return undefined;
@@ -105,18 +106,18 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic } = this.#options;
     const held = deliveries.flatMap(({ position }) => this.#held.get(position) ?? []);
     const forgotten = held.filter(({ reply }) => reply === '');
-    await Promise.all(forgotten.map(({ place }) => this.#patiently(() => places.remove(topic, place))));
+    await Promise.all(forgotten.map(({ place }) => this.#retrying(() => places.remove(topic, place))));
     const objects = held.filter(({ hasObject, reply }) => hasObject && reply !== '');
     const plain = held.filter(({ hasObject, reply }) => !hasObject && reply !== '');
     const counted = this.#acknowledgeTogether(plain);
     // Who else needs an object is asked when the server has counted this acknowledgement.
     await Promise.all([
       counted,
-      ...objects.map(({ reply }) => this.#patiently(() => nats.connection.request(reply, ack))),
+      ...objects.map(({ reply }) => this.#retrying(() => nats.connection.request(reply, ack))),
     ]);
     for (const { position } of held) this.#held.delete(position);
     if (this.#trimmer) return this.#trim(this.#trimmer, held);
-    const left = await Promise.all(objects.map(({ place }) => this.#patiently(() => places.has(topic, place))));
+    const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
   }
 
@@ -127,7 +128,7 @@ export class JetStreamReader implements Subscription {
     if (last === undefined) return;
     for (const { reply } of all.slice(0, -1)) nats.connection.publish(reply, ack);
     // Without an answer they may be lost, and the server delivers their messages again.
-    await nats.connection.request(last.reply, ack).catch(() => this.#patiently(() => nats.flush()));
+    await nats.connection.request(last.reply, ack).catch(() => this.#retrying(() => nats.flush()));
   }
 
   /** Objects go at once. Other messages wait a moment, and go together. */
@@ -314,17 +315,9 @@ export class JetStreamReader implements Subscription {
     });
   }
 
-  /** Tries again while the server is away: the reader has handled the event, and nobody else should. */
-  async #patiently<T>(call: () => Promise<T>): Promise<T> {
-    const { nats } = this.#options;
-    for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
-      try {
-        return await call();
-      } catch (error) {
-        if (this.#isClosed || (error instanceof ClusterError && !error.retryable)) throw error;
-        await pause(nats.clock, wait);
-      }
-    }
+  #retrying<T>(call: () => Promise<T>): Promise<T> {
+    const isTemporary = (error: unknown): boolean => !(error instanceof ClusterError) || error.retryable;
+    return retryWhileAway(call, this.#options.nats.clock, (error) => !this.#isClosed && isTemporary(error));
   }
 }
 

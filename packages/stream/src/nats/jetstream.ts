@@ -12,7 +12,7 @@ import type {
   Subscription,
   TopicSettings,
 } from '../events.ts';
-import { pause } from '../pause.ts';
+import { waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
@@ -238,7 +238,7 @@ class JetStream implements DurablePublisher, Subscriber {
 
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
   async #room(topic: string, known: Known, signal: AbortSignal | undefined): Promise<void> {
-    for (let wait = 5; known.room <= 0; wait = Math.min(2 * wait, 200)) {
+    for (let attempt = 0; known.room <= 0; attempt += 1) {
       known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
       const stored = known.stream?.state.messages ?? 0;
       // A log may have acknowledged messages, also behind a slow one, where they cannot be deleted yet.
@@ -246,7 +246,7 @@ class JetStream implements DurablePublisher, Subscriber {
       const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
       known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
-      await pause(this.#nats.clock, wait, signal);
+      await waitForRoom(attempt, this.#nats.clock, signal);
     }
   }
 }

@@ -1,8 +1,8 @@
+import { wallClock } from '@muster/base';
 import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import { ClusterError } from '@muster/rexi';
 import type { Delivery, Draft, From } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import { wallClock } from '../wall-clock.ts';
 import type { Nats } from './connection.ts';
 
 /** JetStream says times in nanoseconds. */

@@ -1,3 +1,4 @@
+import { anInteger, retry } from '@muster/base';
 import {
   aFunction,
   anObject,
@@ -14,7 +15,7 @@ import {
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
 import { isDurable, type Draft, type Message, type Publisher, type TopicSettings } from '../events.ts';
 import { encodeFrame, eventBytes, frameBytes, type PackedEvent } from '../frame.ts';
-import { pause } from '../pause.ts';
+import { isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
@@ -65,7 +66,6 @@ export interface SendOptions {
   readonly id?: string | undefined;
 }
 
-const aCount: Rule = { holds: (value) => Number.isInteger(value) && Number(value) > 0, is: 'a positive whole number' };
 const someBytes: Rule = { holds: (value) => Number(value) >= 0, is: 'a number of bytes' };
 const aTime: Rule = { holds: (value) => Number(value) >= 0, is: 'a number of milliseconds' };
 const texts: Rule = {
@@ -85,13 +85,13 @@ const rules: Rules<StreamProducerOptions> = {
   filter: aFunction,
   aggregate: aFunction,
   groups: texts,
-  behind: aCount,
+  behind: anInteger(1),
   clock: anObject,
   entropy: anObject,
 };
 const batchRules: Rules<Batch> = {
-  count: aCount,
-  bytes: aCount,
+  count: anInteger(1),
+  bytes: anInteger(1),
   ms: aTime,
 };
 
@@ -255,7 +255,7 @@ export class StreamProducer implements AsyncDisposable {
     if (this.#isClosed) throw closed(name);
     const { publisher, groups, behind, room = 64 * 2 ** 20 } = this.#options;
     const opened = isDurable(publisher)
-      ? this.#patiently(() => publisher.open(name, { groups, behind, producer: this.#id }))
+      ? this.#retrying(() => publisher.open(name, { groups, behind, producer: this.#id }))
       : Promise.resolve();
     // Each send tells, and the next one opens the topic again.
     opened.catch(() => this.#topics.delete(name));
@@ -288,7 +288,7 @@ export class StreamProducer implements AsyncDisposable {
     if (!isDurable(publisher) || publisher.draft === undefined) return undefined;
     const record = async (drafts: readonly Draft[]): Promise<void> => {
       await opened;
-      await this.#patiently(async () => publisher.draft?.(topic, drafts, { producer: this.#id }));
+      await this.#retrying(async () => publisher.draft?.(topic, drafts, { producer: this.#id }));
     };
     return new Drafts({ producer: this.#id, clock: this.#clock, record });
   }
@@ -298,7 +298,7 @@ export class StreamProducer implements AsyncDisposable {
     sending.drafts?.close();
     await sending.opened;
     const { publisher } = this.#options;
-    if (isDurable(publisher)) return this.#patiently(() => publisher.end(topic, this.#id));
+    if (isDurable(publisher)) return this.#retrying(() => publisher.end(topic, this.#id));
     await this.#accepted(topic, [this.#message(sending, [], true)]);
   }
 
@@ -330,20 +330,15 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   #accepted(topic: string, messages: readonly Message[]): Promise<readonly Message[]> {
-    return this.#patiently(() => this.#options.publisher.publish(topic, messages, { producer: this.#id }));
+    return this.#retrying(() => this.#options.publisher.publish(topic, messages, { producer: this.#id }));
   }
 
-  /** Asks again until the event system is back, or for as long as `patience` says. */
-  async #patiently<T>(ask: () => Promise<T>): Promise<T> {
-    const end = this.#clock.now() + (this.#options.patience ?? 60_000);
-    for (let wait = 50; ; wait = Math.min(2 * wait, 2_000)) {
-      try {
-        return await ask();
-      } catch (error) {
-        if (!(error instanceof ClusterError && error.retryable) || this.#clock.now() + wait > end) throw error;
-        await pause(this.#clock, wait);
-      }
-    }
+  /** Retries until the event system is back, or for as long as `patience` says. */
+  #retrying<T>(call: () => Promise<T>): Promise<T> {
+    const { patience = 60_000, entropy = systemEntropy } = this.#options;
+    const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
+    const deadline = clock.now() + patience;
+    return retry(call, { clock, backoff, entropy, deadline, isTemporary: isRetryable, holdsProcess: true });
   }
 
   async #removeObjects(topic: string, events: readonly PackedEvent[], after: number = 0): Promise<void> {

@@ -1,6 +1,7 @@
-import { ClusterError, type Timer } from '@muster/rexi';
+import { backoffDelay, pause } from '@muster/base';
+import { type Timer } from '@muster/rexi';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
-import { pause } from '../pause.ts';
+import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { RedisConnection } from './connection.ts';
 import * as scripts from './scripts.ts';
 
@@ -54,7 +55,7 @@ export class RedisReader implements Subscription {
   #stop: (() => void) | undefined;
   #nextLook = 0;
   /** Milliseconds without a new event after which this reader looks. */
-  #quiet: number = times.firstLook;
+  #emptyReads = 0;
   #beat: Timer | undefined;
   /** Positions of what this reader has. True: the message surely names no object. */
   readonly #held = new Map<string, boolean>();
@@ -93,7 +94,7 @@ export class RedisReader implements Subscription {
     const { connection, key, group } = this.#options;
     const positions = deliveries.map(({ position }) => position);
     const marked = positions.map((position) => (this.#held.get(position) ? `m${position}` : position));
-    const [over, state] = await this.#patiently(() =>
+    const [over, state] = await this.#retrying(() =>
       connection.run<[over: unknown[], state: number]>(scripts.acknowledge, key, group, ...marked),
     );
     for (const position of positions) this.#held.delete(position);
@@ -114,7 +115,7 @@ export class RedisReader implements Subscription {
 
   async retry({ position }: Delivery, ms: number): Promise<void> {
     const { connection, key, group } = this.#options;
-    await this.#patiently(() => connection.run(scripts.retry, key, group, position, `${ms}`));
+    await this.#retrying(() => connection.run(scripts.retry, key, group, position, `${ms}`));
     this.#held.delete(position);
     this.#nextLook = Math.min(this.#nextLook, connection.clock.now() + ms);
   }
@@ -173,11 +174,12 @@ export class RedisReader implements Subscription {
       this.#nextLook = now + (next < 0 ? usual : Math.min(usual, next));
       if (found.length > 0) return triples(found);
     }
-    const wait = `${Math.max(1, Math.ceil(Math.min(this.#quiet, this.#nextLook - connection.clock.now())))}`;
+    const quiet = backoffDelay({ first: times.firstLook, max: times.look }, this.#emptyReads);
+    const wait = `${Math.max(1, Math.ceil(Math.min(quiet, this.#nextLook - connection.clock.now())))}`;
     const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${most}`, 'BLOCK', wait, 'STREAMS', key, '>'];
     const found = entriesIn(await blocking.call(...read));
     if (found.length === 0) this.#nextLook = 0;
-    this.#quiet = found.length > 0 ? times.firstLook : Math.min(2 * this.#quiet, times.look);
+    this.#emptyReads = found.length > 0 ? 0 : this.#emptyReads + 1;
     return found;
   }
 
@@ -202,21 +204,12 @@ export class RedisReader implements Subscription {
     const { connection, key, group } = this.#options;
     if (error instanceof Error && error.message.includes('NOGROUP'))
       await connection.run(scripts.join, key, group, '0');
-    else if (error instanceof ClusterError && error.retryable) await pause(connection.clock, 50);
+    else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
     else throw error;
   }
 
-  /** Tries again while the server is away: the reader has handled the event, and nobody else should. */
-  async #patiently<T>(call: () => Promise<T>): Promise<T> {
-    const { clock } = this.#options.connection;
-    for (let wait = 20; ; wait = Math.min(2 * wait, 1_000)) {
-      try {
-        return await call();
-      } catch (error) {
-        if (this.#isClosed || !(error instanceof ClusterError && error.retryable)) throw error;
-        await pause(clock, wait);
-      }
-    }
+  #retrying<T>(call: () => Promise<T>): Promise<T> {
+    return retryWhileAway(call, this.#options.connection.clock, (error) => !this.#isClosed && isRetryable(error));
   }
 
   /** Says that this reader lives, and looks after those that do not. */

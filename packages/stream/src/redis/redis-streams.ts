@@ -11,15 +11,13 @@ import type {
   Subscription,
   TopicSettings,
 } from '../events.ts';
-import { pause } from '../pause.ts';
+import { waitForRoom } from '../pause.ts';
 import { RedisConnection, type RedisEventsOptions } from './connection.ts';
 import { RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
 
 /** Milliseconds for which Redis knows a producer's last message and its drafts: as long as one may be published again. */
 const known = 3_600_000;
-/** Milliseconds between two looks whether there is room again. */
-const patience = { least: 5, most: 200 };
 
 /**
  * Stores events in Redis Streams. Works with one server or a primary with replicas, Redis 6.2 or newer. What it has accepted survives a
@@ -55,7 +53,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
     { producer, signal }: PublishOptions,
   ): Promise<readonly Message[]> {
     const unread: Message[] = [];
-    let wait = patience.least;
+    let refusals = 0;
     for (let left = messages; left.length > 0;) {
       const first = left[0]?.number ?? 0;
       const items = left.flatMap(({ bytes, hasObject, draft = '' }) => [
@@ -72,8 +70,8 @@ class RedisStreams implements DurablePublisher, Subscriber {
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
       left = left.slice(accepted);
-      wait = accepted > 0 ? patience.least : Math.min(2 * wait, patience.most);
-      if (left.length > 0) await pause(this.#connection.clock, wait, signal);
+      refusals = accepted > 0 ? 0 : refusals + 1;
+      if (left.length > 0) await waitForRoom(refusals, this.#connection.clock, signal);
     }
     return unread;
   }

@@ -1,9 +1,9 @@
+import { backoffDelay, pause, systemEntropy } from '@muster/base';
 import { ClusterError, systemClock, type Clock } from '@muster/rexi';
 import { StoreError, type ServerConnector } from '@muster/store';
 import { serverConnector, type ServerConnectorSettings } from '@muster/store/server';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
-import { pause } from '../pause.ts';
 import { joined, split } from './parts.ts';
 
 /*
@@ -18,7 +18,7 @@ const stay = 60_000;
 /** Milliseconds for which a reader waits for an object, before it asks again. */
 const longestWait = 30_000;
 /** Milliseconds between two attempts to reach a server that is away, at first and at most. */
-const [firstPause, longestPause] = [20, 1_000];
+const backoff = { first: 20, max: 1_000 };
 
 /**
  * Broadcasts events through the object server of this machine, which is started if there is none: no other broker is needed. Consumers
@@ -136,10 +136,10 @@ class ServerEvents implements Publisher, Subscriber {
   /** Reads until the consumer leaves, however often the server ends meanwhile. */
   async #follow(topic: string, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
     let [at, { instance }] = [start, this.#connector];
-    for (let wait = firstPause; !signal.aborted;) {
+    for (let failures = 0; !signal.aborted;) {
       try {
         const key = await this.#connector.promiseFor(placeOf(topic, at), { signal });
-        wait = firstPause;
+        failures = 0;
         if (instance !== this.#connector.instance) {
           // The next server begins anew.
           [at, { instance }] = [1, this.#connector];
@@ -157,8 +157,8 @@ class ServerEvents implements Publisher, Subscriber {
           at = Math.max(at + 1, await this.#end(topic).catch(() => at));
           continue;
         }
-        await pause(this.#clock, wait, signal).catch(() => {});
-        wait = Math.min(2 * wait, longestPause);
+        await pause(backoffDelay(backoff, failures, systemEntropy), { clock: this.#clock, signal, holdsProcess: true });
+        failures += 1;
       }
     }
   }
