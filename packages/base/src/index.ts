@@ -4,6 +4,7 @@ export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { Heap } from './heap.ts';
 export { explained, MusterError } from './muster-error.ts';
+export { encodeName, hasLoneSurrogate } from './names.ts';
 export { backoffDelay, pause, retry } from './retry.ts';
 export type { BackoffPolicy, RetryOptions } from './retry.ts';
 export {

@@ -28,3 +28,8 @@ describe('StoreError', () => {
     expect(isStoreErrorCode('toString')).toBe(false);
   });
 });
+
+it('A StoreError knows whether it is retryable, and has no own field for it, which would travel with it', () => {
+  expect([new StoreError('timeout').retryable, new StoreError('corrupt').retryable]).toEqual([true, false]);
+  expect(Object.keys(new StoreError('timeout'))).toEqual(['name', 'code', 'key', 'store', 'detail']);
+});

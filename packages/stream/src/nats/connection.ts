@@ -10,7 +10,7 @@ import {
 } from '@muster/rexi';
 import { importPeer, natsAddress, openNats } from '@muster/store/clients';
 import type { NatsEventsOptions } from './options.ts';
-import type { Msg, NatsConnection, Subscription } from '@nats-io/transport-node';
+import type { Msg, MsgHdrs, NatsConnection, Subscription } from '@nats-io/transport-node';
 
 const aPrefix: Rule = {
   holds: (value) => typeof value === 'string' && /^[A-Za-z0-9_-]+$/.test(value),
@@ -27,12 +27,23 @@ export const connectionRules: Rules<NatsEventsOptions> = {
 /** Milliseconds for connecting the first time. */
 const patience = 10_000;
 
+/** The part of a subject, or of a stream's name, that stands for a topic or a group, as it was released. */
+export function tokenOf(name: string): string {
+  return name.replaceAll(/[^A-Za-z0-9_-]/g, (sign) => `=${Buffer.from(sign).toString('hex')}`);
+}
+
+/** Whether other names have the same token: `tokenOf` turns each half of a surrogate pair, as in an emoji, into U+FFFD. */
+export function sharesToken(name: string): boolean {
+  return /[\ud800-\udfff\ufffd]/.test(name);
+}
+
 /** A connection to NATS, which comes back by itself. */
 export class Nats {
   readonly name: string;
   readonly prefix: string;
   readonly clock: Clock;
   readonly connection: NatsConnection;
+  readonly newHeaders: () => MsgHdrs;
   /** Whether the server can be reached. While it cannot, the client would keep messages and send them later, out of order. */
   #isThere = true;
   #isClosed = false;
@@ -41,11 +52,13 @@ export class Nats {
   private constructor(
     { name = 'nats', prefix = 'muster', clock = systemClock }: NatsEventsOptions,
     connection: NatsConnection,
+    newHeaders: () => MsgHdrs,
   ) {
     this.name = name;
     this.prefix = prefix;
     this.clock = clock;
     this.connection = connection;
+    this.newHeaders = newHeaders;
     void this.#watch();
   }
 
@@ -60,7 +73,7 @@ export class Nats {
     );
     try {
       const connection = await openNats(transport, { servers, user, password, token, timeout: patience });
-      return new Nats(options, connection);
+      return new Nats(options, connection, transport.headers);
     } catch (cause) {
       const text = `No NATS server answers at ${servers.join(', ')}: see that it runs.`;
       throw new ClusterError('unavailable', text, { cause });
@@ -70,11 +83,6 @@ export class Nats {
   /** Size limit of a message, in bytes. */
   get largest(): number {
     return (this.connection.info?.max_payload ?? 2 ** 20) - 1_024;
-  }
-
-  /** The part of a subject, or of a stream's name, that stands for a topic or a group. */
-  token(name: string): string {
-    return name.replaceAll(/[^A-Za-z0-9_-]/g, (sign) => `=${Buffer.from(sign).toString('hex')}`);
   }
 
   /** @throws ClusterError `closed`, `unavailable` */

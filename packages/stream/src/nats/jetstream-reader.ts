@@ -234,9 +234,13 @@ export class JetStreamReader implements Subscription {
     nats.mustBeThere();
     this.#asked += batch;
     const request = JSON.stringify({ batch, expires: expires * 1_000_000 });
-    nats.connection.publish(`$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(group)}`, request, {
-      reply: inbox,
-    });
+    nats.connection.publish(
+      `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`,
+      request,
+      {
+        reply: inbox,
+      },
+    );
     this.#timeout?.cancel();
     // Also if the server was away, and has forgotten the request.
     this.#timeout = nats.clock.after(expires + 1_000, () => this.#look());

@@ -142,11 +142,13 @@ class JetStream implements DurablePublisher, Subscriber {
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
     const known = this.#draftsOf(topic, producer);
     for (const { number } of drafts) known.set(number, true);
+    await this.#places.claim(topic);
     const recorded = drafts.map((draft) => this.#places.draft(topic, producer, draft));
     await Promise.all(drafts.length === 0 ? [this.#places.register(topic, producer)] : recorded);
   }
 
   async end(topic: string, producer: string): Promise<void> {
+    await this.#places.claim(topic);
     const drafts = [...this.#draftsOf(topic, producer)];
     const published = drafts.filter(([, isOpen]) => !isOpen).map(([number]) => `${number}`);
     // Those of events that were never accepted stay: readers remove their objects.

@@ -1,8 +1,12 @@
+import { encodeName } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
-import { Nats } from './connection.ts';
+import { Nats, sharesToken, tokenOf } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
+
+/** Tells topics apart that share a subject. Earlier builds neither send nor read it. */
+const topicHeader = 'Muster-Topic';
 
 /**
  * Broadcasts events over subjects of NATS. NATS stores nothing: consumers miss what is sent while they are disconnected or too slow.
@@ -28,7 +32,10 @@ class NatsCore implements Publisher, Subscriber {
 
   async publish(topic: string, messages: readonly Message[]): Promise<readonly Message[]> {
     this.#nats.mustBeThere();
-    for (const { bytes } of messages) this.#nats.connection.publish(this.#subject(topic), bytes);
+    const headers = sharesToken(topic) ? this.#nats.newHeaders() : undefined;
+    headers?.set(topicHeader, encodeName(topic));
+    for (const { bytes } of messages)
+      this.#nats.connection.publish(this.#subject(topic), bytes, headers && { headers });
     await this.#nats.flush();
     return [];
   }
@@ -42,7 +49,10 @@ class NatsCore implements Publisher, Subscriber {
       this.#inboxes.delete(inbox);
       subscription.unsubscribe();
     });
-    const subscription = await this.#nats.listen(this.#subject(topic), ({ data }) => inbox.add(data));
+    const own = encodeName(topic);
+    const subscription = await this.#nats.listen(this.#subject(topic), ({ data, headers }) => {
+      if ((headers?.get(topicHeader) || own) === own) inbox.add(data);
+    });
     this.#inboxes.add(inbox);
     return inbox;
   }
@@ -53,6 +63,6 @@ class NatsCore implements Publisher, Subscriber {
   }
 
   #subject(topic: string): string {
-    return `${this.#nats.prefix}.broadcast.${this.#nats.token(topic)}`;
+    return `${this.#nats.prefix}.broadcast.${tokenOf(topic)}`;
   }
 }

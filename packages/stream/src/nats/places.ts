@@ -1,9 +1,10 @@
-import { wallClock } from '@muster/base';
+import { encodeName, wallClock } from '@muster/base';
 import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import { ClusterError } from '@muster/rexi';
 import type { Delivery, Draft, From } from '../events.ts';
 import { keysIn } from '../frame.ts';
-import type { Nats } from './connection.ts';
+import { KeyOwners } from '../key-owners.ts';
+import { sharesToken, tokenOf, type Nats } from './connection.ts';
 
 /** JetStream says times in nanoseconds. */
 const ms = 1_000_000;
@@ -20,6 +21,7 @@ const spent = '=spent';
 /** How JetStream refuses to delete a message that is gone. */
 const deleted = new Set([10_043, 10_057]);
 const nameInUse = 10_058;
+const subjectInUse = 10_071;
 
 /** A message of a stream. */
 export interface Stored extends Delivery {
@@ -52,11 +54,13 @@ interface Forgotten {
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
  *                                       PREFIX.producers.TOPIC.=over: some producer has
  *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
+ *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`
  */
 export class Places {
   readonly #nats: Nats;
   readonly #manager: JetStreamManager;
   readonly #kept: Partial<StreamConfig>;
+  readonly #owners = new KeyOwners();
 
   constructor(nats: Nats, manager: JetStreamManager, kept: object) {
     this.#nats = nats;
@@ -66,15 +70,42 @@ export class Places {
 
   /** Messages that name an object have a subject of their own, by which readers know them. */
   subject(topic: string, hasObject: boolean): string {
-    return `${this.#nats.prefix}.events.${this.#nats.token(topic)}.${hasObject ? 'object' : 'value'}`;
+    return `${this.#nats.prefix}.events.${this.#token(topic)}.${hasObject ? 'object' : 'value'}`;
   }
 
   stream(topic: string): string {
-    return `${this.#nats.prefix}-events-${this.#nats.token(topic)}`;
+    return `${this.#nats.prefix}-events-${this.#token(topic)}`;
   }
 
-  group(name: string): string {
-    return this.#nats.token(name);
+  group(topic: string, group: string): string {
+    return this.#token(topic, group);
+  }
+
+  /** Decides the token of a topic, or of a group of it. It must have resolved before any other use of that name. */
+  async claim(topic: string, group?: string): Promise<void> {
+    if (!sharesToken(group ?? topic)) return;
+    const shared = group === undefined ? tokenOf(topic) : `${this.#token(topic)}.${tokenOf(group)}`;
+    const subject = `${this.#nats.prefix}.producers.=owner.${shared}`;
+    await this.#owners.claim(topic, group, async (name) => {
+      const owner = await this.#asked(async () => {
+        const first = { expect: { lastSubjectSequence: 0 } };
+        try {
+          await this.#manager.jetstream().publish(subject, name, first);
+          return name;
+        } catch (error) {
+          if ((error as { readonly code?: number }).code !== subjectInUse) throw error;
+          return (await this.#manager.streams.getMessage(this.#registry, { last_by_subj: subject }))?.string();
+        }
+      });
+      if (owner === undefined) throw this.#nats.away();
+      return owner;
+    });
+  }
+
+  /** No released token contains `=_`. */
+  #token(topic: string, group?: string): string {
+    const name = group ?? topic;
+    return this.#owners.isTaken(topic, group) ? `=_${encodeName(name)}` : tokenOf(name);
   }
 
   async haveProducers(): Promise<void> {
@@ -86,9 +117,10 @@ export class Places {
   }
 
   async haveTopic(topic: string): Promise<StreamInfo | undefined> {
+    await this.claim(topic);
     return this.#haveStream({
       name: this.stream(topic),
-      subjects: [`${this.#nats.prefix}.events.${this.#nats.token(topic)}.*`],
+      subjects: [`${this.#nats.prefix}.events.${this.#token(topic)}.*`],
       // With `interest`, a server of 2.9 that shuts down drops messages when it has stopped their consumers.
       retention: 'limits',
       allow_direct: true,
@@ -97,7 +129,8 @@ export class Places {
 
   /** Makes the consumer of a group if there is none. */
   async haveGroup(topic: string, group: string, from: From, isTemporary: boolean = false): Promise<void> {
-    const name = this.group(group);
+    await this.claim(topic, group);
+    const name = this.group(topic, group);
     if (!isTemporary && (await this.consumer(topic, group))) return;
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
@@ -114,11 +147,11 @@ export class Places {
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {
-    await this.#asked(() => this.#manager.consumers.delete(this.stream(topic), this.group(group)));
+    await this.#asked(() => this.#manager.consumers.delete(this.stream(topic), this.group(topic, group)));
   }
 
   async consumer(topic: string, group: string): Promise<ConsumerInfo | undefined> {
-    return this.#asked(() => this.#manager.consumers.info(this.stream(topic), this.group(group)));
+    return this.#asked(() => this.#manager.consumers.info(this.stream(topic), this.group(topic, group)));
   }
 
   async info(topic: string): Promise<StreamInfo | undefined> {
@@ -198,7 +231,7 @@ export class Places {
     const floor = Math.min(...consumers.map(({ ack_floor: { stream_seq: last } }) => last));
     const found: Forgotten[] = [];
     for (let place = 1; consumers.length > 0 && place <= floor;) {
-      const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#nats.token(topic)}.*` };
+      const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
       const message = await this.#asked(() => this.#manager.direct.getMessage(stream, ask));
       if (!message || message.seq > floor) break;
       found.push({ place: message.seq, bytes: message.data, hasObject: message.subject.endsWith('.object') });
@@ -253,7 +286,7 @@ export class Places {
 
   /** A subject on which readers hear that a producer has ended the topic. */
   changes(topic: string): string {
-    return `${this.#nats.prefix}.changes.${this.#nats.token(topic)}`;
+    return `${this.#nats.prefix}.changes.${this.#token(topic)}`;
   }
 
   /** All producers have ended the topic. */
@@ -294,7 +327,7 @@ export class Places {
   }
 
   #producer(topic: string, producer: string): string {
-    return `${this.#nats.prefix}.producers.${this.#nats.token(topic)}.${producer}`;
+    return `${this.#nats.prefix}.producers.${this.#token(topic)}.${producer}`;
   }
 
   async #record(topic: string, name: string, bytes?: Uint8Array): Promise<void> {

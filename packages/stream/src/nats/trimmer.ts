@@ -129,7 +129,7 @@ export class Trimmer {
       Math.min(stream.state.last_seq, ...some.map(positionOf));
     this.#passed = passedBy(consumers);
     await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
-    const others = passedBy(consumers.filter(({ name }) => group === undefined || name !== places.group(group)));
+    const others = passedBy(consumers.filter(({ name }) => group === undefined || name !== places.group(topic, group)));
     const ahead = [...this.#done.keys()].filter((place) => place <= others);
     for (let at = 0; at < ahead.length; at += chunk) {
       // The server may have been away during this pass.

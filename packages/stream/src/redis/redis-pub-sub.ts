@@ -1,3 +1,4 @@
+import { encodeName, hasLoneSurrogate } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
@@ -52,6 +53,8 @@ class RedisPubSub implements Publisher, Subscriber {
   }
 
   #channel(topic: string): string {
-    return `${this.#connection.prefix}${topic}`;
+    const { prefix } = this.#connection;
+    // Every text behind the prefix is the channel of some topic.
+    return hasLoneSurrogate(topic) ? `=${prefix}${encodeName(topic)}` : `${prefix}${topic}`;
   }
 }

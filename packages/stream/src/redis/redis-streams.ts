@@ -1,3 +1,4 @@
+import { encodeName } from '@muster/base';
 import { ClusterError, systemEntropy } from '@muster/rexi';
 import { IdSource } from '@muster/store';
 import type {
@@ -11,6 +12,7 @@ import type {
   Subscription,
   TopicSettings,
 } from '../events.ts';
+import { KeyOwners } from '../key-owners.ts';
 import { waitForRoom } from '../pause.ts';
 import { RedisConnection, type RedisEventsOptions } from './connection.ts';
 import { RedisReader } from './redis-reader.ts';
@@ -18,6 +20,8 @@ import * as scripts from './scripts.ts';
 
 /** Milliseconds for which Redis knows a producer's last message and its drafts: as long as one may be published again. */
 const known = 3_600_000;
+/** The names of encoded groups, and of those that belong to one reader. */
+const reservedGroup = /^~(~|[\w-]{22}$)/;
 
 /**
  * Stores events in Redis Streams. Works with one server or a primary with replicas, Redis 6.2 or newer. What it has accepted survives a
@@ -33,6 +37,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: RedisConnection;
   readonly #ids = new IdSource(systemEntropy);
+  readonly #owners = new KeyOwners();
   readonly #readers = new Set<RedisReader>();
 
   constructor(connection: RedisConnection) {
@@ -44,7 +49,9 @@ class RedisStreams implements DurablePublisher, Subscriber {
     topic: string,
     { behind, groups = [], producer = '' }: TopicSettings & { readonly producer?: string | undefined } = {},
   ): Promise<void> {
-    await this.#connection.run(scripts.open, this.#key(topic), `${behind ?? ''}`, producer, ...groups);
+    const key = await this.#key(topic);
+    const names = await Promise.all(groups.map((group) => this.#group(topic, group)));
+    await this.#connection.run(scripts.open, key, `${behind ?? ''}`, producer, ...names);
   }
 
   async publish(
@@ -52,6 +59,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
     messages: readonly Message[],
     { producer, signal }: PublishOptions,
   ): Promise<readonly Message[]> {
+    const key = await this.#key(topic);
     const unread: Message[] = [];
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
@@ -61,11 +69,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
         asBuffer(bytes),
       ]);
       const args = [producer, `${first}`, `${known}`, ...items];
-      const [accepted = 0, ...numbers] = await this.#connection.run<number[]>(
-        scripts.publish,
-        this.#key(topic),
-        ...args,
-      );
+      const [accepted = 0, ...numbers] = await this.#connection.run<number[]>(scripts.publish, key, ...args);
       if (numbers.some((number) => number < 0)) throw fenced(topic);
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
@@ -78,21 +82,23 @@ class RedisStreams implements DurablePublisher, Subscriber {
 
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
     const items = drafts.flatMap(({ number, bytes }) => [`${number}`, asBuffer(bytes)]);
-    await this.#connection.run(scripts.draft, this.#key(topic), producer, `${known}`, ...items);
+    await this.#connection.run(scripts.draft, await this.#key(topic), producer, `${known}`, ...items);
   }
 
   async end(topic: string, producer: string): Promise<void> {
-    await this.#connection.run(scripts.end, this.#key(topic), producer);
+    await this.#connection.run(scripts.end, await this.#key(topic), producer);
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
+    const key = await this.#key(topic);
+    const name = group === undefined ? undefined : await this.#group(topic, group);
     const blocking = await this.#connection.another();
     const consumer = group === undefined ? `~${this.#ids.next()}` : this.#ids.next();
     const reader = new RedisReader({
       connection: this.#connection,
       blocking,
-      key: this.#key(topic),
-      group: group ?? consumer,
+      key,
+      group: name ?? consumer,
       consumer,
       start: startOf(from),
       ended: () => void this.#readers.delete(reader),
@@ -107,8 +113,24 @@ class RedisStreams implements DurablePublisher, Subscriber {
     this.#connection.close();
   }
 
-  #key(topic: string): string {
-    return `${this.#connection.prefix}{${topic}}`;
+  async #key(topic: string): Promise<string> {
+    const { prefix } = this.#connection;
+    const released = `${prefix}{${topic}}`;
+    return (await this.#owns(released, topic)) ? released : `${prefix}={${encodeName(topic)}}`;
+  }
+
+  async #group(topic: string, group: string): Promise<string> {
+    const isFree = !reservedGroup.test(group) && (await this.#owns(await this.#key(topic), topic, group));
+    // As Redis lists it.
+    return isFree ? Buffer.from(group).toString() : `~~${encodeName(group)}`;
+  }
+
+  /** Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. */
+  async #owns(key: string, topic: string, group?: string): Promise<boolean> {
+    if (!Buffer.from(group ?? topic).includes('\ufffd')) return true;
+    const claim = async (name: string): Promise<string> =>
+      String(await this.#connection.run(scripts.claim, key, group ?? '', name));
+    return this.#owners.claim(topic, group, claim);
   }
 }
 

@@ -14,14 +14,15 @@ export interface Script {
  *                       p:PRODUCER; since:GROUP, the last event that was accepted before a group that reads older ones
  *     stream:readers    hash: by event, how many groups still have to acknowledge it; without an entry: one
  *     stream:over       hash: messages whose object is to be removed, behind the time at which somebody was told so
+ *     stream:owners     hash: which name owns the topic's key (an empty field), or the name of a group; see `KeyOwners`
  *     stream:again:G    sorted set: events that group G gets again, by time
  *     stream:alive:C    consumer C lives: expires
  *     stream:last:P     number of the last message of producer P: expires
  *     stream:drafts:P   hash: by number, messages for objects that producer P is storing
  *     stream:drafts     sorted set: producers with drafts, by the time at which they count as dead
  *
- * Consumer `-` of a group has the events that nobody has: they wait in `again`. A group whose name begins with ~ belongs to one reader,
- * which has the same name, and is removed with it.
+ * Consumer `-` of a group has the events that nobody has: they wait in `again`. A group whose name is ~ and an id of 22 characters
+ * belongs to one reader, which has the same name, and is removed with it.
  */
 const shared = `
 local stream = KEYS[1]
@@ -29,6 +30,7 @@ local function key(name) return stream .. ':' .. name end
 local function now() local t = redis.call('TIME') return t[1] * 1000 + math.floor(t[2] / 1000) end
 local function fields(list) local map = {} for i = 1, #list, 2 do map[list[i]] = list[i + 1] end return map end
 local function groups() local found = redis.pcall('XINFO', 'GROUPS', stream) return found.err and {} or found end
+local function isTemporary(group) return #group == 23 and group:match('^~[%w_-]+$') end
 local function isAfter(id, other)
   local ms, count = id:match('(%d+)-(%d+)')
   local otherMs, otherCount = other:match('(%d+)-(%d+)')
@@ -98,6 +100,12 @@ if ARGV[2] ~= '' then
   if redis.call('HSETNX', key('topic'), 'p:' .. ARGV[2], 1) == 1 then redis.call('HINCRBY', key('topic'), 'open', 1) end
 end
 for i = 3, #ARGV do redis.pcall('XGROUP', 'CREATE', stream, ARGV[i], '$', 'MKSTREAM') end
+`);
+
+/** group or an empty text, name. Answers with the owner. */
+export const claim: Script = script(`
+redis.call('HSETNX', key('owners'), ARGV[1], ARGV[2])
+return redis.call('HGET', key('owners'), ARGV[1])
 `);
 
 /** producer */
@@ -202,7 +210,7 @@ redis.call('DEL', key('alive:' .. ARGV[2]))
 for _, each in ipairs(groups()) do
   local info = fields(each)
   if info.name == ARGV[1] then
-    if ARGV[3] == '1' or ARGV[1]:sub(1, 1) == '~' then leave(info.name, info['last-delivered-id']) else handBack(info.name, ARGV[2], false) end
+    if ARGV[3] == '1' or isTemporary(ARGV[1]) then leave(info.name, info['last-delivered-id']) else handBack(info.name, ARGV[2], false) end
   end
 end
 return over
@@ -212,7 +220,7 @@ return over
 export const sweep: Script = script(`
 for _, each in ipairs(groups()) do
   local info = fields(each)
-  if info.name:sub(1, 1) == '~' then
+  if isTemporary(info.name) then
     if redis.call('EXISTS', key('alive:' .. info.name)) == 0 then leave(info.name, info['last-delivered-id']) end
   else
     for _, one in ipairs(redis.call('XINFO', 'CONSUMERS', stream, info.name)) do

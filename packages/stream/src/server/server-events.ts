@@ -1,4 +1,4 @@
-import { backoffDelay, pause, systemEntropy } from '@muster/base';
+import { backoffDelay, encodeName, hasLoneSurrogate, pause, systemEntropy } from '@muster/base';
 import { ClusterError, systemClock, type Clock } from '@muster/rexi';
 import { StoreError, type ServerConnector } from '@muster/store';
 import { serverConnector, type ServerConnectorSettings } from '@muster/store/server';
@@ -120,14 +120,14 @@ class ServerEvents implements Publisher, Subscriber {
   /** Remembers a number for newcomers, now and then. */
   async #note(topic: string, at: number): Promise<void> {
     if (at % 16 !== 0) return;
-    const key = this.#connector.keyFor(`${topic}/last`);
+    const key = this.#connector.keyFor(placeOf(topic, 'last'));
     await this.#connector.evict(key);
     await this.#connector.set(key, Buffer.from(`${at}`)).catch(() => {}); // Somebody else has said it.
   }
 
   /** The first number that is free. */
   async #end(topic: string): Promise<number> {
-    const last = await this.#connector.get(this.#connector.keyFor(`${topic}/last`));
+    const last = await this.#connector.get(this.#connector.keyFor(placeOf(topic, 'last')));
     let at = last === undefined ? 1 : Number(Buffer.from(last).toString());
     while (await this.#connector.exists(this.#connector.keyFor(placeOf(topic, at)))) at += 1;
     return at;
@@ -164,6 +164,6 @@ class ServerEvents implements Publisher, Subscriber {
   }
 }
 
-function placeOf(topic: string, at: number): string {
-  return `${topic}/${at}`;
+function placeOf(topic: string, at: number | 'last'): string {
+  return hasLoneSurrogate(topic) ? `${encodeName(topic)}/=${at}` : `${topic}/${at}`;
 }

@@ -1,0 +1,29 @@
+import { encodeName } from '@muster/base';
+
+/** Stores `name` as the owner of a key unless it has one, in one step. Returns the owner. */
+type Claim = (name: string) => Promise<string>;
+
+/**
+ * Decides between names to which the released encoding gives the same key. The first one that is used owns that key, so
+ * it finds what earlier builds stored, and works beside them. All others need keys of their own. The server remembers the owners.
+ */
+export class KeyOwners {
+  readonly #decided = new Map<string, boolean>();
+
+  /** Whether this topic, or this group of it, owns its released key. Asks the server once. */
+  async claim(topic: string, group: string | undefined, claim: Claim): Promise<boolean> {
+    const [id, name] = [idOf(topic, group), encodeName(group ?? topic)];
+    const isOwner = this.#decided.get(id) ?? (await claim(name)) === name;
+    this.#decided.set(id, isOwner);
+    return isOwner;
+  }
+
+  /** Whether `claim` has found that another name owns the key. */
+  isTaken(topic: string, group?: string): boolean {
+    return this.#decided.size > 0 && this.#decided.get(idOf(topic, group)) === false;
+  }
+}
+
+function idOf(topic: string, group: string | undefined): string {
+  return JSON.stringify([topic, group]);
+}

@@ -1,0 +1,125 @@
+import { objectServer } from '@muster/store/server';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { connect } from '@nats-io/transport-node';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { lacks, startNats, startRedis, type TestServer } from '../../store/src/testing/servers.ts';
+import type { DurablePublisher, Publisher, Subscriber } from './events.ts';
+import { jetStream, natsCore } from './nats/index.ts';
+import { RedisConnection } from './redis/connection.ts';
+import { redisPubSub, redisStreams } from './redis/index.ts';
+import { serverEvents } from './server/index.ts';
+import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
+
+const similar = [
+  '🍎',
+  '🍌',
+  '\ufffd\ufffd',
+  '\ud83c',
+  '\udf4e',
+  '\ufffd',
+  '~ann',
+  `~${'a'.repeat(22)}`,
+  '~~ann',
+  'ann',
+];
+const producer = 'one';
+
+/** A connection of its own, as another process has. */
+async function opened<Events extends Publisher>(opening: Promise<Events>): Promise<Events> {
+  const events = await opening;
+  onTestFinished(() => events.close());
+  return events;
+}
+
+async function expectTopicsApart(open: () => Promise<Publisher & Subscriber>): Promise<void> {
+  const [one, other] = await Promise.all([opened(open()), opened(open())]);
+  const readers = await Promise.all(similar.map((topic) => one.subscribe(topic)));
+  // In another order than the readers came. Each topic's last message ends what its reader must have got.
+  for (const round of [0, 100])
+    for (const [at, topic] of [...similar.entries()].toReversed())
+      await other.publish(topic, messages(round + at + 1, round + at + 1), { producer: `p${at}` });
+  for (const [at, reader] of readers.entries()) expect(bytesOf(await take(reader, 2))).toEqual([at + 1, at + 101]);
+}
+
+async function expectGroupsApart(open: () => Promise<DurablePublisher & Subscriber>): Promise<void> {
+  const [one, other] = await Promise.all([opened(open()), opened(open())]);
+  await Promise.all([one.open('groups', { groups: similar }), other.open('groups', { groups: similar.toReversed() })]);
+  await one.publish('groups', messages(1, 1), { producer });
+  for (const group of similar) {
+    const reader = await other.subscribe('groups', { group });
+    expect(await reader.behind?.(), group).toBe(1);
+    await acknowledge(reader, await take(reader, 1));
+    await reader.close();
+  }
+  await one.publish('groups', messages(2, 2), { producer });
+  for (const group of similar) {
+    const reader = await one.subscribe('groups', { group });
+    expect(await reader.behind?.(), group).toBe(1);
+    expect(bytesOf(await take(reader, 1))).toEqual([2]);
+  }
+}
+
+describe.skipIf(lacks('nats-server'))('On NATS,', () => {
+  let server: TestServer;
+  beforeAll(async () => void (server = await startNats()));
+  afterAll(() => server.stop());
+  const durable = () => jetStream({ servers: [server.url] });
+
+  it('stored topics with similar names have their own events', () => expectTopicsApart(durable));
+  it('broadcast topics with similar names have their own events', () =>
+    expectTopicsApart(() => natsCore({ servers: [server.url] })));
+  it('groups with similar names each get every event', () => expectGroupsApart(durable));
+
+  it('a topic and a group with an emoji find what an earlier build stored', async () => {
+    const connection = await connect({ servers: [server.url] });
+    onTestFinished(() => connection.close());
+    const manager = await jetstreamManager(connection);
+    const token = 'old-=efbfbd=efbfbd';
+    await manager.streams.add({ name: `muster-events-${token}`, subjects: [`muster.events.${token}.*`] });
+    await manager.consumers.add(`muster-events-${token}`, { durable_name: token, ack_policy: 'explicit' });
+    await connection.request(`muster.events.${token}.value`, Uint8Array.of(7));
+    const reader = await (await opened(durable())).subscribe('old-🍎', { group: 'old-🍌' });
+    expect(await reader.behind?.()).toBe(1);
+    expect(bytesOf(await take(reader, 1))).toEqual([7]);
+  });
+
+  it('a broadcast topic with an emoji hears an earlier build', async () => {
+    const reader = await (await opened(natsCore({ servers: [server.url] }))).subscribe('old-🍎');
+    const connection = await connect({ servers: [server.url] });
+    onTestFinished(() => connection.close());
+    connection.publish('muster.broadcast.old-=efbfbd=efbfbd', Uint8Array.of(7));
+    expect(bytesOf(await take(reader, 1))).toEqual([7]);
+  });
+});
+
+describe.skipIf(lacks('redis-server'))('On Redis,', () => {
+  let server: TestServer;
+  beforeAll(async () => void (server = await startRedis()));
+  afterAll(() => server.stop());
+  const durable = () => redisStreams({ url: server.url });
+
+  it('stored topics with similar names have their own events', () => expectTopicsApart(durable));
+  it('broadcast topics with similar names have their own events', () =>
+    expectTopicsApart(() => redisPubSub({ url: server.url })));
+  it('groups with similar names each get every event', () => expectGroupsApart(durable));
+
+  it.each([
+    ['old-🍎', '~ann'],
+    ['old-\ud83c', 'old-\udf4e'],
+  ])('the topic %j and its group %j find what an earlier build stored', async (topic, group) => {
+    const redis = await RedisConnection.open({ url: server.url });
+    onTestFinished(() => redis.close());
+    await redis.call('XGROUP', 'CREATE', `muster:{${topic}}`, group, '$', 'MKSTREAM');
+    await redis.call('XADD', `muster:{${topic}}`, '*', 'm', Buffer.of(7));
+    const reader = await (await opened(durable())).subscribe(topic, { group });
+    expect(await reader.behind?.()).toBe(1);
+    expect(bytesOf(await take(reader, 1))).toEqual([7]);
+  });
+});
+
+it('On an object server, topics with similar names have their own events', async () => {
+  const settings = { server: `names-${process.pid}`, secret: 'the secret of these tests' };
+  const server = await objectServer(settings);
+  onTestFinished(() => server.close());
+  await expectTopicsApart(() => serverEvents(settings));
+});
