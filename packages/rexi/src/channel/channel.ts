@@ -1,16 +1,15 @@
 import { ProtocolError } from '@muster/base';
 import { chance } from '#chance';
+import { tooOld } from '../mismatch.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
 import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../message/codec.ts';
 import { layouts } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
-import type { Clock, Link, LinkEnd, Peer, Timer } from '../seams.ts';
-import { flowOf } from './flow-of.ts';
+import type { Clock, Link, LinkEnd, Peer } from '../seams.ts';
 import { Inbox } from './inbox.ts';
-import { Liveness } from './liveness.ts';
-import { tooOld } from '../mismatch.ts';
-import { Outbox, smallestFrame } from './outbox.ts';
+import { Liveness, Pulse } from './liveness.ts';
+import { Sender } from './sender.ts';
 
 /** Borrowed frames below this size are copied whole, which costs less than a copy of each message. */
 const smallFrame = 16_384;
@@ -54,58 +53,42 @@ export interface ChannelOptions {
 
 /**
  * A conversation over one link, or over several links in succession: messages as control and body traffic, numbered and
- * acked frames, and heartbeats. `Outbox`, `Inbox` and `Liveness` make the decisions; this class connects them to the
- * clock and the link.
+ * acked frames, and heartbeats. A message leaves through `send` and arrives through `#receive`.
+ *
+ *     open ─close, abort─> closing ─the link has ended─> ended
+ *       └─release, or the link has ended for good──────────^
  */
 export class Channel {
   readonly peer: Peer;
+  #state: 'open' | 'closing' | 'ended' = 'open';
   /** Undefined while the channel waits for another link. */
   #link: Link | undefined;
-  readonly #clock: Clock;
-  readonly #constants: Constants;
-  readonly #handler: ChannelHandler;
-  readonly #vouched: () => boolean;
-  readonly #answers: boolean;
-  readonly #outbox: Outbox;
+  #isPaused = false;
+  readonly #options: ChannelOptions;
+  readonly #sender: Sender;
   readonly #inbox: Inbox;
   readonly #liveness: Liveness;
-  readonly #flushers: (() => void)[] = [];
-  #flushing = false;
-  /** Messages since the last flush. */
-  #sends = 0;
-  #following = 0;
-  /** Whether the last flush sent one message. Then the next one is probably alone as well, and leaves before the end of the turn. */
-  #isCalm = true;
-  #closing = false;
-  #ended = false;
-  #isFull = false;
-  #paused = false;
-  /** When the peer last acked body frames, or had none to ack. */
-  #readAt: number;
-  /** Total bytes that were sent over the link. */
-  #handedOver = 0;
-  /** Acked body bytes that the link still counts as queued, since a socket counts a write until its last byte has left. */
-  #ackedInLink = 0;
-  #tick: Timer | undefined;
-  /** When the last heartbeat was due. */
-  #beatAt: number;
+  readonly #pulse: Pulse;
 
-  constructor(link: Link, { clock, constants, handler, vouched = () => false, answers = false }: ChannelOptions) {
-    this.peer = link.peer;
-    this.#clock = clock;
-    this.#constants = constants;
-    this.#handler = handler;
-    this.#vouched = vouched;
-    this.#answers = answers;
+  constructor(link: Link, options: ChannelOptions) {
+    const { clock, constants, handler } = options;
     const keep = handler.broken !== undefined;
     const interleaves = link.peer.supports('interleaving');
-    this.#outbox = new Outbox(constants, { keep, interleaves });
+    this.peer = link.peer;
+    this.#options = options;
+    this.#sender = new Sender({
+      clock,
+      constants,
+      keep,
+      interleaves,
+      drained: () => handler.drained?.(),
+      overflowed: (reason) => this.#cut(CloseCode.overflow, reason),
+    });
     this.#inbox = new Inbox(constants, interleaves);
     this.#liveness = new Liveness(constants, clock.now(), keep);
-    this.#readAt = clock.now();
+    this.#pulse = new Pulse(clock, constants.heartbeat, (now, isLate) => this.#beat(now, isLate));
     this.#attach(link);
-    this.#beatAt = clock.now();
-    this.#beat(this.#beatAt);
+    this.#pulse.start();
   }
 
   /** Whether the channel has a link now. */
@@ -116,64 +99,6 @@ export class Channel {
   /** The last frame that was read. A new link starts after it. It does not change without a link. */
   get read(): number {
     return this.#inbox.read;
-  }
-
-  /** Destroys the link and waits for another one, see `move`. */
-  leave(reason: string): void {
-    const link = this.#link;
-    this.#link = undefined;
-    link?.abort(reason);
-  }
-
-  /**
-   * Continues over another link whose peer has read the frames up to `read`. Later frames are sent again. The old link
-   * is destroyed first. If `read` is impossible, the link is closed.
-   */
-  move(link: Link, read: number): void {
-    if (this.#closing || this.#ended) return link.abort('the conversation is over');
-    this.leave('another link replaces it');
-    this.#attach(link);
-    if (this.#paused) link.pause();
-    this.#handedOver = this.#ackedInLink = 0;
-    this.#readAt = this.#clock.now();
-    this.#liveness.moved(this.#clock.now());
-    this.#inbox.acked(); // Both sides have just exchanged their positions.
-    try {
-      this.#outbox.rewind(read);
-    } catch (error) {
-      return this.#violated(error);
-    }
-    this.#hear();
-    if (this.#liveness.reaches(this.#clock.now())) this.#handler.suspect?.(false);
-    this.send({ type: 'heartbeat', stamp: Math.floor(this.#clock.now()) });
-  }
-
-  /** Gives away the link after everything was sent. The conversation is over, and its handler gets no event. */
-  release(): Link | undefined {
-    if (this.#closing || this.#ended) return undefined;
-    this.#flush();
-    const link = this.#link;
-    this.#link = undefined;
-    this.#closing = this.#ended = true;
-    this.#tick?.cancel();
-    return link;
-  }
-
-  #attach(link: Link): void {
-    this.#link = link;
-    const isMine = (): boolean => this.#link === link;
-    link.handle({
-      borrows: true,
-      frame: (bytes, isBorrowed = false) => isMine() && this.#frame(bytes, isBorrowed),
-      drained: () => isMine() && this.#linkDrained(),
-      ended: (end) => isMine() && this.#over(end),
-    });
-  }
-
-  #over(end: LinkEnd): void {
-    const isBroken = !this.#closing && end.code === 1006;
-    if (isBroken) this.#link = undefined; // This comes first, because the handler may look at the state.
-    if (!isBroken || this.#handler.broken?.(end) !== true) this.#end(end);
   }
 
   /** When the last byte was received. */
@@ -187,26 +112,26 @@ export class Channel {
 
   /** Whether there is a link, and no heartbeat or ack is missing. */
   get works(): boolean {
-    return this.linked && !this.#liveness.isQuiet(this.#clock.now());
+    return this.linked && !this.#liveness.isQuiet(this.#options.clock.now());
   }
 
   get ended(): boolean {
-    return this.#ended;
+    return this.#state === 'ended';
   }
 
   /** Number of waiting body bytes. If it is too high, producers should pause until `drained`. */
   get bodyWaiting(): number {
-    return this.#outbox.waiting('body');
+    return this.#sender.outbox.waiting('body');
   }
 
   /** Bytes that will be sent when the messages before them have left. */
   get following(): number {
-    return this.#following;
+    return this.#sender.following;
   }
 
   /** How long the peer has read none of the sent body bytes, in ms. 0: it has read everything. */
   get unreadFor(): number {
-    return this.#outbox.inFlight === 0 ? 0 : this.#clock.now() - this.#readAt;
+    return this.#sender.outbox.inFlight === 0 ? 0 : this.#options.clock.now() - this.#sender.readAt;
   }
 
   /**
@@ -218,7 +143,7 @@ export class Channel {
    * required message that the peer does not know: check `peer.supports` first.
    */
   send(message: Message, atHandOver?: () => Message, sent?: () => void, following = 0): void {
-    if (this.#closing || this.#ended) return;
+    if (this.#state !== 'open') return;
     const { supports } = this.peer;
     const { type } = message;
     const { lane, needs } = layoutOf(type);
@@ -233,19 +158,12 @@ export class Channel {
         const latest = atHandOver();
         return latest === message ? parts : encodeMessage(latest, supports);
       });
-    const isBorrowed = type === 'rows';
-    const whenSent = following === 0 ? sent : (): void => ((this.#following -= following), sent?.());
-    this.#outbox.push(lane, parts, { atHandOver: again, sent: whenSent, flow: flowOf(message), isBorrowed });
-    this.#following += following;
-    if (lane === 'control' && this.#controlWaiting > this.#constants.controlQueue) {
-      this.#cut(CloseCode.overflow, 'the control queue is full, because the peer does not read');
-      return;
-    }
-    this.#sends += 1;
-    // This must be checked before the flush, because a producer may have stopped when it saw the full queue.
-    this.#isFull ||= this.bodyWaiting >= this.#constants.inFlight;
-    if (chance(this.#clock, 'early-flush', 0.02)) this.#flush();
-    else this.#flushSoon();
+    this.#sender.push(
+      lane,
+      parts,
+      { atHandOver: again, sent, flow: flowOf(message), isBorrowed: type === 'rows' },
+      following,
+    );
   }
 
   /**
@@ -253,107 +171,182 @@ export class Channel {
    * the caller finishes.
    */
   hurry(): void {
-    if (this.#isCalm && !this.#closing && !this.#ended) this.#flush();
+    this.#sender.hurry();
   }
 
-  /** The peer does not want what was said about this job. What has not left yet is dropped. */
+  /** Drops the messages about this job that have not left yet. */
   forget(counter: number): void {
-    this.#outbox.drop(counter);
-    this.#flushSoon();
-  }
-
-  /** Number of waiting control bytes, including those in the link. */
-  get #controlWaiting(): number {
-    return this.#outbox.waiting('control') + Math.max(0, this.#beyondInFlight - this.#ackedInLink);
-  }
-
-  /** Bytes that the link has queued besides unacked body frames. */
-  get #beyondInFlight(): number {
-    return Math.max(0, (this.#link?.queued ?? 0) - this.#outbox.inFlight);
-  }
-
-  #linkDrained(): void {
-    this.#ackedInLink = 0;
-    this.#flushRest();
+    this.#sender.outbox.drop(counter);
+    this.#sender.flushSoon();
   }
 
   /** Resolves when everything was handed to the link, or the channel has ended. */
   flushed(): Promise<void> {
-    if (this.#ended || this.#isEmpty()) return Promise.resolve();
-    return new Promise((resolve) => this.#flushers.push(resolve));
+    return this.ended ? Promise.resolve() : this.#sender.flushed();
   }
 
-  /** Sends waiting data as far as the in-flight limit allows, then the reason, and ends. */
-  close(code: number, reason: string): void {
-    if (this.#closing || this.#ended) return;
-    this.#flush();
-    this.#closing = true;
-    if (this.#link === undefined) this.#endSoon({ by: 'self', code, reason });
-    else this.#link.close(code, reason);
-  }
-
-  abort(reason: string): void {
-    this.#closing = true;
-    if (this.#ended) return;
-    if (this.#link === undefined) this.#endSoon({ by: 'self', code: 1006, reason });
-    else this.#link.abort(reason);
-  }
-
-  #endSoon(end: LinkEnd): void {
-    this.#clock.soon(() => this.#end(end));
-  }
-
-  /** Stops reading. The peer's silence does not count meanwhile. */
-  pause(): void {
-    this.#paused = true;
-    this.#link?.pause();
-  }
-
-  resume(): void {
-    this.#paused = false;
-    if (!this.#closing && !this.#ended) this.#hear();
-    this.#link?.resume();
-  }
-
-  /** Ends at once, because the peer would not read the reason. This side still reports it. */
-  #cut(code: CloseCode, reason: string): void {
-    if (!this.#closing) this.#link?.close(code, reason);
-    this.abort(reason);
-  }
-
-  /** Messages are kept by whoever handles them, except rows, which are copied there. So all others must not be borrowed. */
-  #frame(bytes: Uint8Array, isBorrowed: boolean): void {
-    if (this.#closing || this.#ended) return;
-    this.#hear();
-    if (this.#closing) return;
+  /** Handlers keep messages, so these must not be in borrowed memory. Rows are the exception: their handlers copy them. */
+  #receive(bytes: Uint8Array, isBorrowed: boolean): void {
+    if (this.#state === 'open') this.#hear();
+    if (this.#state !== 'open') return;
     const isSmall = bytes.length < smallFrame;
     try {
       for (const message of this.#inbox.take(isBorrowed && isSmall ? Buffer.from(bytes) : bytes)) {
         const isOwn = !isBorrowed || isSmall || message.bytes[message.at] === layouts.rows.tag;
         const known = readMessage(isOwn ? message : Buffer.from(message.unread));
-        if (known !== undefined) this.#take(known);
-        if (this.#closing) return;
+        if (known !== undefined) this.#deliver(known);
+        if (this.#state !== 'open') return;
       }
-      if (this.#inbox.due !== undefined || chance(this.#clock, 'early-ack', 0.02)) this.#ackFrames();
+      if (this.#inbox.due !== undefined || chance(this.#options.clock, 'early-ack', 0.02)) this.#ack();
     } catch (error) {
       this.#violated(error);
     }
   }
 
-  #take(message: Message): void {
+  #deliver(message: Message): void {
+    const { answers, clock, handler } = this.#options;
     checkRole(this.peer.role, message.type);
     if (message.type === 'session-ack') {
-      const before = this.#outbox.inFlight;
-      this.#outbox.ack(message.frame, this.#clock.now(), message.at, this.#link?.queued);
-      const acked = before - this.#outbox.inFlight;
-      if (acked > 0) this.#readAt = this.#clock.now();
-      this.#ackedInLink = Math.min(this.#ackedInLink + acked, this.#beyondInFlight, this.#constants.inFlightMax);
-      if (this.#liveness.reaches(this.#clock.now())) this.#handler.suspect?.(false);
-      this.#flushRest();
+      this.#sender.acked(message);
+      if (this.#liveness.reaches(clock.now())) handler.suspect?.(false);
       return;
     }
-    if (this.#answers && message.type === 'heartbeat') this.#clock.soon(() => this.#sendHeartbeat());
-    this.#handler.message(message);
+    if (answers === true && message.type === 'heartbeat') clock.soon(() => this.#sendHeartbeat());
+    handler.message(message);
+  }
+
+  #ack(): void {
+    const frame = this.#inbox.unacked;
+    if (frame === undefined) return;
+    this.#inbox.acked();
+    this.send({ type: 'session-ack', frame, at: Math.floor(this.#options.clock.now()) });
+  }
+
+  /** Stops reading. The peer's silence does not count meanwhile. */
+  pause(): void {
+    this.#isPaused = true;
+    this.#link?.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#state === 'open') this.#hear();
+    this.#link?.resume();
+  }
+
+  #hear(): void {
+    if (this.#liveness.hear(this.#options.clock.now())) this.#options.handler.suspect?.(false);
+  }
+
+  /**
+   * Sends the next heartbeat half an interval from now, and later ones after whole intervals. At most one and a half are
+   * between two of them.
+   */
+  beatBetween(): void {
+    this.#pulse.shift();
+  }
+
+  /** Judges the peer's silence, and sends a heartbeat. */
+  #beat(now: number, isLate: boolean): void {
+    const { answers, constants, handler, vouched } = this.#options;
+    const [link, liveness, sender] = [this.#link, this.#liveness, this.#sender];
+    sender.outbox.trim();
+    if (isLate) {
+      // This process was stopped. The peer's bytes and acks may wait in the socket.
+      liveness.wasStopped(now);
+      sender.readAt = now;
+    } else if (link !== undefined) {
+      if (liveness.stalled(now, sender.handedOver, link.queued) && vouched?.() !== true)
+        return this.#cut(CloseCode.stalled, `no byte could be written for ${constants.write} ms`);
+      if (!this.#isPaused && liveness.gone(now) && vouched?.() !== true)
+        return this.#cut(CloseCode.stalled, `the peer was silent for ${constants.write} ms`);
+      if (!this.#isPaused && liveness.falls(now)) handler.suspect?.(true);
+      if (this.#state === 'open' && !this.#isPaused && liveness.isQuiet(now)) handler.quiet?.();
+    }
+    if (this.linked && answers !== true) this.#sendHeartbeat();
+  }
+
+  #sendHeartbeat(): void {
+    this.#ack();
+    this.send({ type: 'heartbeat', stamp: Math.floor(this.#options.clock.now()) });
+  }
+
+  /** Destroys the link and waits for another one, see `move`. */
+  leave(reason: string): void {
+    const link = this.#link;
+    this.#link = this.#sender.link = undefined;
+    link?.abort(reason);
+  }
+
+  /**
+   * Continues over another link whose peer has read the frames up to `read`. Later frames are sent again. The old link
+   * is destroyed first. If `read` is impossible, the link is closed.
+   */
+  move(link: Link, read: number): void {
+    const { clock, handler } = this.#options;
+    if (this.#state !== 'open') return link.abort('the conversation is over');
+    this.leave('another link replaces it');
+    this.#attach(link);
+    if (this.#isPaused) link.pause();
+    this.#liveness.moved(clock.now());
+    this.#inbox.acked(); // Both sides have just exchanged their positions.
+    try {
+      this.#sender.outbox.rewind(read);
+    } catch (error) {
+      return this.#violated(error);
+    }
+    this.#hear();
+    if (this.#liveness.reaches(clock.now())) handler.suspect?.(false);
+    this.send({ type: 'heartbeat', stamp: Math.floor(clock.now()) });
+  }
+
+  #attach(link: Link): void {
+    this.#link = link;
+    this.#sender.attach(link);
+    const isMine = (): boolean => this.#link === link;
+    link.handle({
+      borrows: true,
+      frame: (bytes, isBorrowed = false) => isMine() && this.#receive(bytes, isBorrowed),
+      drained: () => isMine() && this.#sender.linkDrained(),
+      ended: (end) => {
+        if (!isMine()) return;
+        const isBroken = this.#state === 'open' && end.code === 1006;
+        if (isBroken) this.#link = this.#sender.link = undefined; // This comes first, because the handler may look at the state.
+        if (!isBroken || this.#options.handler.broken?.(end) !== true) this.#end(end);
+      },
+    });
+  }
+
+  /** Gives away the link after everything was sent. The conversation is over, and its handler gets no event. */
+  release(): Link | undefined {
+    if (this.#state !== 'open') return undefined;
+    this.#sender.flush();
+    const link = this.#link;
+    this.#link = undefined;
+    this.#enter('ended');
+    return link;
+  }
+
+  /** Sends waiting data as far as the in-flight limit allows, then the reason, and ends. */
+  close(code: number, reason: string): void {
+    if (this.#state !== 'open') return;
+    this.#sender.flush();
+    this.#enter('closing');
+    if (this.#link === undefined) this.#options.clock.soon(() => this.#end({ by: 'self', code, reason }));
+    else this.#link.close(code, reason);
+  }
+
+  abort(reason: string): void {
+    if (this.ended) return;
+    this.#enter('closing');
+    if (this.#link === undefined) this.#options.clock.soon(() => this.#end({ by: 'self', code: 1006, reason }));
+    else this.#link.abort(reason);
+  }
+
+  /** Ends at once, because the peer would not read the reason. This side still reports it. */
+  #cut(code: CloseCode, reason: string): void {
+    if (this.#state === 'open') this.#link?.close(code, reason);
+    this.abort(reason);
   }
 
   /** A protocol violation closes the link. Any other error is a bug on this side. */
@@ -362,124 +355,29 @@ export class Channel {
     this.close(error.closeCode, error.message);
   }
 
-  #ackFrames(): void {
-    const frame = this.#inbox.unacked;
-    if (frame === undefined) return;
-    this.#inbox.acked();
-    this.send({ type: 'session-ack', frame, at: Math.floor(this.#clock.now()) });
-  }
-
-  #hear(): void {
-    if (this.#liveness.hear(this.#clock.now())) this.#handler.suspect?.(false);
-  }
-
-  #isEmpty(): boolean {
-    return this.#outbox.waiting('control') + this.#outbox.waiting('body') === 0;
-  }
-
-  /** Checks first whether anything is left, because this runs twice per frame. */
-  #flushRest(): void {
-    if (!this.#isEmpty()) this.#flushSoon();
-  }
-
-  #flushSoon(): void {
-    if (this.#flushing || this.#ended) return;
-    this.#flushing = true;
-    if (this.#isCalm && this.#clock.next !== undefined) this.#clock.next(this.#flushNow);
-    else this.#clock.soon(this.#flushNow);
-  }
-
-  readonly #flushNow = (): void => {
-    this.#flushing = false;
-    this.#isCalm = this.#sends <= 1;
-    this.#sends = 0;
-    if (!this.#closing) this.#flush();
-  };
-
-  #flush(): void {
-    const link = this.#link;
-    if (link === undefined) return;
-    if (this.#outbox.inFlight === 0) this.#readAt = this.#clock.now();
-    let frames = 0;
-    for (let frame = this.#next(); frame !== undefined && !this.#ended; frame = this.#next()) {
-      for (const part of frame) this.#handedOver += part.length;
-      frames += 1;
-      if (frames === 1 && this.#isEmpty() && link.sendNow !== undefined) link.sendNow([frame]);
-      else link.send(frame);
-    }
-    if (this.#outbox.controlFrames > this.#constants.controlFrames)
-      return this.#cut(CloseCode.overflow, 'too many control frames are not acked');
-    const low = this.bodyWaiting < this.#constants.inFlight;
-    const drained = this.#isFull && low;
-    this.#isFull = !low; // This comes first, because a producer may fill the queue again.
-    if (drained) this.#handler.drained?.();
-    if (this.#flushers.length > 0 && this.#isEmpty()) for (const told of this.#flushers.splice(0)) told();
-  }
-
-  #next(): Uint8Array[] | undefined {
-    if (this.#isEmpty()) return undefined;
-    return this.#outbox.next(this.#clock.now(), chance(this.#clock, 'small-frame', 0.02) ? smallestFrame : undefined);
-  }
-
-  /**
-   * Sends the next heartbeat half an interval from now, and later ones after whole intervals. At most one and a half are
-   * between two of them.
-   */
-  beatBetween(): void {
-    if (this.#closing || this.#ended) return;
-    const { heartbeat } = this.#constants;
-    const now = this.#clock.now();
-    const wait = Math.min(heartbeat / 2, this.#beatAt + 1.5 * heartbeat - now);
-    if (wait > 0) this.#beatIn(wait, now); // Otherwise it is due, and notices that this process was stopped.
-  }
-
-  #beatIn(ms: number, now: number): void {
-    this.#tick?.cancel();
-    this.#tick = this.#clock.after(ms, () => this.#beat(now + ms));
-  }
-
-  /** Sends a heartbeat at each interval, and judges the peer's silence. */
-  #beat(due: number): void {
-    const { heartbeat } = this.#constants;
-    this.#outbox.trim();
-    const now = this.#clock.now();
-    this.#beatAt = now;
-    // A late timer means that this process was stopped. The peer's bytes may wait in the socket.
-    if (now - due <= heartbeat) this.#judge(now);
-    else this.#wasStopped(now);
-    if (this.#closing || this.#ended) return;
-    if (this.linked && !this.#answers) this.#sendHeartbeat();
-    this.#beatIn(heartbeat, now);
-  }
-
-  #sendHeartbeat(): void {
-    this.#ackFrames();
-    this.send({ type: 'heartbeat', stamp: Math.floor(this.#clock.now()) });
-  }
-
-  /** The peer's acks may also wait in the socket. */
-  #wasStopped(now: number): void {
-    this.#liveness.wasStopped(now);
-    this.#readAt = now;
-  }
-
-  #judge(now: number): void {
-    if (this.#closing || this.#ended || this.#link === undefined) return;
-    if (this.#liveness.stalled(now, this.#handedOver, this.#link.queued) && !this.#vouched()) {
-      this.#cut(CloseCode.stalled, `no byte could be written for ${this.#constants.write} ms`);
-    } else if (!this.#paused && this.#liveness.gone(now) && !this.#vouched()) {
-      this.#cut(CloseCode.stalled, `the peer was silent for ${this.#constants.write} ms`);
-    } else if (!this.#paused && this.#liveness.falls(now)) {
-      this.#handler.suspect?.(true);
-    }
-    if (!this.#closing && !this.#paused && this.#liveness.isQuiet(now)) this.#handler.quiet?.();
-  }
-
   #end(end: LinkEnd): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#tick?.cancel();
-    for (const told of this.#flushers.splice(0)) told();
-    this.#handler.ended(end);
+    if (this.ended) return;
+    this.#enter('ended');
+    this.#options.handler.ended(end);
   }
+
+  /** Only an open channel sends. */
+  #enter(state: 'closing' | 'ended'): void {
+    if (this.ended) return;
+    this.#state = state;
+    this.#sender.link = undefined;
+    this.#pulse.stop();
+    if (state === 'ended') this.#sender.releaseWaiters();
+  }
+}
+
+/**
+ * Body messages of one flow arrive in order. Each job, answer and transfer is one. A client's casts and requests share
+ * one, because a worker expects casts in the order of their counters.
+ */
+export function flowOf(message: Message): number {
+  if (message.type === 'reply') return message.counter;
+  if (message.type === 'cast' || message.type === 'request') return 0;
+  if ('counter' in message) return message.counter;
+  return 'id' in message ? -message.id : 0;
 }

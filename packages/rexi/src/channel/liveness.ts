@@ -1,4 +1,5 @@
 import type { Constants } from '../constants.ts';
+import type { Clock, Timer } from '../seams.ts';
 
 /** Heartbeats after whose time without a byte or an ack a peer is quiet. Acks are one interval late. */
 const quietAfter = 2;
@@ -89,5 +90,45 @@ export class Liveness {
     // A heartbeat is acked together with the peer's next one, so acks are one interval late.
     this.#deaf ||= this.#acks && now - this.#acked > (suspectAfter + 1) * heartbeat;
     return !was && this.suspect;
+  }
+}
+
+/** The timer for heartbeats. `isLate`: it is more than an interval late, so this process was stopped. */
+export class Pulse {
+  readonly #clock: Clock;
+  readonly #interval: number;
+  readonly #beat: (now: number, isLate: boolean) => void;
+  #timer: Timer | undefined;
+  #last = 0;
+  #isStopped = false;
+
+  constructor(clock: Clock, interval: number, beat: (now: number, isLate: boolean) => void) {
+    this.#clock = clock;
+    this.#interval = interval;
+    this.#beat = beat;
+  }
+
+  /** Beats now, and then at each interval. */
+  start(due: number = this.#clock.now()): void {
+    const now = (this.#last = this.#clock.now());
+    this.#beat(now, now - due > this.#interval);
+    this.#beatIn(this.#interval, now);
+  }
+
+  /** Moves the next beat to half an interval from now, but at most one and a half behind the last one. */
+  shift(): void {
+    const now = this.#clock.now();
+    const wait = Math.min(this.#interval / 2, this.#last + 1.5 * this.#interval - now);
+    if (wait > 0) this.#beatIn(wait, now); // Otherwise it is due, and notices that this process was stopped.
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #beatIn(ms: number, now: number): void {
+    this.#timer?.cancel();
+    if (!this.#isStopped) this.#timer = this.#clock.after(ms, () => this.start(now + ms));
   }
 }
