@@ -258,7 +258,7 @@ async function end(world: World, given?: Ending): Promise<void> {
       node: id,
       alive: [...alive],
       jobs,
-      tombstones: agent?.jobs.tombstones ?? 0,
+      tombstones: agent?.jobs.table.tombstones ?? 0,
       kept,
       bytes,
       owners,

@@ -99,7 +99,7 @@ export class JobsBench {
   }
 
   async start(counter: number, rows = 4_096, bytes = 1_048_576): Promise<void> {
-    this.jobs.start(this.session, { type: 'stream-start', counter, rows, bytes });
+    this.jobs.streams.start(this.session, { type: 'stream-start', counter, rows, bytes });
     await this.clock.settle();
   }
 
@@ -110,14 +110,18 @@ export class JobsBench {
       (sum, one) => sum + (one.type === 'rows' && one.first < rows ? one.batch.length : 0),
       0,
     );
-    this.jobs.ack(this.session, { type: 'ack', counter, rows, bytes });
+    this.jobs.streams.ack(this.session, { type: 'ack', counter, rows, bytes });
     await this.clock.settle();
   }
 
   /** Kills; the array has `killed` in it once that is confirmed. */
   async kill(counters: number | readonly number[], grace = 250, by?: 'guardian'): Promise<string[]> {
     const confirmed: string[] = [];
-    const gone = this.jobs.kill(this.session, { type: 'kill', confirm: 1, grace, counters: [counters].flat() }, by);
+    const gone = this.jobs.kills.kill(
+      this.session,
+      { type: 'kill', confirm: 1, grace, counters: [counters].flat() },
+      by,
+    );
     void gone.then(() => confirmed.push('killed'));
     await this.clock.settle();
     return confirmed;

@@ -5,7 +5,7 @@ import type { Planted } from './breaking.ts';
 import { swap } from './breaking.ts';
 
 const { acking, Intake, Part, Source, WindowBudget } = coordinator;
-const { Jobs } = worker;
+const { Streams } = worker;
 
 /** Streams with rows of many sizes, in windows that are larger than a batch. */
 const unevenRows: NonNullable<Planted['showsIn']> = {
@@ -96,10 +96,10 @@ function windowGrants(
   change: (window: { readonly rows: number; readonly bytes: number }) => { rows: number; bytes: number },
 ): () => void {
   return swap(
-    Jobs.prototype,
+    Streams.prototype,
     'start',
     (real) =>
-      function start(this: InstanceType<typeof Jobs>, session, message) {
+      function start(this: InstanceType<typeof Streams>, session, message) {
         real.call(this, session, { ...message, ...change(message) });
       },
   );

@@ -17,7 +17,7 @@ import { bugsOfStores } from './bugs-of-stores.ts';
 import { bugsOfSupervision } from './bugs-of-supervision.ts';
 
 const { Casts, GuardianCore, Guardianship } = coordinator;
-const { Counters, Jobs, Placing, Poison } = worker;
+const { Counters, Kills, Poison, Streams } = worker;
 
 /** All bugs that can be planted. Each is a plausible mistake. */
 export const plantedBugs: readonly Planted[] = [
@@ -67,31 +67,23 @@ export const plantedBugs: readonly Planted[] = [
   {
     name: 'session-end-kills-nothing',
     breaks: 'When a session ends, its jobs are killed.',
-    plant: () => swap(Jobs.prototype, 'endSession', () => () => undefined),
+    plant: () => swap(Kills.prototype, 'endSession', () => () => undefined),
   },
   {
     name: 'parked-keeps-slot',
     breaks: 'A job that waits for credit releases its slot.',
-    plant: () =>
-      swap(
-        Placing.prototype,
-        'park',
-        (real) =>
-          function park(this: InstanceType<typeof Placing>, job) {
-            if (job.state !== 'parked' && job.state !== 'waiting') real.call(this, job);
-          },
-      ),
+    plant: () => swap(Streams.prototype, 'park', () => () => undefined),
   },
   {
     name: 'killed-in-the-queue-starts',
     breaks: 'A job that is killed while it waits for a slot does not start.',
     plant: () =>
       swap(
-        Jobs.prototype,
+        Kills.prototype,
         'end',
         (real) =>
-          function end(this: InstanceType<typeof Jobs>, job, grace, reason) {
-            if (job.state !== 'queued') real.call(this, job, grace, reason);
+          function end(this: InstanceType<typeof Kills>, job, reason, grace) {
+            if (job.state !== 'queued') real.call(this, job, reason, grace);
           },
       ),
   },
@@ -134,11 +126,11 @@ export const plantedBugs: readonly Planted[] = [
     breaks: 'A job that ignores an abort is killed after its grace period.',
     plant: () =>
       swap(
-        Jobs.prototype,
+        Kills.prototype,
         'end',
         (real) =>
-          function end(this: InstanceType<typeof Jobs>, job, grace, reason) {
-            real.call(this, job, grace === 0 ? 0 : 60_000, reason);
+          function end(this: InstanceType<typeof Kills>, job, reason, grace) {
+            real.call(this, job, reason, grace === 0 ? 0 : 60_000);
           },
       ),
   },

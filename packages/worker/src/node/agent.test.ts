@@ -431,7 +431,9 @@ describe('a guardian at the agent', () => {
     await guardian.say({ type: 'kill', confirm: 3, grace: 0, counters: [1] });
     expect(guardian.words()).toEqual(['killed 3']);
     expect(coordinator.words().at(-1)).toBe('exit 1 killed guardian');
-    expect((await world.node).agent.jobs.left(coordinator.identity.incarnation)).toEqual([2]);
+    expect(
+      (await world.node).agent.jobs.table.of(coordinator.identity.incarnation).map(({ counter }) => counter),
+    ).toEqual([2]);
   });
 
   it('of another coordinator has no effect', async () => {

@@ -24,7 +24,8 @@ import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
 import type { Polling } from './jobs/polling.ts';
-import { Jobs, mostWaiting } from './jobs/jobs.ts';
+import { maxWaiting } from './jobs/backpressure.ts';
+import { Jobs } from './jobs/jobs.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
 import type { Limits } from './jobs/limits.ts';
@@ -257,8 +258,11 @@ export class Agent {
   async close(reason: string): Promise<void> {
     const links = [...this.#links.values()];
     for (const { channel } of links) if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
-    for (const job of this.jobs.all) this.jobs.end(job, 0, undefined);
-    await Promise.race([Promise.all([this.jobs.idle(), this.jobs.actors.close()]), this.#passed(this.#constants.kill)]);
+    for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
+    await Promise.race([
+      Promise.all([this.jobs.table.idle(), this.jobs.actors.close()]),
+      this.#passed(this.#constants.kill),
+    ]);
     const isOver = this.jobs.all.length === 0;
     for (const { channel } of this.#links.values()) {
       if (isOver) channel.close(CloseCode.goAway, reason);
@@ -337,11 +341,11 @@ export class Agent {
       case 'cast-args':
         return this.jobs.castArgs(session, message);
       case 'stream-start':
-        return this.jobs.start(session, message);
+        return this.jobs.streams.start(session, message);
       case 'ack':
-        return this.jobs.ack(session, message);
+        return this.jobs.streams.ack(session, message);
       case 'stream-cancel':
-        return this.jobs.cancel(session, message.counter);
+        return this.jobs.kills.cancel(session, message.counter);
       case 'kill':
         return this.#kill(from, session, message);
       case 'answer':
@@ -367,7 +371,7 @@ export class Agent {
   #kill(from: Conversation, session: Session | undefined, message: Kill, by?: 'guardian'): void {
     const { confirm } = message;
     if (confirm !== 0) this.#checkOpen((from.kills += 1));
-    const gone = session === undefined ? Promise.resolve() : this.jobs.kill(session, message, by);
+    const gone = session === undefined ? Promise.resolve() : this.jobs.kills.kill(session, message, by);
     if (confirm === 0) return;
     void gone.then(() => {
       from.kills -= 1;
@@ -411,7 +415,12 @@ export class Agent {
     this.#fences.add(incarnation);
     this.#clock.after(this.#constants.kill, () => {
       this.#fences.delete(incarnation);
-      this.#perform(this.#sessions.fenceOverdue(incarnation, this.jobs.left(incarnation)));
+      this.#perform(
+        this.#sessions.fenceOverdue(
+          incarnation,
+          this.jobs.table.of(incarnation).map(({ counter }) => counter),
+        ),
+      );
     });
   }
 
@@ -427,7 +436,7 @@ export class Agent {
    */
   #answerNext(from: Conversation): void {
     this.#clock.soon(() => {
-      from.held = from.channel.bodyWaiting >= mostWaiting(this.#constants);
+      from.held = from.channel.bodyWaiting >= maxWaiting(this.#constants);
       if (from.held) return;
       const request = from.requests.shift();
       if (request === undefined || from.channel.ended) return;
@@ -458,7 +467,7 @@ export class Agent {
     if (from.held) this.#answerNext(from);
     from.held = false;
     const session = this.#sessions.current(from.incarnation, from.id);
-    if (session !== undefined) this.jobs.drained(session);
+    if (session !== undefined) this.jobs.backpressure.drained(session);
   }
 
   /** Only sessions survive their link. */
@@ -493,7 +502,7 @@ export class Agent {
     const session = this.#sessions.current(from.incarnation, from.id);
     this.#perform(this.#sessions.linkEnded(from.incarnation, from.id, end.by, this.#clock.now()));
     // A paused executor must be read again, because it could not report the end of its job otherwise.
-    if (session !== undefined) this.jobs.drained(session);
+    if (session !== undefined) this.jobs.backpressure.drained(session);
     this.#scheduleExpiry();
   }
 
@@ -516,7 +525,7 @@ export class Agent {
           break;
         case 'end':
           this.#objects.endSession(effect.session);
-          this.jobs.endSession(effect.session, effect.code, effect.by, effect.since);
+          this.jobs.kills.endSession(effect.session, effect.code, effect.by, effect.since);
           break;
       }
     }
@@ -527,7 +536,7 @@ export class Agent {
     const channel = this.#links.get(link)?.channel;
     channel?.send(message);
     // This coordinator was not linked when the drain was announced.
-    if (message.type === 'session-accepted' && this.jobs.draining && channel !== undefined)
+    if (message.type === 'session-accepted' && this.jobs.admission.draining && channel !== undefined)
       this.#drain.announce(channel);
   }
 

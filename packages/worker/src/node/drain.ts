@@ -39,7 +39,7 @@ export class Drain {
     const say = this.#over === undefined ? this.announce : isShorter ? this.#shorten : undefined;
     for (const channel of this.#options.channels()) say?.call(this, channel);
     clock.after(ms, () => this.#deadline.abort());
-    jobs.drain(ms);
+    jobs.kills.drain(ms);
     return (this.#over ??= this.#run());
   }
 
@@ -69,7 +69,7 @@ export class Drain {
   /** Waits for the output of the last jobs, but no longer than the write deadline for a peer that does not read. */
   async #whenQuiet(): Promise<void> {
     const { clock, constants, jobs, channels } = this.#options;
-    await jobs.idle();
+    await jobs.table.idle();
     const flushed = Promise.all(channels().map((channel) => channel.flushed()));
     await Promise.race([flushed, new Promise<void>((resolve) => clock.after(constants.write, resolve))]);
   }

@@ -92,7 +92,7 @@ export class NodeTree {
       entropy,
       tookDown: (lane, why) => {
         this.#tell('error', 'lane-down', 'a lane is down', { lane, why });
-        this.agent.jobs.endLane(lane, why);
+        this.agent.jobs.kills.endLane(lane, why);
       },
       cameUp: (lane) => this.#tell('info', 'lane-up', 'a lane takes jobs again', { lane }),
     });
@@ -215,7 +215,7 @@ export class NodeTree {
 
   get #phase(): Phase {
     if (!this.#up) return 'starting';
-    return this.agent.jobs.draining ? 'draining' : 'serving';
+    return this.agent.jobs.admission.draining ? 'draining' : 'serving';
   }
 
   async #startExecutors(): Promise<Running> {
@@ -247,7 +247,7 @@ export class NodeTree {
   /** If the node allows it, the agent runs inline jobs itself. */
   async #withInline(executors: Executors, pool: Omit<OpenInlineOptions, 'held' | 'ignored'>): Promise<Executors> {
     if (this.#options.inline !== true) return executors;
-    const add = (record: FailureRecord): void => this.agent.jobs.failures.add(record);
+    const add = (record: FailureRecord): void => this.agent.jobs.exits.failures.add(record);
     const faults = new InlineFaults({ clock: this.#clock, log: this.#log, failures: { add } });
     const heldSeconds = this.#registry.counter('muster_agent_held_seconds_total').of();
     return openInline(executors, {

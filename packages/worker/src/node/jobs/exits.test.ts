@@ -1,6 +1,6 @@
 import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
-import { thrownAt } from './thrown-at.ts';
+import { thrownAt } from './exits.ts';
 
 const codec = new ValueCodec();
 

@@ -3,13 +3,9 @@ import { ClusterError, formatRef } from '@muster/rexi';
 import type { Task } from '../../executor/executor.ts';
 import { Failures } from '../failures.ts';
 import type { Session } from '../sessions.ts';
-import type { Job } from './job.ts';
+import type { Job, Reason } from './job.ts';
 import { traced } from './job.ts';
-import type { JobsPort, Reason } from './jobs-port.ts';
-import { thrownAt } from './thrown-at.ts';
-
-/** The job that an end is about. */
-export type Subject = Pick<Task, 'job' | 'trace'>;
+import type { JobsPort } from './jobs-port.ts';
 
 /** Tells coordinators and operators of jobs that end without a value. */
 export class Exits {
@@ -22,7 +18,7 @@ export class Exits {
     this.#port = port;
   }
 
-  send(session: Session, counter: number, { job, trace }: Subject, reason: Reason): void {
+  send(session: Session, counter: number, { job, trace }: Pick<Task, 'job' | 'trace'>, reason: Reason): void {
     const { code, error = new Uint8Array() } = reason;
     // Both texts may come from a job. If they were too long for their field, they would end the agent.
     const [detail, message] = [reason.detail.slice(0, 256), reason.message.slice(0, 1024)];
@@ -50,4 +46,23 @@ export class Exits {
       ...traced(task),
     });
   }
+}
+
+/** How much of an error is searched. It comes from user code, which must not be able to keep the node busy. */
+const maxBytes = 8_192;
+const maxLine = 500;
+
+const framePattern = /^ {4}at (?:.*\()?(?:file:\/\/)?(\/[^()]*:\d+:\d+)/;
+
+/**
+ * The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. The
+ * packed error is searched as text, because nodes do not decode values of jobs.
+ */
+export function thrownAt(error: Uint8Array): string | undefined {
+  const text = Buffer.from(error.buffer, error.byteOffset, Math.min(error.length, maxBytes)).toString();
+  for (const line of text.split('\n')) {
+    const [, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
+    if (place !== undefined && !place.includes('/node_modules/')) return place;
+  }
+  return undefined;
 }

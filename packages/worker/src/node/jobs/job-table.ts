@@ -1,68 +1,92 @@
 import type { Ref } from '@muster/rexi';
-import { SerialMap } from '@muster/rexi';
+import { TurnoverMap } from '@muster/rexi';
+import type { Executor } from '../../executor/executor.ts';
+import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import { Counters } from './counters.ts';
 import type { Job } from './job.ts';
-import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 
-/** The jobs of a session. */
-export interface Table {
+/** The jobs of a session, by counter. A session has them from its first cast or kill until it and its jobs have ended. */
+export interface SessionJobs {
   readonly counters: Counters;
-  readonly jobs: SerialMap<Job>;
+  readonly jobs: TurnoverMap<number, Job>;
   ended: { readonly code: SessionEndCode; readonly by: EndedBy } | undefined;
   killed: number;
 }
 
-/**
- * All jobs of a node, by session and counter. A session has a table from its first cast or kill until its jobs have
- * ended.
- */
-export class JobTables {
-  readonly #tables: Map<Session, Table> = new Map();
+/** The jobs of a node that have not ended, by session and by executor. */
+export class JobTable {
+  readonly sessions: Map<Session, SessionJobs> = new Map();
+  /** By task id. */
+  readonly #executors: WeakMap<Executor, TurnoverMap<number, Job>> = new WeakMap();
+  readonly #idle: (() => void)[] = [];
 
-  /** Returns the session's table, and creates it if necessary. */
-  of(session: Session): Table {
-    const known = this.#tables.get(session);
+  /** Returns the session's jobs, and creates their table if necessary. */
+  open(session: Session): SessionJobs {
+    const known = this.sessions.get(session);
     if (known !== undefined) return known;
-    const fresh: Table = { counters: new Counters(), jobs: new SerialMap(), ended: undefined, killed: 0 };
-    this.#tables.set(session, fresh);
+    const fresh: SessionJobs = { counters: new Counters(), jobs: new TurnoverMap(), ended: undefined, killed: 0 };
+    this.sessions.set(session, fresh);
     return fresh;
   }
 
-  find(session: Session): Table | undefined {
-    return this.#tables.get(session);
-  }
-
-  job(session: Session, counter: number): Job | undefined {
-    return this.#tables.get(session)?.jobs.get(counter);
-  }
-
-  /** Returns whether the table existed. */
-  delete(session: Session): boolean {
-    return this.#tables.delete(session);
-  }
-
-  /** All jobs of an incarnation. Ended sessions may still have some. */
-  jobsOf(incarnation: string): Job[] {
-    const own = [...this.#tables].filter(([session]) => session.incarnation === incarnation);
-    return own.flatMap(([, table]) => [...table.jobs.values()]);
+  get(session: Session, counter: number): Job | undefined {
+    return this.sessions.get(session)?.jobs.get(counter);
   }
 
   /** Finds a job by its reference in any session. */
-  named({ incarnation, counter }: Ref): Job | undefined {
-    for (const [session, table] of this.#tables) {
-      const job = session.incarnation === incarnation ? table.jobs.get(counter) : undefined;
-      if (job !== undefined) return job;
-    }
+  find({ incarnation, counter }: Ref): Job | undefined {
+    for (const [session, { jobs }] of this.sessions)
+      if (session.incarnation === incarnation && jobs.has(counter)) return jobs.get(counter);
     return undefined;
   }
 
-  /** All jobs that have not ended. */
+  count(session: Session): number {
+    return this.sessions.get(session)?.jobs.size ?? 0;
+  }
+
   get all(): Job[] {
-    return [...this.#tables.values()].flatMap((table) => [...table.jobs.values()]);
+    return [...this.sessions.values()].flatMap(({ jobs }) => [...jobs.values()]);
+  }
+
+  /** The jobs of an incarnation. Ended sessions may still have some. */
+  of(incarnation: string): Job[] {
+    const own = [...this.sessions].filter(([session]) => session.incarnation === incarnation);
+    return own.flatMap(([, { jobs }]) => [...jobs.values()]);
   }
 
   /** Number of tombstones of all sessions. */
   get tombstones(): number {
-    return [...this.#tables.values()].reduce((sum, table) => sum + table.counters.tombstones, 0);
+    return [...this.sessions.values()].reduce((sum, { counters }) => sum + counters.tombstones, 0);
+  }
+
+  assign(job: Job, executor: Executor): void {
+    job.executor = executor;
+    let jobs = this.#executors.get(executor);
+    if (jobs === undefined) this.#executors.set(executor, (jobs = new TurnoverMap()));
+    jobs.set(job.task.id, job);
+  }
+
+  /** The jobs of an executor. That of an actor serves many sessions, any other one a single session at a time. */
+  in(executor: Executor | undefined): Job[] {
+    return executor === undefined ? [] : [...(this.#executors.get(executor)?.values() ?? [])];
+  }
+
+  /** Whether killing the job's executor would end other jobs that should continue. */
+  hasNeighbours(job: Job): boolean {
+    // The actor itself, or the agent.
+    if (job.entry.actor !== undefined || job.executor?.isolation === 'inline') return true;
+    return this.in(job.executor).some((other) => other !== job && other.state !== 'dying');
+  }
+
+  delete(job: Job): void {
+    job.isOver = true;
+    this.sessions.get(job.session)?.jobs.delete(job.counter);
+    if (job.executor !== undefined) this.#executors.get(job.executor)?.delete(job.task.id);
+    if (this.#idle.length > 0 && this.all.length === 0) for (const resolve of this.#idle.splice(0)) resolve();
+  }
+
+  /** Resolves when there is no job. */
+  idle(): Promise<void> {
+    return this.all.length === 0 ? Promise.resolve() : new Promise((resolve) => this.#idle.push(resolve));
   }
 }

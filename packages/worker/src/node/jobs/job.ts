@@ -1,6 +1,7 @@
 import type { ErrorCode, Timer } from '@muster/rexi';
-import type { Executor, JobEntry, Task, Totals } from '../../executor/executor.ts';
+import type { Executor, Isolation, JobEntry, Task, Totals } from '../../executor/executor.ts';
 import type { JobLimits } from '../../job/limits.ts';
+import { limitsProcess } from '../../job/limits.ts';
 import type { Slot } from '../lanes/lane.ts';
 import type { QueueKey } from '../lanes/lanes.ts';
 import type { KillCause } from '../metrics/kill-cause.ts';
@@ -19,6 +20,16 @@ import type { Session } from '../sessions.ts';
  */
 export type JobState =
   'queued' | 'placing' | 'sent' | 'running' | 'waiting' | 'resuming' | 'streaming' | 'parked' | 'dying';
+
+/** The end of a job without a value, as its coordinator receives it. */
+export interface Reason {
+  readonly code: ErrorCode;
+  readonly detail: string;
+  readonly message: string;
+  readonly error?: Uint8Array;
+  /** When its cause came about, on the agent's clock. Default: now. */
+  readonly since?: number;
+}
 
 /** One run of a job, as the agent sees it. */
 export interface Job {
@@ -130,11 +141,23 @@ export function slotSignal(job: Job): AbortSignal {
   return job.slotWait.signal;
 }
 
-/** Whether this many more rows would exceed the window. A single row may exceed the bytes. */
-export function exceedsWindow({ window, sent, acked }: Job, rows: number, bytes: number): boolean {
-  const openRows = sent.rows + rows - acked.rows;
-  const openBytes = sent.bytes + bytes - acked.bytes;
-  return openRows > window.rows || (openBytes > window.bytes && openRows > 1);
+/** Releases the job's slot, or cancels its wait for a slot or an executor. */
+export function releaseSlot(job: Job): void {
+  job.slotWait?.abort();
+  job.slotWait = undefined;
+  job.slot?.();
+  job.slot = undefined;
+}
+
+/** Limits of a process cannot be enforced inside the agent. */
+export function isolationOf({ entry: { isolation }, limits }: Job): Isolation {
+  return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
+}
+
+/** The task with the time that it has left. */
+export function taskAt({ task, since }: Job, now: number): Task {
+  if (task.timeLeft === undefined) return task;
+  return { ...task, timeLeft: Math.max(1, Math.ceil(since + task.timeLeft - now)) };
 }
 
 /** The trace as a field of an event. */

@@ -1,16 +1,6 @@
-import type { ErrorCode, Message } from '@muster/rexi';
+import type { Message } from '@muster/rexi';
 import type { Job } from './job.ts';
 import type { Session } from '../sessions.ts';
-
-/** The end of a job without a value, as its coordinator receives it. */
-export interface Reason {
-  readonly code: ErrorCode;
-  readonly detail: string;
-  readonly message: string;
-  readonly error?: Uint8Array;
-  /** When its cause came about, on the agent's clock. Default: now. */
-  readonly since?: number;
-}
 
 /** What the jobs need from the agent. */
 export interface JobsPort {

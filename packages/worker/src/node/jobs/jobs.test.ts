@@ -43,7 +43,7 @@ describe('while the link has too much unsent output', () => {
     expect(b.sent).toHaveLength(1);
     expect(b.executors.executors.map(({ paused }) => paused)).toEqual([true, true, true]);
     b.waiting = 0;
-    b.jobs.drained(b.session);
+    b.jobs.backpressure.drained(b.session);
     await b.clock.settle();
     expect(b.sent).toHaveLength(4);
     expect(b.jobs.all).toEqual([]);
@@ -64,7 +64,7 @@ describe('while the link has too much unsent output', () => {
     const b = bench();
     b.waiting = b.constants.windowBudget;
     await b.cast('answer', [1, 2, 3]);
-    b.jobs.endSession(b.session, 'down', 'guardian');
+    b.jobs.kills.endSession(b.session, 'down', 'guardian');
     await b.clock.pass(1_000);
     expect([b.jobs.all, b.gone.length, b.executors.executors]).toEqual([[], 1, []]);
   });
@@ -115,11 +115,11 @@ describe('a cast', () => {
   it('rule 3: does not run if its kill arrived first, and gets an answer', async () => {
     const b = bench();
     expect(await b.kill(2)).toEqual(['killed']);
-    expect(b.jobs.tombstones).toBe(1);
+    expect(b.jobs.table.tombstones).toBe(1);
     await b.cast('answer', [1, 2, 3]);
     expect(b.executors.started.map(({ ref }) => ref.at(-1))).toEqual(['1', '3']);
     expect(b.said(2)).toEqual(['exit killed coordinator']);
-    expect(b.jobs.tombstones).toBe(0);
+    expect(b.jobs.table.tombstones).toBe(0);
   });
 
   it('is refused by a full lane before anything was allocated for it', async () => {
@@ -327,13 +327,13 @@ describe('a kill', () => {
     });
     expect(await b.kill(1)).toEqual(['killed']);
     expect(b.stateOf(2)).toBe('running');
-    expect(b.jobs.tombstones).toBe(0);
+    expect(b.jobs.table.tombstones).toBe(0);
   });
 
   it('beyond the number that can be stored for later casts is a violation, not a crash', () => {
     const b = bench();
     const counters = Array.from({ length: 65_537 }, (_, i) => i + 1);
-    expect(() => b.jobs.kill(b.session, { type: 'kill', confirm: 0, grace: 0, counters })).toThrow(
+    expect(() => b.jobs.kills.kill(b.session, { type: 'kill', confirm: 0, grace: 0, counters })).toThrow(
       expect.objectContaining({ closeCode: CloseCode.badState }),
     );
   });
@@ -396,14 +396,14 @@ const events: Record<string, { does: Arrange; ends: readonly string[] }> = {
     does: async (b) => void (await b.kill(2, 0, 'guardian')),
     ends: ['exit killed guardian'],
   },
-  'a cancel': { does: async (b) => b.jobs.cancel(b.session, 2), ends: [] },
+  'a cancel': { does: async (b) => b.jobs.kills.cancel(b.session, 2), ends: [] },
   'the end of its lease': {
-    does: async (b) => b.jobs.endSession(b.session, 'lease_lost', 'lease'),
+    does: async (b) => b.jobs.kills.endSession(b.session, 'lease_lost', 'lease'),
     ends: ['exit lease_lost lease'],
   },
-  'a fence': { does: async (b) => b.jobs.endSession(b.session, 'fenced', 'fence'), ends: ['exit fenced fence'] },
+  'a fence': { does: async (b) => b.jobs.kills.endSession(b.session, 'fenced', 'fence'), ends: ['exit fenced fence'] },
   'the end of the drain': {
-    does: async (b) => (b.jobs.drain(100), await b.clock.pass(100)),
+    does: async (b) => (b.jobs.kills.drain(100), await b.clock.pass(100)),
     ends: ['exit maintenance drain'],
   },
 };
@@ -434,8 +434,8 @@ describe.each(Object.entries(states))('a job that is %s', (state, arrange) => {
     const b = await arranged();
     const expected = b.stateOf(2);
     if (state !== 'waiting') await b.start(2);
-    b.jobs.ack(b.session, { type: 'ack', counter: 2, rows: 0, bytes: 0 });
-    b.jobs.ack(b.session, { type: 'ack', counter: 99, rows: 5, bytes: 5 });
+    b.jobs.streams.ack(b.session, { type: 'ack', counter: 2, rows: 0, bytes: 0 });
+    b.jobs.streams.ack(b.session, { type: 'ack', counter: 99, rows: 5, bytes: 5 });
     await b.clock.settle();
     expect(b.stateOf(2)).toBe(expected);
   });
@@ -454,7 +454,7 @@ describe('the end of a session', () => {
     await b.cast('deafNeighbour', [1, 2]);
     await b.cast('deaf', 3);
     await b.cast('answer', 4);
-    b.jobs.endSession(b.session, 'fenced', 'fence');
+    b.jobs.kills.endSession(b.session, 'fenced', 'fence');
     expect(b.gone).toEqual([]);
     await b.clock.pass(20);
     expect(b.gone).toEqual([{ session: 1, killed: 3 }]);
@@ -466,15 +466,15 @@ describe('the end of a session', () => {
 
   it('is reported once, even if no job ran', () => {
     const b = bench();
-    b.jobs.endSession(b.session, 'down', 'guardian');
+    b.jobs.kills.endSession(b.session, 'down', 'guardian');
     expect(b.gone).toEqual([{ session: 1, killed: 0 }]);
   });
 
   it('removes its tombstones', async () => {
     const b = bench();
     await b.kill([7, 8]);
-    b.jobs.endSession(b.session, 'down', 'guardian');
-    expect(b.jobs.tombstones).toBe(0);
+    b.jobs.kills.endSession(b.session, 'down', 'guardian');
+    expect(b.jobs.table.tombstones).toBe(0);
   });
 
   it('does not affect other sessions', async () => {
@@ -482,16 +482,16 @@ describe('the end of a session', () => {
     const other = { ...newSession(1), incarnation: 'bbbbbbbbbbbbbbbb' };
     await b.cast('hang', 1);
     await b.cast('hang', 1, {}, other);
-    b.jobs.endSession(b.session, 'fenced', 'fence');
+    b.jobs.kills.endSession(b.session, 'fenced', 'fence');
     await b.clock.pass(1_000);
     expect(b.jobs.all.map(({ session }) => session)).toEqual([other]);
-    expect(b.jobs.left('bbbbbbbbbbbbbbbb')).toEqual([1]);
+    expect(b.jobs.table.of('bbbbbbbbbbbbbbbb').map(({ counter }) => counter)).toEqual([1]);
   });
 
   it('leaves nothing of a job that is refused an executor afterwards', async () => {
     const b = bench({ starts: 100 });
     await b.cast('hang', 1);
-    b.jobs.endSession(b.session, 'down', 'guardian');
+    b.jobs.kills.endSession(b.session, 'down', 'guardian');
     await b.clock.pass(200);
     expect(b.gone).toEqual([{ session: 1, killed: 1 }]);
     expect(b.jobs.all).toEqual([]);
@@ -502,7 +502,7 @@ describe('a draining node', () => {
   it('rule 7: refuses casts with `maintenance`, and continues running jobs', async () => {
     const b = bench();
     await b.cast('slow', 1);
-    b.jobs.drain(30_000);
+    b.jobs.kills.drain(30_000);
     await b.cast('answer', 2);
     expect(b.said(2)).toEqual(['exit maintenance']);
     await b.clock.pass(1_000);
@@ -512,9 +512,9 @@ describe('a draining node', () => {
   it('rule 7: kills jobs that run beyond its time', async () => {
     const b = bench();
     await b.cast('hang', 1);
-    b.jobs.drain(30_000);
+    b.jobs.kills.drain(30_000);
     let idle = false;
-    void b.jobs.idle().then(() => (idle = true));
+    void b.jobs.table.idle().then(() => (idle = true));
     await b.clock.pass(29_999);
     expect([b.said(1), idle]).toEqual([[], false]);
     await b.clock.pass(1);
@@ -531,7 +531,7 @@ describe('the failures that a node remembers', () => {
     );
     await b.cast('hang', 121);
     await b.kill(121, 0, 'guardian');
-    const { list } = b.jobs.failures;
+    const { list } = b.jobs.exits.failures;
     expect(list).toHaveLength(100);
     expect(list[0]).toEqual({
       ref: 'aaaaaaaaaaaaaaaa-79',

@@ -36,10 +36,10 @@ describe('A cast whose arguments follow', () => {
     const b = bench();
     await early(b, 1, 2, 3);
     expect(await b.kill(1)).toEqual(['killed']);
-    b.jobs.cancel(b.session, 3);
+    b.jobs.kills.cancel(b.session, 3);
     await follow(b, 1);
     expect([1, 2, 3].map((counter) => b.ends(counter))).toEqual([[], ['reply large'], []]);
-    expect(b.jobs.tombstones).toBe(0);
+    expect(b.jobs.table.tombstones).toBe(0);
   });
 
   it('rule 2: runs once, whatever follows twice or without a cast', async () => {
@@ -63,7 +63,7 @@ describe('A cast whose arguments follow', () => {
   it('is forgotten with its session, and refused if too many wait', async () => {
     const b = bench();
     await early(b, 1);
-    b.jobs.endSession(b.session, 'down', 'guardian');
+    b.jobs.kills.endSession(b.session, 'down', 'guardian');
     await follow(b, 1);
     expect(b.sent).toEqual([]);
     const full = new JobsBench({ scripts: { tell: { steps: [] } }, constants: { jobs: 2 } });

@@ -2,17 +2,17 @@ import type { Cast } from '@muster/rexi';
 import type { Session } from '../sessions.ts';
 
 /** A cast that waits for its arguments, with the parts that are still wanted. */
-interface Waiting {
+interface LateCast {
   readonly cast: Cast;
   readonly parts: Map<number, Cast['parts'][number]>;
   readonly since: number;
 }
 
-interface Own {
+interface SessionCasts {
   /** By the first counter of the cast, under which its arguments come. */
-  readonly casts: Map<number, Waiting>;
+  readonly casts: Map<number, LateCast>;
   /** By the counter of each part. */
-  readonly parts: Map<number, Waiting>;
+  readonly parts: Map<number, LateCast>;
 }
 
 /**
@@ -20,7 +20,7 @@ interface Own {
  * arguments, and a kill finds them here.
  */
 export class LateCasts {
-  readonly #sessions: Map<Session, Own> = new Map();
+  readonly #sessions: Map<Session, SessionCasts> = new Map();
 
   /** Number of jobs that wait in a session. */
   count(session: Session): number {

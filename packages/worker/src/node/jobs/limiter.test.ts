@@ -176,7 +176,7 @@ describe('A job that exceeds its limit', () => {
     await s.start(1);
     expect(s.said(1)).toEqual(['stream-init', 'rows 1,2,3', 'exit limit rows']);
     expect(s.messageOf(1)).toContain('more than 3 rows were used, and 3 are allowed');
-    expect(s.jobs.rowsSent).toBe(3);
+    expect(s.jobs.streams.rowsSent).toBe(3);
   });
 
   it("appears in the node's history once, like any other failure", async () => {
@@ -286,7 +286,7 @@ describe('A job whose executors die', () => {
     expect(s.notes).toContain('poisoned');
     expect(await die(s, 4)).toEqual(['exit poisoned']);
     expect(s.messageOf(4)).toContain('it died); it is refused for 60 s');
-    expect(s.jobs.failures.list[0]).toMatchObject({ job: 'dies', code: 'poisoned' });
+    expect(s.jobs.exits.failures.list[0]).toMatchObject({ job: 'dies', code: 'poisoned' });
     expect(await die(s, 5, new Uint8Array([2]))).toEqual(['exit executor_lost it died']);
     await s.clock.pass(59_000);
     expect(await die(s, 6)).toEqual(['exit poisoned']);

@@ -1,38 +1,25 @@
-import type { Clock } from '@muster/rexi';
 import type { Executor, Fault, Make } from '../../executor/executor.ts';
 import type { Breach } from '../../job/limits.ts';
 import { describeBreach } from '../../job/limits.ts';
-import type { Job } from './job.ts';
+import type { Job, Reason } from './job.ts';
 import { hasBegun } from './job.ts';
-import type { Reason } from './jobs-port.ts';
+import type { Jobs } from './jobs.ts';
 import { makeOf } from './limits.ts';
 import type { JobCall } from './poison.ts';
 import { Poison } from './poison.ts';
 import { Sampler } from './sampler.ts';
 
-export interface LimiterOptions {
-  readonly clock: Clock;
-  /** Ends a job: asks it, and kills it after the grace period. Without one, kills it at once. */
-  readonly end: (job: Job, grace: number, reason: Reason) => void;
-  /** The grace period in ms. */
-  readonly grace: number;
-  /** Whether other jobs run in the job's executor. */
-  readonly hasNeighbours: (job: Job) => boolean;
-  /** The job is refused with these arguments from now on. */
-  readonly poisoned: (job: Job, cause: string) => void;
-}
-
 /** Enforces limits, and refuses jobs that repeatedly kill their executors. */
 export class Limiter {
-  readonly #options: LimiterOptions;
+  readonly #jobs: Jobs;
   readonly #sampler: Sampler;
   readonly #poison: Poison = new Poison();
   /** Executors that were killed because one of several jobs exceeded a limit. */
   readonly #blamed: WeakSet<Executor> = new WeakSet();
 
-  constructor(options: LimiterOptions) {
-    const { clock } = options;
-    this.#options = options;
+  constructor(jobs: Jobs) {
+    const { clock } = jobs;
+    this.#jobs = jobs;
     this.#sampler = new Sampler({ clock, exceeded: (job, breach) => this.#processExceeded(job, breach) });
   }
 
@@ -42,12 +29,12 @@ export class Limiter {
   }
 
   /** Why the job is refused now. */
-  refusal(dose: JobCall): string | undefined {
+  refusal(call: JobCall): string | undefined {
     if (this.#poison.isEmpty) return undefined;
-    const refusal = this.#poison.refuses(dose, this.#options.clock.now());
+    const refusal = this.#poison.refuses(call, this.#jobs.clock.now());
     if (refusal === undefined) return undefined;
     const { left, cause } = refusal;
-    const on = dose.shard.length === 0 ? '' : ' for this shard';
+    const on = call.shard.length === 0 ? '' : ' for this shard';
     return `Executors died while running this job with these arguments${on} (the last one: ${cause}); it is refused for ${Math.ceil(left / 1_000)} s.`;
   }
 
@@ -56,7 +43,7 @@ export class Limiter {
     this.#sampler.watch(job, executor, limits);
     const { wall } = limits;
     if (wall === undefined) return;
-    const { clock } = this.#options;
+    const { clock } = this.#jobs;
     const began = clock.now();
     job.wall = clock.after(wall, () =>
       this.#exceeded(job, { limit: 'wall', used: Math.max(wall, clock.now() - began), most: wall }),
@@ -105,7 +92,7 @@ export class Limiter {
   }
 
   #exceeded(job: Job, breach: Breach): void {
-    this.#options.end(job, this.#options.grace, reasonOf(breach));
+    this.#jobs.kills.end(job, reasonOf(breach));
   }
 
   /** Kills the executor. If it has several jobs, the guilty one is unknown, and all of them lose their executor. */
@@ -114,23 +101,25 @@ export class Limiter {
     if (executor === undefined || executor.ending) return;
     const why = describeBreach(breach);
     if (job.entry.actor !== undefined && job.entry.isolation === 'exclusive') {
-      this.#options.end(job, 0, reasonOf(breach));
+      this.#jobs.kills.end(job, reasonOf(breach), 0);
       void executor.kill(why); // The actor has crashed, and its supervisor restarts it.
       return;
     }
-    if (this.#options.hasNeighbours(job)) {
+    if (this.#jobs.table.hasNeighbours(job)) {
       this.#blamed.add(executor);
       void executor.kill(`${why}, by several jobs together`);
       return;
     }
     this.#died(job, why);
-    this.#options.end(job, 0, reasonOf(breach));
+    this.#jobs.kills.end(job, reasonOf(breach), 0);
   }
 
   #died(job: Job, cause: string): void {
     // The supervisor gives up an actor that dies too often. Another actor may handle the same message.
     if (job.entry.actor !== undefined) return;
-    if (this.#poison.died(job.task, cause, this.#options.clock.now())) this.#options.poisoned(job, cause);
+    const { clock, port } = this.#jobs;
+    if (this.#poison.died(job.task, cause, clock.now()))
+      port.note('poisoned', { ref: job.task.ref, job: job.entry.name, cause });
   }
 }
 

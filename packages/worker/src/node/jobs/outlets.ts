@@ -19,7 +19,7 @@ export interface OutletsOptions {
 }
 
 /** A waiting notice. Undefined: there was no room for its content. */
-interface Waiting {
+interface QueuedNotice {
   readonly job: Job;
   readonly notice: Notice | undefined;
   readonly size: number;
@@ -32,7 +32,7 @@ interface Outlet {
   ahead: number;
   /** Waiting bytes. */
   held: number;
-  readonly queue: Waiting[];
+  readonly queue: QueuedNotice[];
 }
 
 const codec = new ValueCodec();
@@ -51,7 +51,7 @@ export class Outlets {
     this.#options = options;
   }
 
-  /** Handles a notice. @throws BadWord if the executor did not wait for earlier answers. */
+  /** Handles a notice. @throws InvalidMessage if the executor did not wait for earlier answers. */
   add(job: Job, notice: Notice): void {
     // One unanswered notice, and one just before the end.
     if (job.notices > 1) throw new InvalidMessage('it sent notices without waiting for the answers');
@@ -109,7 +109,7 @@ export class Outlets {
   }
 
   /** Removes the waiting notices of a job. */
-  #remove(outlet: Outlet, job: Job): Waiting[] {
+  #remove(outlet: Outlet, job: Job): QueuedNotice[] {
     const own = outlet.queue.filter((waiting) => waiting.job === job);
     if (own.length === 0) return own;
     const others = outlet.queue.filter((waiting) => waiting.job !== job);
@@ -160,7 +160,7 @@ export class Outlets {
 /** Copies small notices, which would otherwise keep the socket's whole read buffer in memory. */
 function owned({ ping, lines, value }: Notice): Notice {
   const large = value.length * 2 >= value.buffer.byteLength;
-  return { ping, lines: lines.map((queue) => Buffer.from(queue)), value: large ? value : Buffer.from(value) };
+  return { ping, lines: lines.map((line) => Buffer.from(line)), value: large ? value : Buffer.from(value) };
 }
 
 function messagesOf(counter: number, { ping, lines, value }: Notice): Message[] {
@@ -168,6 +168,6 @@ function messagesOf(counter: number, { ping, lines, value }: Notice): Message[] 
   // Progress also counts as a sign of life. Log lines do not.
   if (value.length > 0) messages.push({ type: 'progress', counter, value });
   else if (ping) messages.push({ type: 'ping', counter });
-  for (const queue of lines) messages.push({ type: 'log', counter, value: queue });
+  for (const line of lines) messages.push({ type: 'log', counter, value: line });
   return messages;
 }

@@ -1,14 +1,9 @@
-import type { Executors, Suspension } from '../../executor/executor.ts';
+import type { Suspension } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
 import { slotSignal, queueKeyOf } from './job.ts';
-import type { Lanes } from '../lanes/lanes.ts';
+import type { Jobs } from './jobs.ts';
 
-export interface ParentsOptions {
-  readonly executors: Executors;
-  readonly lanes: Lanes;
-}
-
-interface Wait {
+interface ChildWait {
   /** Number of children or requests that it waits for. */
   open: number;
   readonly suspension: Suspension | undefined;
@@ -19,11 +14,11 @@ interface Wait {
  * executors, because its children may need them.
  */
 export class Parents {
-  readonly #options: ParentsOptions;
-  readonly #waits: Map<Job, Wait> = new Map();
+  readonly #jobs: Jobs;
+  readonly #waits: Map<Job, ChildWait> = new Map();
 
-  constructor(options: ParentsOptions) {
-    this.#options = options;
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
   }
 
   /**
@@ -34,7 +29,7 @@ export class Parents {
     const wait = this.#waits.get(job);
     if (wait !== undefined) return void (wait.open += 1);
     if (job.executor === undefined || job.state === 'dying') return;
-    this.#waits.set(job, { open: 1, suspension: this.#options.executors.suspend?.(job.executor) });
+    this.#waits.set(job, { open: 1, suspension: this.#jobs.executors.suspend?.(job.executor) });
     job.slot?.();
     job.slot = undefined;
   }
@@ -65,7 +60,7 @@ export class Parents {
   async #enter(job: Job): Promise<void> {
     const { state } = job;
     try {
-      const slot = await this.#options.lanes.reenter(queueKeyOf(job), () => slotSignal(job));
+      const slot = await this.#jobs.lanes.reenter(queueKeyOf(job), () => slotSignal(job));
       if (job.state === state && !job.isOver && job.slot === undefined) job.slot = slot;
       else slot();
     } catch (error) {

@@ -1,18 +1,13 @@
-import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it, vi } from 'vitest';
-import { newSession } from '../../../test/jobs-bench.ts';
-import { memoryLogs } from '@muster/log';
-import { ActorLogs } from '../../actor/actor-logs.ts';
-import { Actors } from '../../actor/actors.ts';
-import { memorySnapshots } from '../../actor/snapshots.ts';
+import { JobsBench } from '../../../test/jobs-bench.ts';
 import type { Executor, Executors, JobEntry } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
 import { newJob } from './job.ts';
 import { Lanes } from '../lanes/lanes.ts';
-import { Placing } from './placing.ts';
+import { Jobs } from './jobs.ts';
 
 interface Bench {
-  readonly placing: Placing;
+  readonly jobs: Jobs;
   readonly told: string[];
   /** The job, and its placing. */
   start(counter: number): [Job, Promise<void>];
@@ -26,32 +21,16 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
   const told: string[] = [];
   const tell = (what: string) => (): void => void told.push(what);
   const executor = { run: tell('run'), pause: tell('pause'), resume: tell('resume') } as unknown as Executor;
-  const jobs = new Map([['j', entry]]);
-  const one = { jobs, acquire: () => Promise.resolve(executor), release: tell('release') } as unknown as Executors;
-  const executors = others ?? one;
-  const clock = virtualClock();
-  const all: Job[] = [];
-  const placing = new Placing({
-    clock,
-    executors,
-    lanes,
-    actors: new Actors({
-      clock,
-      executors,
-      snapshots: memorySnapshots(),
-      logs: new ActorLogs('a', memoryLogs()),
-      answer: () => undefined,
-      fail: () => undefined,
-      nextTask: () => 1,
-      note: () => undefined,
-    }),
-    listen: () => ({}) as never,
-    admit: () => undefined,
-    makeFor: () => undefined,
-    jobsOf: () => all,
-    started: () => undefined,
-  });
-  const session = newSession(1);
+  const one = {
+    jobs: new Map([['j', entry]]),
+    acquire: () => Promise.resolve(executor),
+    release: tell('release'),
+  } as unknown as Executors;
+  const {
+    session,
+    jobs: { clock, constants, port },
+  } = new JobsBench({ scripts: {} });
+  const jobs = new Jobs({ clock, constants, port, executors: others ?? one, lanes });
   const start = (counter: number): [Job, Promise<void>] => {
     const task = {
       id: counter,
@@ -61,11 +40,11 @@ function bench(others?: Executors, lanes: Lanes = new Lanes()): Bench {
       shard: new Uint8Array(),
     };
     const job = newJob({ session, counter, entry, task, priority: 128, limits: {}, since: 0 });
-    all.push(job);
-    return [job, (async () => placing.place(job))()];
+    jobs.table.open(session).jobs.set(counter, job);
+    return [job, (async () => jobs.place(job))()];
   };
   return {
-    placing,
+    jobs,
     told,
     start,
     async place(counter) {
@@ -108,12 +87,12 @@ describe('a stream that is killed in the turn in which it gets a slot', () => {
     let give: (slot: () => void) => void = () => undefined;
     const given = new Promise<() => void>((resolve) => (give = resolve));
     const enter = (): unknown => (was === 'queued' ? given : () => undefined);
-    const { placing, start } = bench(undefined, { enter, reenter: () => given } as unknown as Lanes);
+    const { jobs, start } = bench(undefined, { enter, reenter: () => given } as unknown as Lanes);
     const [stream, placed] = start(1);
     if (was === 'parked') {
       await placed;
-      placing.park(stream);
-      placing.resume(stream, () => expect.fail('It continued.'));
+      jobs.streams.park(stream);
+      jobs.streams.resume(stream, () => expect.fail('It continued.'));
     }
     give(slot);
     stream.state = 'dying';
@@ -124,36 +103,36 @@ describe('a stream that is killed in the turn in which it gets a slot', () => {
 
 describe('an executor that is paused', () => {
   it('is read again once when its session has room', async () => {
-    const { placing, told, place } = bench();
+    const { jobs, told, place } = bench();
     const job = await place(1);
-    placing.pause(job);
-    placing.drained(job.session);
-    placing.drained(job.session);
+    jobs.backpressure.full(job);
+    jobs.backpressure.drained(job.session);
+    jobs.backpressure.drained(job.session);
     expect(told).toEqual(['run', 'pause', 'resume']);
   });
 
   it('is read again before it is released, so that its next job is read', async () => {
-    const { placing, told, place } = bench();
+    const { jobs, told, place } = bench();
     const job = await place(1);
-    placing.pause(job);
-    placing.leave(job);
+    jobs.backpressure.full(job);
+    jobs.finish(job);
     expect(told).toEqual(['run', 'pause', 'resume', 'release']);
   });
 
   it('is read while one of its jobs is being killed', async () => {
-    const { placing, told, place } = bench();
+    const { jobs, told, place } = bench();
     const [job, other] = [await place(1), await place(2)];
     other.state = 'dying';
-    placing.pause(job);
+    jobs.backpressure.full(job);
     expect(told).toEqual(['run', 'run']);
   });
 
   it('is shared as long as another of its jobs should survive', async () => {
-    const { placing, place } = bench();
+    const { jobs, place } = bench();
     const [job, other] = [await place(1), await place(2)];
-    expect(placing.hasNeighbours(job)).toBe(true);
+    expect(jobs.table.hasNeighbours(job)).toBe(true);
     other.state = 'dying';
-    expect(placing.hasNeighbours(job)).toBe(false);
+    expect(jobs.table.hasNeighbours(job)).toBe(false);
   });
 });
 
@@ -185,10 +164,10 @@ describe('a job that waits for an executor', () => {
         signal.addEventListener('abort', () => reject(signal.reason as Error));
       });
     };
-    const { placing, start } = bench({ acquire, release: () => undefined } as unknown as Executors);
+    const { jobs, start } = bench({ acquire, release: () => undefined } as unknown as Executors);
     const [job, placed] = start(1);
     await vi.waitFor(() => expect(wishes).toHaveLength(1));
-    placing.park(job);
+    jobs.stopWaiting(job);
     await expect(placed).rejects.toMatchObject({ name: 'AbortError' });
   });
 });

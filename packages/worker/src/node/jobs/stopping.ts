@@ -1,6 +1,6 @@
-import type { Clock } from '@muster/rexi';
 import type { Executor } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
+import type { Jobs } from './jobs.ts';
 
 /**
  * How long a job may ignore the request to end while the other jobs in its executor make no progress, in ms. It reports
@@ -30,24 +30,13 @@ export interface StopOptions {
   readonly surely: boolean;
 }
 
-export interface StoppingOptions {
-  readonly clock: Clock;
-  readonly killGrace: number;
-  /** Whether killing the executor would end other jobs that should continue. */
-  readonly hasNeighbours: (job: Job) => boolean;
-  /** Kills the job's executor. */
-  readonly kill: (job: Job, why: string) => void;
-  /** The executor has a job that may never end, so another one must take its place. */
-  readonly replace: (executor: Executor, why: string) => void;
-}
-
 /**
  * Jobs that were asked to end. A job without neighbours is killed after its grace period. A job with neighbours may
  * just be waiting. It does no harm while the executor's event loop runs, so it stays until the other jobs have ended,
  * or have made no progress for `lingerTime`.
  */
 export class Stopping {
-  readonly #options: StoppingOptions;
+  readonly #jobs: Jobs;
   /** Jobs whose executors have confirmed the request. */
   readonly #heard: WeakSet<Job> = new WeakSet();
   /** Jobs that have exceeded their grace period. */
@@ -55,27 +44,28 @@ export class Stopping {
   /** Jobs that must end even if their neighbours do. */
   readonly #sure: WeakSet<Job> = new WeakSet();
 
-  constructor(options: StoppingOptions) {
-    this.#options = options;
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
   }
 
   /** Asks the job in `executor` to end. `hasBegun`: whether its code may have run. */
   ask(job: Job, executor: Executor, { grace, reason, surely }: StopOptions, hasBegun: boolean): void {
-    const { clock, killGrace, hasNeighbours } = this.#options;
+    const { clock, constants, table } = this.#jobs;
+    const { killGrace } = constants;
     const asked = clock.now();
     const isBlocked = blockWatch(executor);
     if (surely) this.#sure.add(job);
-    const look = (): void => {
-      if (!hasNeighbours(job)) return this.#kill(job, 'grace');
+    const check = (): void => {
+      if (!table.hasNeighbours(job)) return killExecutor(job, 'grace');
       // A job that has not started cannot ignore an abort, so its busy executor is not killed for it.
-      if (!hasBegun) job.wait = clock.after(killGrace, look);
-      else if (this.#sure.has(job)) this.#kill(job, 'grace');
+      if (!hasBegun) job.wait = clock.after(killGrace, check);
+      else if (this.#sure.has(job)) killExecutor(job, 'grace');
       else if (this.#heard.has(job)) this.#linger(job, executor, Math.max(asked + lingerTime, clock.now()));
-      else if (isBlocked()) this.#kill(job, 'blocked event loop');
-      else if (clock.now() - asked < lingerTime) job.wait = clock.after(killGrace, look);
+      else if (isBlocked()) killExecutor(job, 'blocked event loop');
+      else if (clock.now() - asked < lingerTime) job.wait = clock.after(killGrace, check);
       else this.#linger(job, executor, clock.now() + lingerTime);
     };
-    job.wait = clock.after(grace === 0 ? killGrace : grace, look);
+    job.wait = clock.after(grace === 0 ? killGrace : grace, check);
     executor.abort(job.task.id, reason);
   }
 
@@ -86,12 +76,12 @@ export class Stopping {
 
   /** A job that was asked before is ended again, perhaps more strictly. */
   askAgain(job: Job, grace: number, surely: boolean): void {
-    if (grace === 0) return this.#kill(job, 'kill');
+    if (grace === 0) return killExecutor(job, 'kill');
     if (!surely || this.#sure.has(job)) return;
     this.#sure.add(job);
     if (job.executor === undefined || this.#lingering.get(job.executor)?.has(job) !== true) return;
     job.wait?.cancel();
-    job.wait = this.#options.clock.after(grace, () => this.#kill(job, 'grace'));
+    job.wait = this.#jobs.clock.after(grace, () => killExecutor(job, 'grace'));
   }
 
   /** The job has left its executor. If no other job needs it any more, the executor is killed. */
@@ -103,26 +93,27 @@ export class Stopping {
     lingering.delete(job);
     if (lingering.size === 0) this.#lingering.delete(executor);
     const [one] = lingering;
-    if (one !== undefined && !this.#options.hasNeighbours(one)) this.#kill(one, 'end beside');
+    if (one !== undefined && !this.#jobs.table.hasNeighbours(one)) killExecutor(one, 'end beside');
   }
 
   #linger(job: Job, executor: Executor, until: number): void {
-    const { clock, replace } = this.#options;
+    const { clock, executors } = this.#jobs;
     const { progress } = executor;
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
     job.wait = clock.after(until - clock.now(), () => {
       // A message blocks its actor's mailbox, and an inline job has no process to end with.
       const mayStay = job.entry.actor === undefined && executor.isolation !== 'inline';
-      if (!mayStay || executor.progress === progress) return this.#kill(job, 'patience');
-      replace(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
+      if (!mayStay || executor.progress === progress) return killExecutor(job, 'patience');
+      executors.replace?.(executor, `the job "${job.entry.name}" was cancelled, but does not end`);
       this.#linger(job, executor, clock.now() + lingerTime);
     });
   }
+}
 
-  #kill(job: Job, why: string): void {
-    this.#options.kill(job, why);
-  }
+export function killExecutor(job: Job, why: string): void {
+  job.wait?.cancel();
+  void job.executor?.kill(`${why} of ${job.task.ref}`, job.task.id);
 }
 
 /** Returns a function that is called after each grace period, and says whether the executor is blocked. */

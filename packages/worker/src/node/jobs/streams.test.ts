@@ -37,11 +37,11 @@ describe('a stream', () => {
   it('that is cancelled ends without an exit', async () => {
     const b = bench();
     await b.cast('stream', 1);
-    b.jobs.cancel(b.session, 1);
+    b.jobs.kills.cancel(b.session, 1);
     await b.clock.pass(1_000);
     expect(b.said(1)).toEqual(['stream-init']);
     expect(b.jobs.all).toEqual([]);
-    expect(b.jobs.failures.list).toEqual([]);
+    expect(b.jobs.exits.failures.list).toEqual([]);
   });
 
   it('rule 4: sends one window of rows, and continues with each ack', async () => {
@@ -75,7 +75,7 @@ describe('a stream', () => {
     await b.cast('stream', 1);
     await b.start(1, 5);
     if (ackRows < 5) await b.ack(1, 1);
-    expect(() => b.jobs.ack(b.session, { type: 'ack', counter: 1, rows: ackRows, bytes })).toThrow(
+    expect(() => b.jobs.streams.ack(b.session, { type: 'ack', counter: 1, rows: ackRows, bytes })).toThrow(
       expect.objectContaining({ closeCode: CloseCode.badState }),
     );
   });
@@ -128,7 +128,7 @@ describe('a stream', () => {
     expect(b.said(1)).toEqual(['stream-init']);
     await b.clock.pass(1);
     expect(b.said(1)).toEqual(['stream-init', 'exit timeout start']);
-    expect(b.jobs.failures.list[0]).toMatchObject({ code: 'timeout', detail: 'start' });
+    expect(b.jobs.exits.failures.list[0]).toMatchObject({ code: 'timeout', detail: 'start' });
     await b.clock.pass(1_000);
     expect(b.jobs.all).toEqual([]);
   });
@@ -180,7 +180,7 @@ describe('a stream', () => {
     await b.clock.pass(10);
     expect(b.said(1)).toEqual(['stream-init', 'rows 0']);
     b.waiting = 0;
-    b.jobs.drained(b.session);
+    b.jobs.backpressure.drained(b.session);
     expect(b.said(1)).toEqual(['stream-init', ...rows(4).map((row) => `rows ${row}`), 'last after 4']);
   });
 
@@ -191,7 +191,7 @@ describe('a stream', () => {
     b.waiting = b.constants.windowBudget;
     await b.start(1);
     expect(executor?.paused).toBe(true);
-    b.jobs.cancel(b.session, 2);
+    b.jobs.kills.cancel(b.session, 2);
     await b.clock.pass(1);
     b.waiting = 0;
     expect(executor?.paused).toBe(false);

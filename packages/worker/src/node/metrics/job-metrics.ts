@@ -4,7 +4,7 @@ import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
 import type { JobEntry } from '../../executor/executor.ts';
 import type { Job } from '../jobs/job.ts';
-import type { Reason } from '../jobs/jobs-port.ts';
+import type { Reason } from '../jobs/job.ts';
 import type { KillCause } from './kill-cause.ts';
 import { killCauseOf, killCauses } from './kill-cause.ts';
 

@@ -51,7 +51,7 @@ function usageOf(executor: Executor, now: number): Usage | undefined {
 
 export function failureGroups({ agent, clock }: RequestedNode, value: unknown): OperationAnswers['node-failures'] {
   const { limit: most = defaultLimit } = fieldsOf(value, { limit });
-  const all = agent.jobs.failures.groups(clock.now());
+  const all = agent.jobs.exits.failures.groups(clock.now());
   return { failures: all.slice(0, most), more: Math.max(0, all.length - most) };
 }
 

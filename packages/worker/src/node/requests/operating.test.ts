@@ -315,11 +315,11 @@ describe('an operator', () => {
     expect(exits(one).map((exit) => exit.split(':')[0])).toEqual(
       [1, 2, 3, 4, 5].map((counter) => `${counter} killed by operator operator`),
     );
-    expect(world.node.agent.jobs.of(one.incarnation)).toEqual([]);
+    expect(world.node.agent.jobs.table.of(one.incarnation)).toEqual([]);
     expect(world.node.jobs.every((ref) => ref.startsWith(other.incarnation))).toBe(true);
     expect([exits(other), one.ended]).toEqual([[], undefined]);
     await world.cast(one, 'hang', 6, 1);
-    expect(world.node.agent.jobs.of(one.incarnation)).toHaveLength(1);
+    expect(world.node.agent.jobs.table.of(one.incarnation)).toHaveLength(1);
   });
 
   it('gets an answer in time if jobs survive a kill, and can ask again later', async () => {

@@ -2,7 +2,7 @@
 import type { OperationAnswers, Peer } from '@muster/rexi';
 import { logLevels, mostListed, parseRef, shownJobs } from '@muster/rexi';
 import type { Job } from '../jobs/job.ts';
-import type { Reason } from '../jobs/jobs-port.ts';
+import type { Reason } from '../jobs/job.ts';
 import { aText, bad, fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
 
@@ -15,10 +15,10 @@ export async function kill(node: RequestedNode, { id }: Peer, value: unknown): P
   const { refs, coordinator, why = '' } = fieldsOf(value, { refs: texts, coordinator: aText, why: aText });
   const { found, unknown } = selectJobs(node, refs, coordinator);
   note('operator', { by: id, did: 'kill', refs: found.map(({ task }) => task.ref), why });
-  const ended = agent.jobs.killAll(found, reasonOf(id, why));
+  const ended = agent.jobs.kills.killAll(found, reasonOf(id, why));
   const late = new Promise<void>((resolve) => clock.after(constants.killGrace + constants.kill, resolve));
   await Promise.race([ended, late]);
-  const left = found.filter((job) => agent.jobs.has(job)).map(({ task }) => task.ref);
+  const left = found.filter((job) => !job.isOver).map(({ task }) => task.ref);
   return { killed: found.length - left.length, unknown, left: left.slice(0, mostListed) };
 }
 
@@ -30,11 +30,11 @@ function selectJobs(
   if ((refs === undefined) === (coordinator === undefined)) {
     throw bad('A kill needs either refs or coordinator, for all of its jobs.');
   }
-  if (coordinator !== undefined) return { found: agent.jobs.of(coordinator), unknown: [] };
+  if (coordinator !== undefined) return { found: agent.jobs.table.of(coordinator), unknown: [] };
   const found = new Set<Job>();
   const unknown: string[] = [];
   for (const ref of refs ?? []) {
-    const job = agent.jobs.find(parseRef(ref));
+    const job = agent.jobs.table.find(parseRef(ref));
     if (job === undefined) unknown.push(ref);
     else found.add(job);
   }

@@ -25,7 +25,7 @@ export function nodeFacts({
   executors,
   objects,
 }: RequestedNode): NodeFacts {
-  const { all, rowsSent, tombstones, draining, done, failures } = agent.jobs;
+  const { all, admission, done, exits, streams, table } = agent.jobs;
   const names = Object.keys(lanes.load);
   const { processes } = executors;
   return {
@@ -33,7 +33,7 @@ export function nodeFacts({
     incarnation: agent.incarnation,
     labels: agent.labels,
     uptime: Math.round(clock.now() - began),
-    draining,
+    draining: admission.draining,
     logLevel: shell.log.level,
     version: ownBuild.version,
     coordinators: versionsOf(agent.peers.filter(({ role }) => role === 'coordinator')),
@@ -41,7 +41,7 @@ export function nodeFacts({
     troubles: [executors.trouble, ...names.map((lane) => lanes.watch?.trouble(lane))].filter(
       (one) => one !== undefined,
     ),
-    ended: { done, failed: failures.count },
+    ended: { done, failed: exits.failures.count },
     ...(processes && {
       executors: {
         busy: processes.all.filter(({ state }) => state === 'busy').length,
@@ -55,8 +55,8 @@ export function nodeFacts({
     jobs: all.length,
     sessions: sessions.all.length,
     circuits: sessions.all.filter(({ avoids }) => avoids).length,
-    rows: rowsSent,
-    tombstones,
+    rows: streams.rowsSent,
+    tombstones: table.tombstones,
     links: agent.links,
     lanes: lanes.load,
     objects: { ...objects.table.stats() },
@@ -90,7 +90,7 @@ function sessionOf({ agent, clock, sessions }: RequestedNode, session: Session, 
     guarded: peers.some(({ role }) => role === 'guardian'),
     circuit: session.avoids ? 'open' : 'closed',
     lease: Math.max(0, Math.round(sessions.leaseEnd(session) - clock.now())),
-    jobs: agent.jobs.count(session),
+    jobs: agent.jobs.table.count(session),
   };
 }
 
@@ -147,7 +147,7 @@ function jobOf(job: Job, now: number, name: string | undefined): JobFacts {
 
 export function errorFacts({ agent, clock }: RequestedNode): FailureFacts[] {
   const now = clock.now();
-  return agent.jobs.failures.list.map(({ at, ...failure }) => ({ ...failure, age: Math.round(now - at) }));
+  return agent.jobs.exits.failures.list.map(({ at, ...failure }) => ({ ...failure, age: Math.round(now - at) }));
 }
 
 /** The links of coordinators and their guardians, which share their incarnation. */

@@ -26,14 +26,15 @@ const answers: Readonly<Record<OperationName, Answer>> = {
   ping: () => 'pong',
   stats,
   jobs: ({ agent }, { incarnation }) =>
-    agent.jobs.of(incarnation).map(({ task, entry, state, sent, since }) => ({
+    agent.jobs.table.of(incarnation).map(({ task, entry, state, sent, since }) => ({
       ref: task.ref,
       job: entry.name,
       state,
       rows: sent.rows,
       since,
     })),
-  errors: ({ agent }, { incarnation }) => agent.jobs.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
+  errors: ({ agent }, { incarnation }) =>
+    agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
   'node-info': nodeFacts,
   'node-sessions': (node, _peer, read) => sessionFacts(node, read()),
@@ -59,12 +60,12 @@ function circuit({ sessions }: RequestedNode, { incarnation }: Peer, read: () =>
 
 function stats({ agent, lanes, executors, objects, sessions }: RequestedNode, { incarnation }: Peer): unknown {
   const session = sessions.open(incarnation);
-  const { all, rowsSent, tombstones } = agent.jobs;
+  const { all, streams, table } = agent.jobs;
   return {
     node: agent.id,
     jobs: all.length,
-    rows: rowsSent,
-    tombstones,
+    rows: streams.rowsSent,
+    tombstones: table.tombstones,
     links: agent.links,
     lanes: lanes.load,
     objects: { ...objects.table.stats(), own: session === undefined ? 0 : objects.countOf(session) },

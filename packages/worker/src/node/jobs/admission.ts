@@ -1,0 +1,142 @@
+import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
+import { ClusterError, formatRef, traceOf } from '@muster/rexi';
+import type { JobEntry } from '../../executor/executor.ts';
+import type { Session } from '../sessions.ts';
+import type { SessionJobs } from './job-table.ts';
+import type { Job } from './job.ts';
+import { newJob } from './job.ts';
+import type { Jobs, JobsOptions } from './jobs.ts';
+import { LateCasts } from './late-casts.ts';
+import { Limits } from './limits.ts';
+
+type Part = Cast['parts'][number];
+
+/** A cast, and what holds for all of its parts. One message may contain thousands. */
+export interface Arrival {
+  readonly session: Session;
+  readonly cast: Cast;
+  readonly now: number;
+  readonly table: SessionJobs;
+  /** Undefined: the node has no such job. */
+  readonly entry: JobEntry | undefined;
+  /** Why its lane is down. */
+  readonly down: string | undefined;
+  /** Why the node accepts no jobs now. */
+  readonly shortage: string | undefined;
+}
+
+/** Decides which parts of a cast become jobs, and answers the others with an `exit`. */
+export class Admission {
+  /** New casts are refused, and the node ends after its running jobs. */
+  draining = false;
+  readonly late: LateCasts = new LateCasts();
+  readonly #jobs: Jobs;
+  readonly #limits: Limits;
+  readonly #room: JobsOptions['room'];
+  #tasks = 0;
+
+  constructor(jobs: Jobs, { limits = new Limits(), room }: JobsOptions) {
+    this.#jobs = jobs;
+    this.#limits = limits;
+    this.#room = room;
+  }
+
+  nextTask(): number {
+    return (this.#tasks += 1);
+  }
+
+  arrival(session: Session, cast: Cast): Arrival {
+    const { actors, clock, executors, lanes, table } = this.#jobs;
+    const entry = executors.jobs.get(cast.job) ?? actors.orderEntry(cast.job);
+    const down = entry && lanes.watch?.trouble(entry.lane);
+    return { session, cast, now: clock.now(), table: table.open(session), entry, down, shortage: this.#room?.() };
+  }
+
+  /** Reads the counter of a part. False: the part is a duplicate, or was killed before it arrived. */
+  isWanted(arrival: Arrival, part: Part): boolean {
+    const verdict = arrival.table.counters.cast(part.counter);
+    if (verdict !== 'killed') return verdict !== 'duplicate';
+    this.#refuse(arrival, part, 'killed', 'The job was killed before its cast arrived.', 'coordinator');
+    return false;
+  }
+
+  /** Keeps a cast whose arguments follow in a message of their own. */
+  awaitArgs(arrival: Arrival): void {
+    const { session, cast, now } = arrival;
+    const parts: Part[] = [];
+    for (const part of cast.parts) {
+      if (!this.isWanted(arrival, part)) continue;
+      if (this.late.count(session) + parts.length < this.#jobs.constants.jobs) parts.push(part);
+      else this.#refuse(arrival, part, 'overloaded', 'Too many casts of the session wait for arguments.');
+    }
+    this.late.add(session, cast, parts, now);
+  }
+
+  /** Returns the cast that these arguments complete, with the parts that are still wanted. */
+  withArgs(session: Session, { counter, args }: CastArgs): Arrival | undefined {
+    const cast = this.late.complete(session, counter, args, this.#jobs.clock.now());
+    return cast && this.arrival(session, cast);
+  }
+
+  /** Enters the part into the job table. Undefined: it was refused. */
+  admit(arrival: Arrival, part: Part): Job | undefined {
+    const { session, cast, entry, down } = arrival;
+    const { counter, shard } = part;
+    const { job: name, args, inlineUpTo } = cast;
+    // A draining node still handles requests to move an actor.
+    if (this.draining && entry?.actor?.order === undefined)
+      return this.#refuse(arrival, part, 'maintenance', 'The node is draining.');
+    if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
+    const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
+    if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);
+    if (down !== undefined) return this.#refuse(arrival, part, 'unavailable', down, 'lane');
+    const overload = this.#overload(arrival, entry);
+    if (overload !== undefined) return this.#refuse(arrival, part, 'overloaded', overload);
+
+    const ref = formatRef({ incarnation: session.incarnation, counter });
+    const timeLeft = cast.timeLeft > 0 ? cast.timeLeft : undefined;
+    const trace = cast.trace && traceOf(cast.trace, counter);
+    const limits = this.#limits.of(entry);
+    const task = {
+      id: this.nextTask(),
+      job: name,
+      trace,
+      ref,
+      args,
+      shard,
+      inlineUpTo,
+      memory: limits.memory,
+      timeLeft,
+    };
+    const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: arrival.now });
+    arrival.table.jobs.set(counter, job);
+    return job;
+  }
+
+  /** Why a job that has waited for its executor must not run after all. */
+  recheck({ entry: { name, stream }, task }: Job): ClusterError | undefined {
+    if (this.#jobs.executors.jobs.get(name)?.stream !== stream)
+      return new ClusterError(
+        'unknown_job',
+        `The jobs module that was loaded meanwhile has no matching job "${name}".`,
+      );
+    const poison = this.#jobs.limiter.refusal(task);
+    return poison === undefined ? undefined : new ClusterError('poisoned', poison);
+  }
+
+  #overload({ session, table, shortage }: Arrival, { lane, actor }: JobEntry): string | undefined {
+    const { constants, lanes } = this.#jobs;
+    // It is answered at once, and another job may have to end because of it.
+    if (actor?.order === 'exit') return undefined;
+    if (table.jobs.size >= constants.jobs) return `The session already has ${constants.jobs} jobs, which is the limit.`;
+    // An actor's mailbox has its own limit.
+    return shortage ?? (actor === undefined ? lanes.full(lane, session.incarnation) : undefined);
+  }
+
+  #refuse({ session, cast }: Arrival, { counter }: Part, code: ErrorCode, message: string, detail = ''): undefined {
+    const { executors, exits, metrics } = this.#jobs;
+    const { job, trace } = cast;
+    metrics.refused(executors.jobs.get(job), code);
+    exits.send(session, counter, { job, trace: trace && traceOf(trace, counter) }, { code, detail, message });
+  }
+}

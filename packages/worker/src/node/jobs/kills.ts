@@ -1,0 +1,146 @@
+import type { ErrorCode, Kill } from '@muster/rexi';
+import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
+import type { Job, Reason } from './job.ts';
+import { hasBegun } from './job.ts';
+import type { Jobs } from './jobs.ts';
+import { killExecutor } from './stopping.ts';
+
+/** Early ends that are recorded as failures. Those that the coordinator requested are not. */
+const recorded: ReadonlySet<ErrorCode> = new Set(['limit', 'deadline', 'timeout', 'maintenance']);
+
+/** A kill for an expired timeout may arrive this long before the timeout, in ms, because the cast was delayed on its way. */
+const maxCastDelay = 100;
+const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
+
+/** Every way in which a job ends early. Each leads to `end`, and `Stopping` then gets the job out of its executor. */
+export class Kills {
+  readonly #jobs: Jobs;
+
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
+  }
+
+  /**
+   * Asks a job to end, and kills it after the grace period. Its coordinator gets `reason`, if any. `surely`: even if
+   * other jobs run beside it.
+   */
+  end(job: Job, reason?: Reason, grace: number = this.#jobs.constants.killGrace, surely: boolean = grace === 0): void {
+    const jobs = this.#jobs;
+    if (job.state === 'dying') return jobs.stopping.askAgain(job, grace, surely);
+    if (reason !== undefined) jobs.exits.send(job.session, job.counter, job.task, reason);
+    const cause = reason ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
+    if (cause !== undefined && recorded.has(cause.code)) jobs.exits.note(job, cause);
+    jobs.stopWaiting(job);
+    jobs.outlets.forget(job);
+    const begun = hasBegun(job);
+    job.state = 'dying';
+    job.lost = reason?.message;
+    job.dyingSince = jobs.clock.now();
+    job.outcome = cause?.code ?? 'cancelled';
+    job.endedBy = reason === undefined ? 'caller' : (reason.detail || reason.code).slice(0, 256);
+    jobs.metrics.told(job, cause);
+    jobs.table.open(job.session).killed += 1;
+
+    if (job.executor === undefined) return jobs.finish(job);
+    jobs.backpressure.read(job);
+    if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
+    const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
+    jobs.stopping.ask(job, job.executor, options, begun);
+  }
+
+  /** The coordinator no longer wants the job. It ends silently. */
+  cancel(session: Session, counter: number): void {
+    const { admission, port, table } = this.#jobs;
+    const job = table.get(session, counter);
+    if (job !== undefined) this.end(job);
+    else admission.late.drop(session, counter);
+    port.forget(session, counter);
+  }
+
+  /**
+   * Kills jobs. Resolves when their processes are gone, if that must be confirmed. `by`: the killer, if it is not the
+   * coordinator.
+   * @throws ProtocolError `badState` for too many kills before their casts.
+   */
+  kill(session: Session, { counters, grace, confirm }: Kill, by?: 'guardian'): Promise<unknown> {
+    const { admission, port, table } = this.#jobs;
+    const own = table.open(session);
+    const reason = by && ({ code: 'killed', detail: by, message: `The ${by} killed the job.` } as const);
+    const dying: Promise<void>[] = [];
+    for (const counter of new Set(counters)) {
+      const job = own.jobs.get(counter);
+      if (job !== undefined) {
+        // Without a confirmation, nothing is stored, because a dying job may be killed any number of times.
+        if (confirm !== 0) dying.push(gone(job));
+        this.end(job, reason, grace, confirm !== 0);
+      } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
+      if (by === undefined) port.forget(session, counter);
+    }
+    return Promise.all(dying);
+  }
+
+  /** Kills jobs for an operator. Their coordinator gets `reason`. Resolves when their processes are gone. */
+  async killAll(jobs: readonly Job[], reason: Reason): Promise<void> {
+    const dying = jobs.map(gone);
+    for (const job of jobs) this.end(job, reason, this.#jobs.constants.killGrace, true);
+    await Promise.all(dying);
+  }
+
+  /** The executor violated the protocol for this job, so it is killed instead of asked. */
+  breached(job: Job, reason: Reason): void {
+    this.end(job, reason, 0);
+    killExecutor(job, 'breach');
+  }
+
+  /** A lane is down: ends its jobs with this message. */
+  endLane(lane: string, message: string): void {
+    for (const job of this.#jobs.all)
+      if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail: 'lane', message });
+  }
+
+  /** Refuses new casts, and kills the remaining jobs after `ms`. */
+  drain(ms: number): void {
+    const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
+    this.#jobs.admission.draining = true;
+    this.#jobs.clock.after(ms, () => {
+      for (const job of this.#jobs.all) this.end(job, reason, 0);
+    });
+  }
+
+  /** The session has ended: kills all its jobs. `since`: when the cause came about. */
+  endSession(session: Session, code: SessionEndCode, by: EndedBy, since: number = this.#jobs.clock.now()): void {
+    const { admission, backpressure, executors, history, port, table } = this.#jobs;
+    const own = table.open(session);
+    own.ended = { code, by };
+    history.ending(session, own.jobs.size);
+    admission.late.close(session);
+    port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
+    for (const job of [...own.jobs.values()])
+      this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
+    backpressure.drained(session);
+    executors.retire(session.incarnation);
+    this.closeIfDone(session);
+  }
+
+  /** Reports an ended session as gone when its last job is. */
+  closeIfDone(session: Session): void {
+    const { history, outlets, port, table } = this.#jobs;
+    const own = table.sessions.get(session);
+    if (own?.ended === undefined || own.jobs.size > 0) return;
+    const { killed, ended } = own;
+    table.sessions.delete(session);
+    port.note('session-gone', { incarnation: session.incarnation, session: session.number, killed, ...ended });
+    outlets.close(session);
+    history.cleaned(session, ended);
+    port.gone(session, killed);
+  }
+}
+
+function gone(job: Job): Promise<void> {
+  return new Promise((resolve) => job.exitListeners.push(resolve));
+}
+
+/** Whether the job's timeout has expired. Its coordinator may notice that first, and then kills without a reason. */
+function isOverdue({ task: { timeLeft = Infinity }, since }: Job, now: number): boolean {
+  return now - since >= timeLeft - maxCastDelay;
+}
