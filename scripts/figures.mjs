@@ -55,8 +55,8 @@ function summary() {
 ${lines.join('\n')}
 
 A job runs in a process of its own, so that it can be killed. What is "from a process behind" pays for that third process too, and has
-no credit, checks or resume. The ratio of a single call depends on the machine: polling helps most where waking a process is slow, and needs a
-free processor. Ending a process is mostly the kernel freeing its memory, which the bare processes show.
+no credit, checks or resume. The ratio of a single call depends on how fast the machine wakes a process.
+Ending a process is mostly the kernel freeing its memory, which the bare processes show.
 
 [All figures](all-figures.md) have the date and machine of each benchmark.
 `;

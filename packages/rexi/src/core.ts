@@ -14,7 +14,6 @@ export * from './reduction/groups.ts';
 export * from './reserved-name.ts';
 export * from './row-reader.ts';
 export * from './rows-name.ts';
-export * from './serial-map.ts';
 export * from './turnover-map.ts';
 export * from './value/index.ts';
 export * from './verbs.ts';

@@ -33,7 +33,7 @@ export { ownFile } from './build/bundled.ts';
 export { KeptBuild } from './build/kept-build.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
 export { firstVersion } from './version.ts';
-export { SerialMap } from './serial-map.ts';
+export { SerialMap } from './deprecated/serial-map.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';

@@ -15,7 +15,6 @@ const warmUp = 5;
 /** @param {{ rounds: number }} options */
 export async function run({ rounds }) {
   const muster = await startMuster({ bench: 'call', servers: 1 });
-  const sleeping = { ...(await startMuster({ bench: 'call', servers: 1, polling: false })), name: 'with --no-polling' };
   const echo = await startSide({ name: 'ws echo', module: yardstick('ws-echo.mjs'), servers: 1 });
   const behind = await startSide({
     name: 'ws echo from a process behind',
@@ -43,7 +42,6 @@ export async function run({ rounds }) {
           [behind, order],
           [moleculer, order],
           [alike, order],
-          [sleeping, order],
         ],
         wanted,
         rounds,
@@ -69,7 +67,7 @@ export async function run({ rounds }) {
       warmUp,
     })),
   );
-  for (const side of [muster, sleeping, echo, behind, moleculer, alike]) await side.close();
+  for (const side of [muster, echo, behind, moleculer, alike]) await side.close();
   return results;
 }
 

@@ -3,7 +3,7 @@ import { startNode } from '@muster/worker';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, niceness?: number, polling?: boolean, logs?: { kind: string }, host?: string, certs?: string }} Serving */
+/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, niceness?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
 
 /**
  * A worker node with the jobs of `jobs/NAME.mjs`. Its executors get the flags that it was started with itself.
@@ -17,7 +17,6 @@ export async function serve({
   secret,
   lane = 64,
   niceness,
-  polling = true,
   advertise,
   logs,
   host = '127.0.0.1',
@@ -33,7 +32,6 @@ export async function serve({
     jobs: fileURLToPath(new URL(`../jobs/${jobs}.mjs`, import.meta.url)),
     dataDir: join(dir, nameOf(index)),
     inline: true,
-    polling,
     ...(logs !== undefined && { logs }),
     lanes: { default: { concurrency: lane } },
     pool: { execArgv: process.execArgv, ...(niceness !== undefined && { niceness }) },

@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
+import { TurnoverMap, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
@@ -23,7 +23,6 @@ import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
-import { PartArgs } from './part-args.ts';
 import { Counts } from './counts.ts';
 import type { LeftoverCheck, Tenants } from './leftovers/leftover-check.ts';
 import type { RunOptions } from './running-task.ts';
@@ -87,8 +86,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly #agentRequests: AgentRequests = new AgentRequests();
   readonly #counts: Counts;
   readonly #heldObjects: HeldObjects = new HeldObjects();
-  readonly #args: PartArgs;
-  readonly #tasks: SerialMap<RunningTask> = new SerialMap();
+  readonly #tasks: TurnoverMap<number, RunningTask> = new TurnoverMap();
   /** Whether a job has ended that was not tracked all the time. */
   #hasUntracked = false;
   /** Ended jobs whose connections others may use, see `ErrorScene`. */
@@ -147,7 +145,6 @@ export class Runtime implements Host, Tenants, Crowd {
         return storeCodec(refs, objectLimits);
       },
     });
-    this.#args = new PartArgs(this.codec);
   }
 
   handle(message: Exclude<ToExecutor, { readonly type: 'init' }>): void {
@@ -287,7 +284,8 @@ export class Runtime implements Host, Tenants, Crowd {
       // The arguments of an actor's start contain its snapshot, which may be larger than a value.
       if (job.message?.actor?.options !== undefined && message.actor === undefined)
         args = this.snapshotCodec.unpack(message.args);
-      else if (message.args.length > 0) args = this.#heldObjects.of(message.task, () => this.#args.of(message.args));
+      else if (message.args.length > 0)
+        args = this.#heldObjects.of(message.task, () => this.codec.unpack(message.args));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));

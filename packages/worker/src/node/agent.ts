@@ -23,7 +23,6 @@ import { Asks, isAsk } from './jobs/asks.ts';
 import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
-import type { Polling } from './jobs/polling.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
 import { Jobs } from './jobs/jobs.ts';
 import type { Labels } from './labels.ts';
@@ -52,8 +51,6 @@ export interface AgentOptions {
   readonly limits?: Limits;
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
-  /** Default: the agent never polls. */
-  readonly polling?: Polling | undefined;
   readonly objects: Objects;
   /** The store for actors' snapshots. Default: memory. */
   readonly snapshots?: Snapshots;
@@ -185,7 +182,6 @@ export class Agent {
       port: this.#port(note !== undefined),
       log,
       metrics: new JobMetrics(clock, metrics),
-      polling: options.polling,
     });
     this.jobs.metrics.know(executors.jobs.values());
     this.#drain = new Drain({

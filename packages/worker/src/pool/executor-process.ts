@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock, Reader } from '@muster/rexi';
-import { SerialMap, writeAtOnce } from '@muster/rexi';
+import { TurnoverMap, writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../job/limits.ts';
 import { describeBreach } from '../job/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
@@ -65,7 +65,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #aside: Outbox;
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
   #codecs: MessageCodecs = codecsFor();
-  readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
+  readonly #events: TurnoverMap<number, ExecutorEvents> = new TurnoverMap();
   readonly #aborted: Set<number> = new Set();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;

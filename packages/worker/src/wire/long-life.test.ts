@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { ValueCodec } from '@muster/rexi';
 import { Life } from '@muster/rexi/testing';
 import { describe, it } from 'vitest';
-import { PartArgs } from '../executor/part-args.ts';
 import { Inbox, maxFrameBytes } from './inbox.ts';
 import type { MessageCodec } from './message-codec.ts';
 import { agentCodec, executorCodec, fromExecutor, messageCodec, rowsType, toExecutor } from './message-codec.ts';
@@ -71,7 +70,6 @@ describe('Over a long life', { timeout: 60_000 }, () => {
   it('each part gets arguments of its own, whatever earlier parts did to theirs', () =>
     Life.run((life) => {
       const codec = new ValueCodec();
-      const args = new PartArgs(codec);
       const spoil = (value: unknown): void => {
         if (typeof value !== 'object' || value === null) return;
         if (Buffer.isBuffer(value)) return void value.fill(0);
@@ -82,7 +80,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
         const value = life.value();
         const bytes = codec.pack(value);
         for (let parts = 1 + life.int(4); parts > 0; parts--) {
-          const read = args.of(bytes);
+          const read = codec.unpack(bytes);
           assert.deepStrictEqual(read, value);
           spoil(read);
         }
