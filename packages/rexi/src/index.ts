@@ -108,6 +108,7 @@ export {
   optional,
   Reader,
   rest,
+  tagged,
   text,
   u32,
   u48,

@@ -5,7 +5,7 @@ import type { Role } from '../seams.ts';
 import type { Form, Forms } from './frequent.ts';
 import { frequent } from './frequent.ts';
 import type { AddedField, Field } from './layout.ts';
-import { malformed, Reader, u32, u8, Writer } from './layout.ts';
+import { malformed, Reader, tagged, u32, u8, Writer } from './layout.ts';
 import type { Traffic, Layout } from './layouts.ts';
 import { layouts } from './layouts.ts';
 import type { Message, MessageType } from './message.ts';
@@ -16,7 +16,7 @@ export type Supports = (name: Capability) => boolean;
 /** The layout of each message. Later builds have more of them. */
 export type Layouts = Readonly<Record<string, Layout>>;
 
-interface Entry {
+interface Compiled {
   readonly type: MessageType;
   readonly layout: Layout;
   readonly form: Form;
@@ -36,14 +36,14 @@ const writer = new Writer();
 
 /** Encodes and decodes the messages of a table. */
 export class Codec {
-  readonly #byType: ReadonlyMap<string, Entry>;
-  readonly #byTag: readonly (Entry | undefined)[];
+  readonly #byType: ReadonlyMap<string, Compiled>;
+  readonly #byTag: readonly (Compiled | undefined)[];
 
   /** `forms`: faster ways to write and read some of these layouts. */
   constructor(table: Layouts, forms: Forms = {}) {
-    const entries = Object.entries(table).map(([type, layout]) => entryFor(type as MessageType, layout, forms));
+    const entries = Object.entries(table).map(([type, layout]) => compile(type as MessageType, layout, forms));
     this.#byType = new Map(entries.map((entry) => [entry.type, entry]));
-    const byTag: (Entry | undefined)[] = [];
+    const byTag: (Compiled | undefined)[] = [];
     for (const entry of entries) byTag[entry.layout.tag] = entry;
     this.#byTag = byTag;
   }
@@ -83,49 +83,34 @@ export class Codec {
     return message;
   }
 
-  entry(type: MessageType): Entry {
+  entry(type: MessageType): Compiled {
     const entry = this.#byType.get(type);
     if (entry === undefined) throw new TypeError(`Unknown message "${type}".`);
     return entry;
   }
 }
 
-function entryFor(type: MessageType, layout: Layout, forms: Forms): Entry {
+function compile(type: MessageType, layout: Layout, forms: Forms): Compiled {
   const all: [string, Field<unknown>][] = Object.entries(layout.fields);
   const isAdded = (field: Field<unknown>): field is AddedField<unknown> => 'needs' in field;
   const first = all.filter(([, field]) => !isAdded(field));
   return {
     type,
     layout,
-    form: (forms[type] as Form | undefined) ?? formOf(type, first),
+    form: (forms[type] as Form | undefined) ?? tagged<Message>('type', type, Object.fromEntries(first)),
     added: all
       .flatMap(([name, field]) => (isAdded(field) ? [[name, field] as const] : []))
       .toSorted(([, one], [, other]) => one.number - other.number),
   };
 }
 
-function formOf(type: MessageType, all: readonly (readonly [name: string, field: Field<unknown>])[]): Form {
-  const names = all.map(([name]) => name);
-  const fields = all.map(([, field]) => field);
-  return {
-    write(to, message) {
-      for (let i = 0; i < fields.length; i++) fields[i]!.write(to, message[names[i] as keyof Message]);
-    },
-    read(reader) {
-      const message: Record<string, unknown> = { type };
-      for (let i = 0; i < fields.length; i++) message[names[i]!] = fields[i]!.read(reader);
-      return message as unknown as Message;
-    },
-  };
-}
-
-function hasAdded(message: Message, added: Entry['added']): boolean {
+function hasAdded(message: Message, added: Compiled['added']): boolean {
   for (const [name] of added) if (message[name as keyof Message] !== undefined) return true;
   return false;
 }
 
 /** Encodes the added fields. Undefined: the receiver supports none of them, or they have no value. */
-function encodeAdded(message: Message, added: Entry['added'], supports: Supports): Uint8Array | undefined {
+function encodeAdded(message: Message, added: Compiled['added'], supports: Supports): Uint8Array | undefined {
   const said = added.filter(([name, { needs }]) => message[name as keyof Message] !== undefined && supports(needs));
   if (said.length === 0) return undefined;
   const parts = said.flatMap(([name, { number, field }]) => {
@@ -157,7 +142,7 @@ function readAdded(reader: Reader): ReadonlyMap<number, Uint8Array> {
 }
 
 /** Skips fields that this build does not know. */
-function decodeAdded(message: Message, added: Entry['added'], front: ReadonlyMap<number, Uint8Array>): void {
+function decodeAdded(message: Message, added: Compiled['added'], front: ReadonlyMap<number, Uint8Array>): void {
   for (const [name, { number, field }] of added) {
     const bytes = front.get(number);
     if (bytes === undefined) continue;

@@ -336,6 +336,16 @@ export function group<T extends object>(fields: Fields<T>): Field<T> {
   };
 }
 
+/** The fields of a message as an object, with what its tag has already said, such as `{ type: 'cast' }`. */
+export function tagged<T extends object>(
+  key: string,
+  tag: string,
+  fields: Readonly<Record<string, Field<unknown>>>,
+): Field<T> {
+  const known: Field<unknown> = { says: 'no bytes', write: () => undefined, read: () => tag };
+  return group({ [key]: known, ...fields } as Fields<T>);
+}
+
 export function malformed(what: string): ProtocolError {
   return new ProtocolError(CloseCode.badMessage, `The peer sent a message that ${what}.`);
 }

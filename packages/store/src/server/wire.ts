@@ -8,6 +8,7 @@ import {
   ProtocolError,
   Reader,
   rest,
+  tagged,
   text,
   u48,
   Writer,
@@ -88,10 +89,10 @@ const ms = optional(u48);
 const terms = { owner: token, ownerMs: ms, lease: token };
 
 type Body<Op extends ServerCall['op']> = Omit<Extract<ServerCall, { op: Op }>, 'op' | 'bytes'>;
-type Table = { readonly [Op in ServerCall['op']]: Fields<Body<Op>> };
+type CallLayouts = { readonly [Op in ServerCall['op']]: Fields<Body<Op>> };
 
 /** The fields of each call in order. Bytes come last, after their size if necessary. */
-const table: Table = {
+const table: CallLayouts = {
   put: { id, ...terms },
   get: { id },
   stat: { id },
@@ -120,15 +121,7 @@ const table: Table = {
   share: {},
 };
 
-const entries = new Map(
-  Object.entries(table).map(([op, fields]) => [op, Object.entries(fields) as [string, Field<unknown>][]]),
-);
-/*
- * Nearly all calls have nothing but an ID, and a put its bytes. These are written and read by hand, to the same bytes.
- */
-const plain: ReadonlySet<string> = new Set(['get', 'stat', 'evict'] satisfies ServerCall['op'][]);
-/** The absent fields of a put that has an ID and bytes: owner, its time, lease and size. */
-const absent = 4;
+const layouts = new Map(Object.entries(table).map(([op, fields]) => [op, tagged<ServerCall>('op', op, fields)]));
 const writer = new Writer();
 const size = optional(u48);
 
@@ -140,46 +133,26 @@ export interface EncodedCall {
 }
 
 export function encodeCall(call: ServerCall): EncodedCall {
-  if (plain.has(call.op) && 'id' in call && call.id.length === idBytes)
-    return { value: Buffer.from(call.id, 'latin1'), follows: false };
-  if (call.op === 'put' && isPlain(call)) {
-    const value = Buffer.allocUnsafe(idBytes + absent);
-    value.write(call.id, 0, 'latin1');
-    value.writeUInt32BE(0, idBytes);
-    return { value, tail: whole(call.bytes), follows: false };
-  }
   writer.reset();
-  for (const [name, field] of entries.get(call.op) ?? []) field.write(writer, call[name as keyof ServerCall]);
+  layouts.get(call.op)?.write(writer, call);
   if (!('bytes' in call)) return { value: joined(), follows: false };
   const follows = call.bytes.length > inline;
   size.write(writer, follows ? call.bytes.length : undefined);
   return follows ? { value: joined(), follows } : { value: joined(), tail: whole(call.bytes), follows };
 }
 
-function isPlain({ id, bytes, owner, ownerMs, lease }: Extract<ServerCall, { op: 'put' }>): boolean {
-  const hasTerms = owner !== undefined || ownerMs !== undefined || lease !== undefined;
-  return !hasTerms && id.length === idBytes && bytes.length <= inline;
-}
-
 /** @throws ProtocolError for an invalid call */
 export function decodeCall({ name, value }: Request): SentCall {
-  const bytes = value as Buffer;
-  if (plain.has(name) && bytes.length === idBytes)
-    return { call: { op: name, id: bytes.toString('latin1') } as ServerCall, size: undefined };
-  if (name === 'put' && bytes.length >= idBytes + absent && bytes.readUInt32BE(idBytes) === 0) {
-    const id = bytes.toString('latin1', 0, idBytes);
-    return { call: { op: name, id, bytes: bytes.subarray(idBytes + absent) }, size: undefined };
-  }
-  const fields = entries.get(name);
-  if (fields === undefined) throw new ProtocolError(CloseCode.badMessage, `The peer asked for "${name}".`);
+  const layout = layouts.get(name);
+  if (layout === undefined) throw new ProtocolError(CloseCode.badMessage, `The peer asked for "${name}".`);
   const reader = new Reader(value);
-  const call: Record<string, unknown> = { op: name };
-  for (const [field, { read }] of fields) call[field] = read(reader);
-  const hasBytes = name === 'put' || name === 'update';
-  const follows = hasBytes ? size.read(reader) : undefined;
-  if (hasBytes) call['bytes'] = rest.read(reader);
+  const call = layout.read(reader);
+  if (call.op === 'put' || call.op === 'update') {
+    const follows = size.read(reader);
+    return { call: Object.assign(call, { bytes: rest.read(reader) }), size: follows };
+  }
   if (reader.left > 0) throw malformed(`has ${reader.left} bytes too many`);
-  return { call: call as unknown as ServerCall, size: follows };
+  return { call, size: undefined };
 }
 
 /** The value of a response. */

@@ -4,15 +4,14 @@ import { Life } from '@muster/rexi/testing';
 import { describe, it } from 'vitest';
 import { Inbox, maxFrameBytes } from './inbox.ts';
 import type { MessageCodec } from './message-codec.ts';
-import { agentCodec, executorCodec, fromExecutor, messageCodec, rowsType, toExecutor } from './message-codec.ts';
+import { agentCodec, executorCodec, rowsType } from './message-codec.ts';
 import type { FromExecutor, ToExecutor } from './messages.ts';
 import { Outbox } from './outbox.ts';
 
 /** Sends messages through one outbox and one inbox, over a socket that writes late and reads into the same memory. */
 function expectDelivery<W extends { readonly type: string }>(
   life: Life,
-  fast: MessageCodec<W>,
-  plain: MessageCodec<W>,
+  codec: MessageCodec<W>,
   make: (n: number) => W,
 ): void {
   const expected: W[] = [];
@@ -22,7 +21,7 @@ function expectDelivery<W extends { readonly type: string }>(
   const inbox = new Inbox(
     maxFrameBytes,
     (type, fields) => {
-      const [read, sent] = [life.pick([fast, plain]).read(type, fields), expected.shift()];
+      const [read, sent] = [codec.read(type, fields), expected.shift()];
       if (type === rowsType) assert.deepStrictEqual(read, sent);
       else life.check(() => assert.deepStrictEqual(read, sent));
     },
@@ -30,7 +29,7 @@ function expectDelivery<W extends { readonly type: string }>(
   );
   for (let n = 1; n <= 20_000; n++) {
     expected.push(make(n));
-    life.pick([fast, plain]).write(outbox, expected.at(-1)!);
+    codec.write(outbox, expected.at(-1)!);
     if (n === 20_000 || life.int(4) === 0) outbox.flush();
     for (const [bytes, done] of writes.splice(0, n === 20_000 ? Infinity : life.int(2))) {
       const [chunk, cut] = [Buffer.from(bytes), life.int(bytes.length)];
@@ -55,12 +54,12 @@ describe('Over a long life', { timeout: 60_000 }, () => {
         shard: life.bytes(500),
         args: life.bytes(),
       });
-      expectDelivery(life, agentCodec, messageCodec(toExecutor), run);
+      expectDelivery(life, agentCodec, run);
     }));
 
   it('the rows and replies of an executor arrive unchanged', () =>
     Life.run((life) =>
-      expectDelivery(life, executorCodec, messageCodec(fromExecutor), (task): FromExecutor =>
+      expectDelivery(life, executorCodec, (task): FromExecutor =>
         life.int(2) === 0
           ? { type: 'rows', task, count: 1, batch: life.bytes(20) }
           : { type: 'reply', task, keys: life.list(life.int(2), () => life.key()), value: life.bytes() },

@@ -7,7 +7,7 @@ import type { Sink } from './outbox.ts';
 import { Outbox } from './outbox.ts';
 import type { FromExecutor, ToExecutor } from './messages.ts';
 import type { MessageCodec } from './message-codec.ts';
-import { agentCodec, executorCodec, fromExecutor, messageCodec, toExecutor } from './message-codec.ts';
+import { agentCodec, executorCodec } from './message-codec.ts';
 
 const bytes = fc.oneof(
   fc.uint8Array({ maxLength: 40 }),
@@ -107,11 +107,6 @@ describe('frames between agent and executor', () => {
 
   it('arrive unchanged at the executor, however the stream is split', () => {
     arrive(asked, agentCodec);
-  });
-
-  it('are the same whether they are spelled out or follow their layout', () => {
-    arrive(said, { ...executorCodec, read: messageCodec(fromExecutor).read });
-    arrive(asked, { ...agentCodec, read: messageCodec(toExecutor).read });
   });
 
   it('are written at once if they belong to one turn', () => {

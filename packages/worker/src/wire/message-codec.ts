@@ -1,8 +1,6 @@
 import type { Field, Reader } from '@muster/rexi';
-import { bytes, flag, malformed, optional, rest, u32, u48 } from '@muster/rexi';
+import { bytes, flag, malformed, optional, rest, tagged, u32, u48 } from '@muster/rexi';
 import { f64, lines, name, oneOf, text, texts, trace } from './fields.ts';
-import type { Form, Forms } from './frequent.ts';
-import { frequentFromExecutor, frequentToExecutor } from './frequent.ts';
 import type { Outbox } from './outbox.ts';
 import type { Capability } from './capabilities.ts';
 import { announced } from './capabilities.ts';
@@ -96,25 +94,18 @@ export interface MessageCodec<W> {
   read(type: number, fields: Reader): W;
 }
 
-interface Compiled<W> {
-  readonly type: string;
-  readonly code: number;
-  readonly form: Form<W>;
-}
-
-/** Creates the codec for two sides with these common capabilities. `forms`: faster ways to write and read some of the layouts. */
+/** Creates the codec for two sides with these common capabilities. */
 export function messageCodec<W extends { readonly type: string }>(
   layouts: Layouts<W>,
   common: ReadonlySet<string> = new Set(),
-  forms: Forms<W> = {},
 ): MessageCodec<W> {
   const isCommon = ({ since }: { readonly since?: string }): boolean => since === undefined || common.has(since);
   const entries = Object.entries(layouts) as [W['type'], Layout<W>][];
-  const compiled = entries.map(([type, layout], code): Compiled<W> | undefined => {
+  const compiled = entries.map(([type, layout], code) => {
     if (!isCommon(layout)) return undefined;
     const fields = Object.entries<LaterField<unknown>>(layout.fields).filter(([, field]) => isCommon(field));
     if (layout.payload !== undefined) fields.push([layout.payload, rest]);
-    return { type, code, form: (forms[type] as Form<W> | undefined) ?? formOf(type, fields) };
+    return { type, code, form: tagged<W>('type', type, Object.fromEntries(fields)) };
   });
   const byType = new Map(compiled.map((layout) => [layout?.type, layout]));
   return {
@@ -134,19 +125,6 @@ export function messageCodec<W extends { readonly type: string }>(
   };
 }
 
-function formOf<W>(type: string, fields: readonly (readonly [name: string, field: Field<unknown>])[]): Form<W> {
-  return {
-    write(outbox, message) {
-      for (const [name, field] of fields) field.write(outbox, message[name as keyof W]);
-    },
-    read(reader) {
-      const message: Record<string, unknown> = { type };
-      for (const [name, field] of fields) message[name] = field.read(reader);
-      return message as W;
-    },
-  };
-}
-
 /** The codecs of both directions for a known peer. */
 export interface MessageCodecs {
   readonly toExecutor: MessageCodec<ToExecutor>;
@@ -159,8 +137,8 @@ export interface MessageCodecs {
 export function codecsFor(understands: readonly string[] = []): MessageCodecs {
   const common = new Set(understands.filter((name) => announced.includes(name)));
   return {
-    toExecutor: messageCodec(toExecutor, common, frequentToExecutor),
-    fromExecutor: messageCodec(fromExecutor, common, frequentFromExecutor),
+    toExecutor: messageCodec(toExecutor, common),
+    fromExecutor: messageCodec(fromExecutor, common),
     understands: (capability) => common.has(capability),
   };
 }
