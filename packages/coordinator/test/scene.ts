@@ -128,7 +128,7 @@ export class Scene {
       case 'kill guardian':
         return void world.guardians.alive[0]?.kill();
       case 'drain':
-        return world.nodes.get(pick(this.ids, step.which) ?? 'w1')?.agent.jobs.drain(1_000);
+        return world.nodes.get(pick(this.ids, step.which) ?? 'w1')?.agent.jobs.kills.drain(1_000);
       case 'stall':
         world.process.stop();
         await world.clock.pass(step.ms);
@@ -157,7 +157,7 @@ export class Scene {
     assert.deepEqual(this.world.jobs, []);
     await this.world.clock.pass(2 * bound);
     assert.equal(this.world.guardians.alive.length, 0);
-    for (const { agent } of this.world.everyNode) assert.equal(agent.jobs.tombstones, 0);
+    for (const { agent } of this.world.everyNode) assert.equal(agent.jobs.table.tombstones, 0);
   }
 
   /** First everybody leaves, and nothing lives although the handle is open; then that is closed, and all have ended. */

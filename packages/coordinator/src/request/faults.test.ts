@@ -500,8 +500,10 @@ describe('A kill that overtakes its cast', () => {
     expect(await world.run(bulk)).toBe('big');
     await world.clock.pass(1_000);
     expect(world.started).toHaveLength(1);
-    expect(world.everyNode[0]?.agent.jobs.tombstones).toBe(0);
-    expect(world.everyNode[0]?.agent.jobs.failures.list).toMatchObject([{ code: 'killed', detail: 'coordinator' }]);
+    expect(world.everyNode[0]?.agent.jobs.table.tombstones).toBe(0);
+    expect(world.everyNode[0]?.agent.jobs.exits.failures.list).toMatchObject([
+      { code: 'killed', detail: 'coordinator' },
+    ]);
     await world.run(cluster.close());
   });
 });

@@ -1,5 +1,5 @@
 import type { Capability, Cast, CastTrace, ClusterError, Exit, Last, Message, Peer, Reply, Rows } from '@muster/rexi';
-import { CloseCode, hasEscapedKeys, ProtocolError, SerialMap, tooOld } from '@muster/rexi';
+import { CloseCode, hasEscapedKeys, ProtocolError, tooOld, TurnoverMap } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -80,7 +80,7 @@ export type CastEnd = 'value' | 'last' | 'exit' | 'down';
 
 /** The running casts of one session. Passes each message to the handler of its cast. */
 export class Casts {
-  readonly #handlers: SerialMap<CastHandler> = new SerialMap();
+  readonly #handlers: TurnoverMap<number, CastHandler> = new TurnoverMap();
   /** Callers that wait for the end of a cast. */
   readonly #watchers: Map<number, (() => void)[]> = new Map();
   readonly #ended: (counter: number, how: CastEnd, code?: string) => void;
