@@ -13,10 +13,11 @@ import type {
   Timer,
 } from '@muster/rexi';
 import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
+import { pause } from '@muster/base';
 import { Registry } from '@muster/metrics';
 import type { ActorLogs } from '../actor/actor-logs.ts';
 import type { Snapshots } from '../actor/snapshots.ts';
-import type { Executors, JobEntry } from '../executor/executor.ts';
+import type { Executors } from '../executor/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
 import { Asks, isAsk } from './jobs/asks.ts';
@@ -25,6 +26,7 @@ import type { HandOver } from './hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
 import { Jobs } from './jobs/jobs.ts';
+import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
 import type { Limits } from './jobs/limits.ts';
@@ -108,7 +110,13 @@ const hasAnswer: ReadonlySet<string> = new Set(['cast', 'request', 'object-get']
 
 /** The properties of the jobs, for coordinators. */
 function jobsOf({ jobs }: Executors): JobManner[] {
-  return [...jobs.values()].map(mannerOf);
+  return [...jobs.values()].map(({ name, stream, idempotent = false, resumable = false, ranged = false }) => ({
+    name,
+    stream,
+    idempotent,
+    resumable,
+    ranged,
+  }));
 }
 
 /**
@@ -138,8 +146,8 @@ export class Agent {
   #expiry: { readonly at: number; readonly timer: Timer } | undefined;
 
   constructor(options: AgentOptions) {
-    const { id, clock, constants = tableOf(), executors, lanes, limits, objects, note } = options;
-    const { log = noLog, labels = {}, snapshots, logs, metrics = new Registry() } = options;
+    const { id, clock, constants = tableOf(), executors, lanes, objects, note } = options;
+    const { log = noLog, labels = {}, metrics = new Registry() } = options;
     this.id = id;
     this.incarnation = options.incarnation;
     this.#renewed = options.renewed ?? (() => undefined);
@@ -171,14 +179,8 @@ export class Agent {
       max: constants.jobs,
     });
     this.jobs = new Jobs({
-      clock,
+      ...options,
       constants,
-      executors,
-      lanes,
-      ...(limits && { limits }),
-      ...(options.room && { room: options.room }),
-      ...(snapshots && { snapshots }),
-      ...(logs && { logs }),
       port: this.#port(note !== undefined),
       log,
       metrics: new JobMetrics(clock, metrics),
@@ -257,7 +259,7 @@ export class Agent {
     for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
     await Promise.race([
       Promise.all([this.jobs.table.idle(), this.jobs.actors.close()]),
-      this.#passed(this.#constants.kill),
+      pause(this.#constants.kill, { clock: this.#clock }),
     ]);
     const isOver = this.jobs.all.length === 0;
     for (const { channel } of this.#links.values()) {
@@ -267,10 +269,6 @@ export class Agent {
     this.#objects.close();
     this.jobs.history.close();
     this.#expiry?.timer.cancel();
-  }
-
-  #passed(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#clock.after(ms, resolve));
   }
 
   /** Number of open links by role. */
@@ -584,7 +582,7 @@ export class Agent {
   }
 
   /** `isWatched`: somebody receives all events. */
-  #port(isWatched: boolean): ConstructorParameters<typeof Jobs>[0]['port'] {
+  #port(isWatched: boolean): JobsPort {
     return {
       send: (session, message, left) => this.#send(session, message, left),
       hurry: (session) => this.#channelOf(session)?.hurry(),
@@ -602,8 +600,4 @@ export class Agent {
       note: (event, facts) => this.#note(event, facts),
     };
   }
-}
-
-function mannerOf({ name, stream, idempotent = false, resumable = false, ranged = false }: JobEntry): JobManner {
-  return { name, stream, idempotent, resumable, ranged };
 }
