@@ -18,8 +18,8 @@ import { Pipelines } from './views/pipelines.tsx';
 import { Requests } from './views/requests.tsx';
 import { Runs } from './views/runs.tsx';
 import { Streams } from './views/streams.tsx';
-import { Tasks } from './views/tasks.tsx';
 import { Tree } from './views/tree.tsx';
+import { TaskStream } from './parts/task-stream.tsx';
 
 type Entry = readonly [title: string, view: ComponentType];
 
@@ -108,4 +108,8 @@ if (app !== null) {
   app.textContent = '';
   render(<Page />, app);
   connect();
+}
+
+function Tasks(): JSX.Element {
+  return <TaskStream height="full" />;
 }

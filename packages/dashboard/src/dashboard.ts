@@ -11,13 +11,12 @@ import {
   systemEntropy,
 } from '@muster/rexi';
 import { PageAnswers } from './http/answers.ts';
-import type { Ask, Reply } from './http/exchange.ts';
+import type { Ask, Reply, Visitor } from './http/exchange.ts';
 import { text } from './http/exchange.ts';
 import { Router } from './http/router.ts';
 import { foreignHost, hostnameOf, isOwnHost } from './http/same-origin.ts';
 import { askOfFetch, responseOf } from './http/serve-fetch.ts';
 import { askOf, send, sendFailure } from './http/serve-node.ts';
-import { visitorOf } from './login/visitor.ts';
 import type { DashboardOptions } from './options.ts';
 import { Requests } from './service/requests.ts';
 import { Watcher } from './watch/watcher.ts';
@@ -138,4 +137,20 @@ function safeFormat(format: DashboardOptions['format']): (message: string) => st
       return 'This message is hidden: the option format has thrown an error.';
     }
   };
+}
+
+/** Asks `may` who has sent a request. Undefined: it named no role, or failed. Never rejects. */
+async function visitorOf(
+  may: DashboardOptions['may'],
+  request: IncomingMessage | Request,
+): Promise<Visitor | undefined> {
+  if (may === undefined) return { role: 'observer' };
+  try {
+    const answer: unknown = await may(request);
+    const { role, name } = (typeof answer === 'object' ? (answer ?? {}) : { role: answer }) as Record<string, unknown>;
+    if (role !== 'observer' && role !== 'operator') return undefined;
+    return typeof name === 'string' ? { role, name } : { role };
+  } catch {
+    return undefined;
+  }
 }

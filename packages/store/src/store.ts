@@ -4,12 +4,11 @@ import type { Answer } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
 import type { ByteStore, CallOptions, Connector, PutOptions } from './connector.ts';
 import { lostNames, StoreError } from './errors.ts';
-import { freezeDeep } from './frozen.ts';
 import { giveAway } from './given-away.ts';
 import { UnresolvedRefs } from './lazy/unresolved.ts';
 import { Meter, type Operation, type StoreMetrics } from './metrics.ts';
 import { checkKeyText } from './objects/object-key.ts';
-import { keyOf, ObjectRef, refHook, type KeyLike, type Resolver } from './object-ref.ts';
+import { isObjectRef, keyOf, ObjectRef, refHook, type KeyLike, type Resolver } from './object-ref.ts';
 import { checkCompress, compressed, expanded, type CompressOptions } from './serial/compress.ts';
 import { NewerFormat } from './serial/form.ts';
 import { sealed, unsealed } from './serial/sealed.ts';
@@ -371,4 +370,17 @@ async function opened(bytes: Uint8Array): Promise<Uint8Array> {
 
 function isAbsent(error: unknown): boolean {
   return error instanceof StoreError && (error.code === 'missing' || error.code === 'evicted');
+}
+
+/**
+ * Freezes a decoded value deeply. Returns false if a part of it remains mutable: a Map, a Set or a Date. Elements of
+ * typed arrays cannot be frozen, so they are shared as they are.
+ */
+function freezeDeep(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || isObjectRef(value) || ArrayBuffer.isView(value)) return true;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
+  const parts: unknown[] = Array.isArray(value) ? value : Object.values(value);
+  if (!parts.every(freezeDeep)) return false;
+  Object.freeze(value);
+  return true;
 }

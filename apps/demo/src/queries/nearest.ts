@@ -3,9 +3,8 @@ import { many, say, show, title } from '../screen/screen.ts';
 import type { Column } from '../screen/table.ts';
 import { table } from '../screen/table.ts';
 import { count, time } from '../screen/words.ts';
-import { endedEarly } from './ended-early.ts';
+import { endedEarly, foundColumns } from './row-table.ts';
 import type { Found } from './row-table.ts';
-import { foundColumns } from './row-table.ts';
 import type { Scene } from './scene.ts';
 import { rowsSent } from './scene.ts';
 

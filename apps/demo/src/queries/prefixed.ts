@@ -2,9 +2,8 @@ import { checkRows } from '../data/shapes.ts';
 import { many, say, show, title } from '../screen/screen.ts';
 import { table } from '../screen/table.ts';
 import { time } from '../screen/words.ts';
-import { endedEarly } from './ended-early.ts';
+import { endedEarly, foundColumns } from './row-table.ts';
 import type { Found } from './row-table.ts';
-import { foundColumns } from './row-table.ts';
 import type { Scene } from './scene.ts';
 
 const limit = 100;

@@ -1,3 +1,4 @@
+import type { GatherStats } from 'muster';
 import type { Row } from '../data/row.ts';
 import { numberIn } from '../data/row.ts';
 import type { Column } from '../screen/table.ts';
@@ -17,4 +18,9 @@ export function foundColumns(fields: readonly string[], found: readonly Found[])
     return { head: field, of: ({ row }) => cell(row[field], decimals), align: numbers ? 'right' : 'left' };
   });
   return [...columns, { head: 'from', of: ({ node }) => node }];
+}
+
+/** How many streams ended before they had sent all. There are more than shards if slow replicas made the cluster ask others as well. */
+export function endedEarly({ parts, replaced, cancelled }: GatherStats): string {
+  return `${cancelled} of ${parts + replaced} streams ended early.`;
 }

@@ -1,3 +1,6 @@
+import { createServer } from 'node:net';
+import type { AddressInfo } from 'node:net';
+import { once } from 'node:events';
 import { randomBytes } from 'node:crypto';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,7 +9,6 @@ import { fileURLToPath } from 'node:url';
 import { NodeProcess } from 'muster/local';
 import type { Order } from '../kill/second-coordinator.ts';
 import { Victims } from '../kill/victims.ts';
-import { freePort } from './free-port.ts';
 import { Proxy } from './proxy.ts';
 
 /** A node that is up, and the proxy before it. */
@@ -136,4 +138,14 @@ export class Stage {
     await Promise.all(this.#ends.map((end) => end()));
     await rm(this.dir, { recursive: true, force: true, maxRetries: 5 });
   }
+}
+
+/** A port of the loopback interface that nobody listens on at the moment. */
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  server.close();
+  await once(server, 'close');
+  return port;
 }

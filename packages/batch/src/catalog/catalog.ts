@@ -1,7 +1,7 @@
 import { BatchError } from '../errors.ts';
 import { Blocks } from './blocks.ts';
 import { Deadlines } from './deadlines.ts';
-import { answerOf } from './answer.ts';
+import { answerOf } from './ops.ts';
 import type {
   Answer,
   Begun,

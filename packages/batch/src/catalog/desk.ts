@@ -1,4 +1,4 @@
-import { refusalOf } from './answer.ts';
+import { refusalOf } from './ops.ts';
 import type { Catalog, Entry } from './catalog.ts';
 import { checkOp } from './check-op.ts';
 import type { Answer, Change, Op, Question } from './ops.ts';

@@ -1,5 +1,6 @@
 import type { BatchErrorCode } from '../errors.ts';
 import type { Runs } from './runs.ts';
+import { BatchError } from '../errors.ts';
 
 /** The form of a column's cells. Its first put decides on the type. */
 export interface ColumnForm {
@@ -373,4 +374,18 @@ export type Answer<O extends Op = Op> = ResultOf<O> | Refused;
 
 export function isRefused(answer: unknown): answer is Refused {
   return typeof answer === 'object' && answer !== null && 'refused' in answer;
+}
+
+/** An error that harms no other call becomes an answer. @throws other errors */
+export function refusalOf(error: unknown): Refused {
+  if (!(error instanceof BatchError)) throw error;
+  return { refused: error.code, detail: error.detail ?? '' };
+}
+
+export function answerOf<T>(run: () => T): T | Refused {
+  try {
+    return run();
+  } catch (error) {
+    return refusalOf(error);
+  }
 }

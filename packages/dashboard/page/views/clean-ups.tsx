@@ -1,3 +1,5 @@
+import { useEffect, useRef } from 'preact/hooks';
+import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { CleanUp, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
@@ -5,7 +7,6 @@ import { Listing } from '../parts/listing.tsx';
 import { linkTo } from '../state/place.ts';
 import { dateOf, serverNow } from '../state/server.ts';
 import { useAnswer } from '../state/use-answer.ts';
-import { useWidth } from '../state/use-width.ts';
 
 /** Times that Muster promises, in ms, and how far their names are from their lines. The first one would cover the second line. */
 const bounds = [
@@ -113,4 +114,16 @@ function Plot({ list }: { readonly list: readonly CleanUp[] }): JSX.Element {
       </text>
     </svg>
   );
+}
+
+/** The width of an element in CSS pixels, so that a drawing fits and its texts keep their size. `first`: until it is there. */
+function useWidth<E extends Element>(first: number): readonly [ref: { current: E | null }, width: number] {
+  const ref = useRef<E>(null);
+  const width = useSignal(first);
+  useEffect(() => {
+    const observer = new ResizeObserver(() => (width.value = ref.current?.clientWidth || first));
+    if (ref.current !== null) observer.observe(ref.current);
+    return () => observer.disconnect();
+  }, []);
+  return [ref, width.value];
 }

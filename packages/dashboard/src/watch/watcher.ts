@@ -1,13 +1,13 @@
 import type { Clock, NodeEvent } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import type { Look, NodeLook, Totals } from '../wire/events.ts';
-import { CleanUps } from './clean-ups.ts';
 import { problemsOf, worst } from './health.ts';
 import { LastHour } from './last-hour.ts';
 import { lookAt } from './look-at.ts';
 import { NodeWatch } from './node-watch.ts';
 import { RecentFailures } from './recent-failures.ts';
 import { TaskStream } from './task-stream.ts';
+import type { CleanUp } from '../wire/answers.ts';
 
 /** How often nodes are asked, in ms: a few, many, and while nobody looks. */
 const [often, seldom, unseen] = [1_000, 5_000, 10_000];
@@ -33,6 +33,35 @@ export interface WatcherOptions {
   readonly format: (message: string) => string;
   /** The first page was opened, or the last one closed. */
   readonly seen: (isSeen: boolean) => void;
+}
+
+const capacity = 2_000;
+/** How long a late clean-up is a problem, in ms. */
+const rememberMs = 600_000;
+
+/** The longest clean-up that is promised, in ms: that of a service whose machine was lost. */
+const promised = 5_500;
+
+/** Whatever had to end early in the last time. */
+class CleanUps {
+  readonly #all: CleanUp[] = [];
+
+  add(cleanUp: CleanUp): void {
+    this.#all.push(cleanUp);
+    if (this.#all.length > 2 * capacity) this.#all.splice(0, capacity);
+  }
+
+  /** The newest first. */
+  get list(): readonly CleanUp[] {
+    return this.#all.slice(-capacity).toReversed();
+  }
+
+  /** Those that took longer than promised. */
+  late(now: number): { readonly node: string; readonly ms: number; readonly most: number }[] {
+    return this.#all.flatMap(({ at, node, ms }) =>
+      ms > promised && now - at < rememberMs ? [{ node, ms, most: promised }] : [],
+    );
+  }
 }
 
 /** Asks all nodes as long as somebody looks: once for all pages. */

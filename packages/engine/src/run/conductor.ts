@@ -1,4 +1,5 @@
 /** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
+import { shared } from '@muster/metrics';
 import { pause, wallClock } from '@muster/base';
 import type { Clock, Timer } from '@muster/rexi';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
@@ -17,7 +18,6 @@ import type { EngineCluster } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, StepView, Taken } from './live-run.ts';
 import type { Ownership } from './ownership.ts';
-import { runFigures } from './run-figures.ts';
 import { RunLog } from './run-log.ts';
 import type { Begun, RunEvent, Tokens } from './run-state.ts';
 
@@ -55,6 +55,19 @@ export interface RunResult {
 
 /** Milliseconds between two reports for people who watch. */
 const reportMs = 200;
+
+/** Adds runs and their checkpoints to the metrics of this process. */
+const runFigures: {
+  attempted(checkpoint: string, ms: number, isDone: boolean): void;
+  ended(status: RunStatus): void;
+} = {
+  attempted: (checkpoint, ms, isDone) => {
+    shared.histogram('muster_run_checkpoint_duration_seconds').of(checkpoint).observe(ms);
+    const failures = shared.counter('muster_run_checkpoint_failures_total').of(checkpoint);
+    if (!isDone) failures.add();
+  },
+  ended: (status) => shared.counter('muster_runs_ended_total').of(status).add(),
+};
 
 export class Conductor {
   readonly #options: ConductorOptions;

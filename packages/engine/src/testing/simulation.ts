@@ -6,7 +6,7 @@
 import { deepStrictEqual as same, fail, ok } from 'node:assert/strict';
 import type { Draft } from '../document/owner.ts';
 import type { Operation } from '../document/operations.ts';
-import { childrenIn, recordIn, rootId, volatileId } from '../document/tree.ts';
+import { childrenIn, countIn, recordIn, rootId, subtreeIn, treeOf, volatileId } from '../document/tree.ts';
 import { EngineError } from '../errors.ts';
 import type { Effect, ExecutionEvent } from '../plan/execution.ts';
 import { Execution } from '../plan/execution.ts';
@@ -15,7 +15,8 @@ import type { Checkpoint } from '../plan/registration.ts';
 import { Registrations } from '../plan/registration.ts';
 import type { RunEvent } from '../run/run-state.ts';
 import { RunState } from '../run/run-state.ts';
-import { checkTree } from './check-tree.ts';
+import { entriesOf } from '../document/sorted-map.ts';
+import type { Tree } from '../document/tree.ts';
 
 /** Mistakes that the checks must find. */
 export const bugs = ['no fence', 'completes cancelled', 'starts early', 'keeps undone changes', 'two parents'] as const;
@@ -197,4 +198,17 @@ function fingerprintsOf(checkpoints: readonly Checkpoint[], done: readonly strin
     const checkpoint = checkpoints.find((each) => each.name === name);
     return checkpoint && fingerprintOf(checkpoint, '');
   });
+}
+
+/** Every record is reached from the root on one way, and the indexes name nothing else. */
+export function checkTree(tree: Tree): void {
+  const root = recordIn(tree, rootId);
+  const reached = new Set<string>();
+  for (const { id } of root === undefined ? [] : subtreeIn(tree, root)) {
+    ok(!reached.has(id), `${id} is in two places`);
+    reached.add(id);
+  }
+  same(reached.size, countIn(tree));
+  const records = [...entriesOf(tree.records)].map(([, record]) => record);
+  same(treeOf(records), tree);
 }

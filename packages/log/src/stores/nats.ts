@@ -11,7 +11,6 @@ import { Watchers } from '../backend/watchers.ts';
 import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
-import { Marks } from './marks.ts';
 
 export interface NatsLogsOptions extends LogSeams {
   /** Addresses of servers. Default `nats://127.0.0.1:4222`. */
@@ -49,6 +48,29 @@ const fullCodes = [10_002, 10_023, 10_028, 10_047, 10_077, 10_122];
 const singleReads = 16;
 /** Records that a consumer is asked for at a time. */
 const pageRecords = 256;
+
+/** Logs that are remembered; of more, those that were set longest ago are forgotten, and looked up again. */
+const maxLogs = 10_000;
+
+/** Of each log the sequence of one message, by the position at which it ends. */
+class Marks {
+  readonly #all: Map<string, { readonly position: number; readonly sequence: number }> = new Map();
+
+  get(log: string, position: number): number | undefined {
+    const known = this.#all.get(log);
+    return known?.position === position ? known.sequence : undefined;
+  }
+
+  set(log: string, position: number, sequence: number): void {
+    this.#all.delete(log);
+    if (this.#all.size >= maxLogs) this.#all.delete(this.#all.keys().next().value as string);
+    this.#all.set(log, { position, sequence });
+  }
+
+  delete(log: string): void {
+    this.#all.delete(log);
+  }
+}
 
 /**
  * Logs in a stream of NATS JetStream, a subject each. Needs `@nats-io/transport-node` and `@nats-io/jetstream`. An append is acknowledged

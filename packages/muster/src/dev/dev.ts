@@ -1,3 +1,4 @@
+import { operate } from '@muster/coordinator';
 import { badUsage } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError, makeDirectory } from '@muster/rexi';
@@ -9,8 +10,6 @@ import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { loadError, shortPath } from './messages.ts';
-import type { Page } from './page.ts';
-import { openPage } from './page.ts';
 import { savesOf } from './sources.ts';
 import { TypeCheck } from './type-check.ts';
 
@@ -108,4 +107,28 @@ Services reach them with:
   connect({ nodes: [${list}], secret: readFileSync('${secretFile}', 'utf8') })
 Dashboard: ${page}
 `;
+}
+
+/** The dashboard of nodes on this machine. */
+interface Page {
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+const usualPort = 7_190;
+
+/** Serves the dashboard at its usual address, or at another port if that one is in use. It can only look. */
+async function openPage(nodes: readonly string[], secret: string): Promise<Page> {
+  const { serveDashboard } = await import('@muster/dashboard');
+  const observer = operate({ nodes, secret, role: 'observer', id: 'dev' });
+  const serve = (port: number): ReturnType<typeof serveDashboard> =>
+    serveDashboard({ observer, listen: `127.0.0.1:${port}` });
+  const server = await serve(usualPort).catch(() => serve(0));
+  return {
+    url: server.url,
+    async close() {
+      await server.close();
+      await observer.close();
+    },
+  };
 }

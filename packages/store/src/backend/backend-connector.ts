@@ -12,12 +12,10 @@ import type {
   Reply,
 } from '../connector.ts';
 import { StoreError, type StoreErrorContext } from '../errors.ts';
-import { reasonOf } from './reason.ts';
+import { isFullDisk, reasonOf } from './reason.ts';
 import { IdSource } from '../id-source.ts';
-import { isFullDisk } from './full-disk.ts';
 import { nobodyLeaves, refuseOver, waitFor } from '../single-flight.ts';
 import { Outage } from './outage.ts';
-import { warn } from './report.ts';
 import { SteadyCalls, type BackendCalls } from './steady-calls.ts';
 import { Undoing } from './undoing.ts';
 
@@ -411,4 +409,10 @@ export function checkConnectorName(name: string): string {
   if (typeof name === 'string' && nameForm.test(name)) return name;
   const text = `A connector's name is 1 to 32 letters, digits, - and _, not ${shown(name)}.`;
   throw new ClusterError('bad_options', text, { detail: 'name' });
+}
+
+/** Node prints it to stderr, or passes it to listeners of `warning`. */
+function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+  process.emitWarning(text, 'MusterStoreWarning');
 }

@@ -5,7 +5,6 @@ import { waitFor } from '../single-flight.ts';
 import type { Answer, Backend } from './backend.ts';
 import { reasonOf } from './reason.ts';
 import { retryCall } from './retry.ts';
-import { Silence } from './silence.ts';
 
 /** The functions that read and change objects. */
 export type BackendCalls = Pick<Backend, 'read' | 'remove' | 'size' | 'write'>;
@@ -22,6 +21,32 @@ type Work<T> = () => Answer<T>;
 
 /** Delays before opening another connection. */
 const reconnecting = { first: 50, max: 2_000 };
+
+/** Measures how long a server has not answered open requests. */
+class Silence {
+  readonly #clock: Clock;
+  #unanswered = 0;
+  #since = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** In ms. 0: there is no open request. */
+  get length(): number {
+    return this.#unanswered === 0 ? 0 : this.#clock.now() - this.#since;
+  }
+
+  asked(): void {
+    if (this.#unanswered === 0) this.#since = this.#clock.now();
+    this.#unanswered += 1;
+  }
+
+  answered(): void {
+    this.#unanswered -= 1;
+    this.#since = this.#clock.now();
+  }
+}
 
 /**
  * The calls of a backend with recovery, as far as it is supported: temporary errors are retried, missing requirements

@@ -1,3 +1,5 @@
+import { crc32 } from 'node:zlib';
+import type { Stats } from 'node:fs';
 import { hash } from 'node:crypto';
 import { constants, lstat as lookAt, rename, unlink } from 'node:fs';
 import { lstat, open, readdir, rm } from 'node:fs/promises';
@@ -12,7 +14,6 @@ import { Checksum } from '../backend/checksum.ts';
 import { IdSource } from '../id-source.ts';
 import { CheckedFiles } from './checked-files.ts';
 import { limitTo } from '../backend/limit.ts';
-import { checksumTime, timeOf } from './file-checksum.ts';
 import { privateDirectory } from './private-directory.ts';
 import {
   called,
@@ -46,6 +47,27 @@ const abandoned = 3_600_000;
 const withoutTimes: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
 /** Open files of one connector. Node works on 4 files at a time by default; many processes may open 1,024. */
 const maxOpenFiles = 32;
+
+/**
+ * The checksum of each file is its access time: seconds after 2106-02-07, which no real access has. The file itself
+ * contains only the object, because people and released versions read it. The time is set before the file gets its name,
+ * and is stored with it. So after a power failure, the checksum exists whenever the name does, even if bytes are missing.
+ *
+ * Linux does not change access times that are in the future, unless a file system is mounted with `strictatime`. Files
+ * without such a time have no checksum: those of released versions, copies, and those of file systems that end earlier.
+ */
+const start = 2 ** 32;
+
+/** The access time in seconds that says a checksum. @param checksum as `Checksum` returns it */
+function timeOf(checksum: string): number {
+  return start + crc32(checksum);
+}
+
+/** The access time of a file in seconds, if it is a checksum. */
+function checksumTime({ atimeMs }: Stats): number | undefined {
+  const time = Math.floor(atimeMs / 1_000);
+  return time >= start ? time : undefined;
+}
 
 /**
  * Bytes as files of one directory, which any process of the machine may share. Files appear whole, by a rename, under the

@@ -5,8 +5,7 @@ import { BackendConnector, type ConnectorSeams } from '../backend/backend-connec
 import type { Connector } from '../connector.ts';
 import { anyText, checkConnector, someTime } from '../backend/connector-rules.ts';
 import type { StoreErrorCode } from '../errors.ts';
-import { isBrokenConnection } from '../backend/broken-connection.ts';
-import { innermost } from '../backend/reason.ts';
+import { innermost, isBrokenConnection } from '../backend/reason.ts';
 import { importPeer } from './import-peer.ts';
 import { redisAddress } from './redis-client.ts';
 import { RedisLink } from './redis-link.ts';

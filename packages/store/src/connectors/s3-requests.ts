@@ -1,9 +1,8 @@
 import { getFips, hash } from 'node:crypto';
 import type { Clock, Entropy } from '@muster/rexi';
 import type { AwsClient } from 'aws4fetch';
-import { isBrokenConnection } from '../backend/broken-connection.ts';
+import { isBrokenConnection, reasonOf } from '../backend/reason.ts';
 import { limitTo } from '../backend/limit.ts';
-import { reasonOf } from '../backend/reason.ts';
 import { retryCall } from '../backend/retry.ts';
 
 interface S3Request {

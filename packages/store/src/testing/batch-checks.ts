@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Reply } from '../connector.ts';
-import type { Check } from './check.ts';
+import type { Check } from './owned.ts';
 import { pattern, same } from './pattern.ts';
 
 /** The requirements for a connector's batches. */

@@ -1,4 +1,4 @@
-import type { Check } from './check.ts';
+import type { Check } from './owned.ts';
 import assert from 'node:assert/strict';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { maxKeyBytes } from '../objects/object-key.ts';

@@ -86,3 +86,6 @@ export class Owned {
     assert.equal(alive, this.objects.size, 'only owned objects must exist');
   }
 }
+
+/** A check of the suite: its description, and the function that tests a new connector. */
+export type Check = (sentence: string, body: (connector: Owned) => Promise<void>) => void;

@@ -31,7 +31,6 @@ import { unbound } from '../unbound.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import { Producers } from './producers.ts';
 import { StreamEvent, type Arrival, type Handler, type RetryOptions } from './stream-event.ts';
 
 export interface StreamConsumerOptions {
@@ -87,6 +86,28 @@ const rules: Rules<StreamConsumerOptions> = {
 const fetchedAhead = 4;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
+
+/**
+ * Decides when a topic that is only broadcast has ended: when at least `count` producers have ended it, and so has each one that was
+ * heard. Event systems that store messages know their producers, and decide that themselves.
+ */
+class Producers {
+  readonly #count: number;
+  /** True: it has ended the topic. */
+  readonly #heard = new Map<string, boolean>();
+
+  constructor(count: number) {
+    this.#count = count;
+  }
+
+  get areOver(): boolean {
+    return this.#heard.size >= this.#count && [...this.#heard.values()].every(Boolean);
+  }
+
+  hear(producer: string, isEnd: boolean): void {
+    if (isEnd || !this.#heard.get(producer)) this.#heard.set(producer, isEnd);
+  }
+}
 
 /**
  * Receives the events of a topic. In a `for await` loop, an event is acknowledged when the loop asks for the next one; when the loop is

@@ -1,10 +1,20 @@
-import type { Entry } from './entry.ts';
+import type { Delivery } from '../events.ts';
 
 /** An entry that was handed back. */
 interface Again {
   readonly entry: Entry;
   /** Not before that time. */
   readonly due: number;
+}
+
+/** A stored message. */
+export interface Entry extends Delivery {
+  readonly at: number;
+  readonly hasObject: boolean;
+  /** Milliseconds on the clock at which it was accepted. */
+  readonly time: number;
+  /** Groups that existed when it was accepted, and have not acknowledged it. */
+  readers: number;
 }
 
 /** How far a group has read, and what it has not acknowledged. */

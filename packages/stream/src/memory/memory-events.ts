@@ -13,9 +13,8 @@ import type {
   TopicSettings,
 } from '../events.ts';
 import { holding } from '../pause.ts';
-import type { Group } from './group.ts';
+import type { Entry, Group } from './group.ts';
 import { Topic } from './topic.ts';
-import type { Entry } from './entry.ts';
 
 export interface MemoryEventsOptions {
   /** Named in errors. Default `memory`. */

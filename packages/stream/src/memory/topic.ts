@@ -1,4 +1,4 @@
-import type { Entry } from './entry.ts';
+import type { Entry } from './group.ts';
 import type { Message } from '../events.ts';
 import { Group } from './group.ts';
 

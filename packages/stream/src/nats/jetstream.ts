@@ -19,7 +19,6 @@ import { JetStreamReader } from './jetstream-reader.ts';
 import { isLog, Places } from './places.ts';
 import { PublishAcks } from './publish-acks.ts';
 import { Trimmer } from './trimmer.ts';
-import { warn } from '../warn.ts';
 
 export interface JetStreamEventsOptions extends NatsEventsOptions {
   /** Copies of each event, when a topic is made. Default 1. */
@@ -251,4 +250,10 @@ class JetStream implements DurablePublisher, Subscriber {
       await waitForRoom(attempt, this.#nats.clock, signal);
     }
   }
+}
+
+/** Node prints it to stderr, or passes it to listeners of `warning`. */
+function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+  process.emitWarning(text, 'MusterStreamWarning');
 }
