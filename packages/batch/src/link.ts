@@ -2,7 +2,7 @@ import { backoffDelay, pause, wallClock } from '@muster/base';
 import { ClusterError, onAbort, systemClock, systemEntropy, type Clock, type ErrorCode } from '@muster/rexi';
 import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
-import { isRefused, type Answer, type Op, type Refused, type ResultOf } from './catalog/ops.ts';
+import { isRefused, type OpOutcome, type Op, type Refused, type ResultOf } from './catalog/ops.ts';
 import { BatchError } from './errors.ts';
 
 /** How long a call may take. */
@@ -72,7 +72,7 @@ const links = new WeakMap<CatalogHandle, CatalogLink>();
 
 interface Queued {
   readonly op: Op;
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (answer: OpOutcome) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -159,7 +159,7 @@ export class CatalogLink {
     await pause(delay, { clock: this.clock, holdsProcess: true });
   }
 
-  #enqueue(op: Op): Promise<Answer> {
+  #enqueue(op: Op): Promise<OpOutcome> {
     return new Promise((resolve, reject) => {
       this.#queue.push({ op, resolve, reject });
       if (this.#isPlanned) return;
@@ -187,7 +187,7 @@ export class CatalogLink {
         { timeout: Infinity },
       )
       .then(
-        (answers) => sent.forEach(({ resolve }, at) => resolve((answers as Answer[])[at] as Answer)),
+        (answers) => sent.forEach(({ resolve }, at) => resolve((answers as OpOutcome[])[at] as OpOutcome)),
         (error: unknown) => this.#failed(sent, error),
       )
       // If calls wait, callers that have an answer now can join them with their next one.

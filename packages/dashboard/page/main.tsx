@@ -21,9 +21,9 @@ import { Streams } from './views/streams.tsx';
 import { Tree } from './views/tree.tsx';
 import { TaskStream } from './parts/task-stream.tsx';
 
-type Entry = readonly [title: string, view: ComponentType];
+type MenuItem = readonly [title: string, view: ComponentType];
 
-const views: Readonly<Record<string, Entry>> = {
+const views: Readonly<Record<string, MenuItem>> = {
   overview: ['Overview', Overview],
   tasks: ['Tasks', Tasks],
   jobs: ['Jobs', Jobs],
@@ -37,7 +37,7 @@ const views: Readonly<Record<string, Entry>> = {
   actors: ['Actors', Actors],
   objects: ['Objects', Objects],
   tree: ['Parts', Tree],
-} satisfies Record<Exclude<ViewName, 'node'>, Entry>;
+} satisfies Record<Exclude<ViewName, 'node'>, MenuItem>;
 
 /** Only a service that shows the page among its own knows them. */
 const ofService = new Set(['requests', 'events', 'pipelines', 'runs']);

@@ -7,7 +7,7 @@ import { StoreError, type StoreErrorContext } from './errors.ts';
 export const nobodyLeaves: AbortSignal = new AbortController().signal;
 
 /** The clock, and the context for errors. */
-export interface Waiting {
+export interface WaitContext {
   readonly clock: Clock;
   readonly about: StoreErrorContext;
 }
@@ -102,7 +102,7 @@ export class SingleFlight<T> {
 }
 
 /** Runs one call with a deadline. The signal of `start` is aborted when the caller has left or the call has failed. */
-export async function bounded<T>(options: CallOptions, waiting: Waiting, start: Start<T>): Promise<T> {
+export async function bounded<T>(options: CallOptions, waiting: WaitContext, start: Start<T>): Promise<T> {
   refuseOver(options, waiting);
   const leaving = new Leaving();
   try {
@@ -114,7 +114,7 @@ export async function bounded<T>(options: CallOptions, waiting: Waiting, start: 
 }
 
 /** Returns the result of `work`, unless the caller cancels or times out before. */
-export function waitFor<T>(work: Promise<T>, options: CallOptions, { clock, about }: Waiting): Promise<T> {
+export function waitFor<T>(work: Promise<T>, options: CallOptions, { clock, about }: WaitContext): Promise<T> {
   const { signal } = options;
   const left = timeLeft(options, clock);
   if (signal === undefined && left === undefined) return work;
@@ -153,7 +153,7 @@ export function timeLeft({ timeout, deadline }: CallOptions, clock: Clock): numb
  * @throws StoreError `cancelled` or `timeout` if the call has already ended; ClusterError `bad_options` for invalid
  * options.
  */
-export function refuseOver({ signal, timeout, deadline }: CallOptions, { clock, about }: Waiting): void {
+export function refuseOver({ signal, timeout, deadline }: CallOptions, { clock, about }: WaitContext): void {
   if (signal !== undefined && !(isObject(signal) && typeof signal.aborted === 'boolean'))
     throw unfit(`signal must be an AbortSignal; got ${shown(signal)}.`);
   if (!isTime(timeout)) throw unfit(`timeout must be a number of milliseconds; got ${shown(timeout)}.`);

@@ -1,6 +1,6 @@
 import type { StoreCodec } from './serial/store-codec.ts';
 import { ClusterError, formatsWritten, systemClock, type Clock, type RefHook } from '@muster/rexi';
-import type { Answer } from './backend/backend.ts';
+import type { MaybePromise } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
 import type { ByteStore, CallOptions, Connector, PutOptions } from './connector.ts';
 import { lostNames, StoreError } from './errors.ts';
@@ -283,7 +283,7 @@ export class Store implements Resolver {
     await this.close();
   }
 
-  #encode(value: unknown, options: CallOptions): Answer<Uint8Array> {
+  #encode(value: unknown, options: CallOptions): MaybePromise<Uint8Array> {
     return this.#unresolved.encodeWhole(this.#codec, value, options);
   }
 

@@ -1,10 +1,10 @@
 import { wallClock } from '@muster/base';
 import { onAbort, systemClock } from '@muster/rexi';
 import { actor, type Actor, type ActorContext, type MessageContext } from '@muster/worker/jobs';
-import { Catalog, type Entry } from './catalog.ts';
+import { Catalog, type LoggedCall } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';
 import { Desk, type Record } from './desk.ts';
-import type { Answer, Change } from './ops.ts';
+import type { OpOutcome, Change } from './ops.ts';
 import { restoreInto, snapshotOf, type StoredCatalog } from './snapshot.ts';
 
 /** The state of the actor: the catalog, and the callers that wait for it. */
@@ -12,7 +12,7 @@ interface State {
   readonly catalog: Catalog;
   readonly desk: Desk;
   /** What the entry that was applied last has answered. */
-  answers: Answer<Change>[];
+  answers: OpOutcome<Change>[];
   /** Begins to look for leases that have ended. Undefined: it has begun. */
   watch: (() => void) | undefined;
 }
@@ -40,7 +40,7 @@ function begun(state: State): Desk {
   return state.desk;
 }
 
-function recorder(state: State, ctx: { record(...events: readonly Entry[]): void }): Record {
+function recorder(state: State, ctx: { record(...events: readonly LoggedCall[]): void }): Record {
   return (entry) => {
     ctx.record(entry);
     return state.answers;
@@ -55,8 +55,8 @@ export interface WaitArgs {
 }
 
 interface Handlers {
-  ask(state: State, ops: readonly unknown[], ctx: MessageContext<Entry>): Promise<Answer[]>;
-  wait(state: State, args: WaitArgs, ctx: MessageContext<Entry>): Promise<Answer>;
+  ask(state: State, ops: readonly unknown[], ctx: MessageContext<LoggedCall>): Promise<OpOutcome[]>;
+  wait(state: State, args: WaitArgs, ctx: MessageContext<LoggedCall>): Promise<OpOutcome>;
 }
 
 /**
@@ -64,7 +64,7 @@ interface Handlers {
  * @example
  * export { catalog } from 'muster/batch';
  */
-export const catalog: Actor<State, Handlers> = actor<State, Handlers, object, Entry>({
+export const catalog: Actor<State, Handlers> = actor<State, Handlers, object, LoggedCall>({
   durable: true,
   throws: 'reply',
   concurrent: ['ask', 'wait'],

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Catalog } from './catalog.ts';
 import { Desk } from './desk.ts';
-import type { Answer, Change, ResultOf } from './ops.ts';
+import type { OpOutcome, Change, ResultOf } from './ops.ts';
 import { restoreInto, snapshotOf } from './snapshot.ts';
 
 const form = { name: 'text', type: 'string', width: 0 };
@@ -14,7 +14,7 @@ function lab() {
   const catalog = new Catalog();
   const time = { now: 0 };
   const run = <O extends Change>(op: O): ResultOf<O> =>
-    catalog.apply({ at: time.now, ops: [op] })[0] as Answer<O> as ResultOf<O>;
+    catalog.apply({ at: time.now, ops: [op] })[0] as OpOutcome<O> as ResultOf<O>;
   const put = (): number => {
     const { put } = run(begin) as { put: number };
     run({ op: 'publish', put, blocks: facts });

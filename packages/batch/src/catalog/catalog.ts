@@ -3,7 +3,7 @@ import { Blocks } from './blocks.ts';
 import { Deadlines } from './deadlines.ts';
 import { answerOf } from './ops.ts';
 import type {
-  Answer,
+  OpOutcome,
   Begun,
   BlockFacts,
   CatalogStatus,
@@ -27,7 +27,7 @@ import type { Step, Task } from './task.ts';
 import { join, newerUnits, settled, spread } from './units.ts';
 
 /** A call with its time, as the log keeps it. */
-export interface Entry {
+export interface LoggedCall {
   /** Milliseconds since 1970. */
   readonly at: number;
   readonly ops: readonly Change[];
@@ -77,14 +77,14 @@ export class Catalog implements CatalogState {
   }
 
   /** Runs calls that may change the state. */
-  apply({ at, ops }: Entry): Answer<Change>[] {
+  apply({ at, ops }: LoggedCall): OpOutcome<Change>[] {
     this.now = Math.max(this.now, at);
     this.#expire();
     return ops.map((op) => answerOf(() => this.#change(op)));
   }
 
   /** Runs a call that only reads. `now`: rows wait also while nothing changes. */
-  ask(op: Question, now: number = this.now): Answer<Question> {
+  ask(op: Question, now: number = this.now): OpOutcome<Question> {
     return answerOf(() => this.#answer(op, now));
   }
 

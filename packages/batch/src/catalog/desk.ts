@@ -1,7 +1,7 @@
 import { refusalOf } from './ops.ts';
-import type { Catalog, Entry } from './catalog.ts';
+import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
-import type { Answer, Change, Op, Question } from './ops.ts';
+import type { OpOutcome, Change, Op, Question } from './ops.ts';
 import { isAdding } from './room.ts';
 
 const questions: ReadonlySet<string> = new Set([
@@ -17,10 +17,10 @@ const questions: ReadonlySet<string> = new Set([
 ] satisfies Question['op'][]);
 
 /** How a caller changes the catalog: the entry is in the log before the answer leaves. */
-export type Record = (entry: Entry) => Answer<Change>[];
+export type Record = (entry: LoggedCall) => OpOutcome<Change>[];
 
 /** A call that waits for rows or for room. */
-interface Waiting {
+interface ParkedCall {
   readonly op: Op;
   /** Tries again. False: it still has to wait. */
   readonly retry: () => boolean;
@@ -33,7 +33,7 @@ export interface DeskOptions {
 }
 
 /** Answers of calls that change nothing, which the log need not have. */
-const idleAnswers: { readonly [Name in Change['op']]?: Answer } = {
+const idleAnswers: { readonly [Name in Change['op']]?: OpOutcome } = {
   claim: 'empty',
   begin: 'full',
   reserve: 'full',
@@ -49,7 +49,7 @@ const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer ===
 export class Desk {
   readonly #options: DeskOptions;
   /** Calls that wait for the same thing, the oldest first. */
-  readonly #queues: Map<string, Set<Waiting>> = new Map();
+  readonly #queues: Map<string, Set<ParkedCall>> = new Map();
 
   constructor(options: DeskOptions) {
     this.#options = options;
@@ -60,13 +60,13 @@ export class Desk {
   }
 
   /** Answers calls in order, at once. Those that would have to wait get `empty` or `full`. */
-  ask(ops: readonly unknown[], record: Record): Answer[] {
-    const answers: Answer[] = [];
+  ask(ops: readonly unknown[], record: Record): OpOutcome[] {
+    const answers: OpOutcome[] = [];
     let changes: { op: Change; at: number }[] = [];
     const flush = (): void => {
       if (changes.length === 0) return;
       const made = record({ at: this.#options.now(), ops: changes.map(({ op }) => op) });
-      changes.forEach(({ at }, index) => (answers[at] = made[index] as Answer));
+      changes.forEach(({ at }, index) => (answers[at] = made[index] as OpOutcome));
       changes = [];
     };
     ops.forEach((op, at) => {
@@ -79,7 +79,7 @@ export class Desk {
       if (!isChange(op)) {
         flush();
         answers[at] = this.#options.catalog.ask(op, this.#options.now());
-      } else if (this.#isIdle(op)) answers[at] = idleAnswers[op.op] as Answer;
+      } else if (this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
       else changes.push({ op, at });
     });
     flush();
@@ -88,8 +88,8 @@ export class Desk {
   }
 
   /** Answers a call as soon as it has not to wait any more. When the signal is aborted, it is answered as it is then. */
-  wait(op: unknown, record: Record, signal: AbortSignal): Promise<Answer> {
-    const [first] = this.ask([op], record) as [Answer];
+  wait(op: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
+    const [first] = this.ask([op], record) as [OpOutcome];
     if (!isWaiting(first) || signal.aborted) return Promise.resolve(first);
     const queue = this.#queueOf(op as Op);
     return new Promise((resolve, reject) => {
@@ -106,20 +106,20 @@ export class Desk {
           const answer = this.#run(waiting.op, record);
           if (isWaiting(answer)) return false;
           leave();
-          resolve(answer as Answer);
+          resolve(answer as OpOutcome);
         } catch (error) {
           leave(); // Its caller has left meanwhile.
           reject(error);
         }
         return true;
       };
-      const waiting: Waiting = { op: op as Op, retry };
+      const waiting: ParkedCall = { op: op as Op, retry };
       signal.addEventListener('abort', giveUp);
       queue.add(waiting);
     });
   }
 
-  #run(op: Op, record: Record): Answer | undefined {
+  #run(op: Op, record: Record): OpOutcome | undefined {
     return isChange(op) ? record({ at: this.#options.now(), ops: [op] })[0] : this.#options.catalog.ask(op);
   }
 
@@ -143,7 +143,7 @@ export class Desk {
     }
   }
 
-  #queueOf(op: Op): Set<Waiting> {
+  #queueOf(op: Op): Set<ParkedCall> {
     const name = nameOf(op);
     let queue = this.#queues.get(name);
     if (queue === undefined) this.#queues.set(name, (queue = new Set()));

@@ -370,7 +370,7 @@ export interface Refused {
   readonly detail: string;
 }
 
-export type Answer<O extends Op = Op> = ResultOf<O> | Refused;
+export type OpOutcome<O extends Op = Op> = ResultOf<O> | Refused;
 
 export function isRefused(answer: unknown): answer is Refused {
   return typeof answer === 'object' && answer !== null && 'refused' in answer;

@@ -1,7 +1,7 @@
 import { ClusterError, onAbort, type Clock } from '@muster/rexi';
-import { Catalog, type Entry } from '../catalog/catalog.ts';
+import { Catalog, type LoggedCall } from '../catalog/catalog.ts';
 import { Desk } from '../catalog/desk.ts';
-import type { Answer, Change } from '../catalog/ops.ts';
+import type { OpOutcome, Change } from '../catalog/ops.ts';
 import { restoreInto, snapshotOf, type StoredCatalog } from '../catalog/snapshot.ts';
 import type { CatalogHandle } from '../link.ts';
 
@@ -31,7 +31,7 @@ interface Life {
  */
 export class SimulatedCatalog {
   readonly #chances: Chances;
-  #log: Entry[] = [];
+  #log: LoggedCall[] = [];
   #snapshot: StoredCatalog | undefined;
   /** Entries that are in the log for good. */
   #saved = 0;
@@ -112,7 +112,7 @@ export class SimulatedCatalog {
     });
   }
 
-  readonly #record = (entry: Entry): Answer<Change>[] => {
+  readonly #record = (entry: LoggedCall): OpOutcome<Change>[] => {
     const life = this.#life;
     if (life === undefined) throw lost();
     const log = this.#log;

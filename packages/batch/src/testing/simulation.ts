@@ -35,7 +35,7 @@ interface Delivery {
 }
 
 /** One run: producers and consumers that are killed, a catalog that is killed, and a storage that fails. */
-class Run {
+class PipelineSimulation {
   readonly #clock: VirtualClock = virtualClock(1);
   readonly #random: () => number;
   readonly #catalog: SimulatedCatalog;
@@ -216,5 +216,5 @@ class Run {
 
 /** Runs a pipeline whose parts are killed at random. Returns the promises that it has broken. */
 export function simulate(seed: number): Promise<readonly string[]> {
-  return new Run(seed).run();
+  return new PipelineSimulation(seed).run();
 }

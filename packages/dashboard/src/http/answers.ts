@@ -22,12 +22,12 @@ export interface AnswersOptions {
 }
 
 type Query = URLSearchParams;
-type Answer = (options: AnswersOptions, query: Query) => unknown;
+type QueryHandler = (options: AnswersOptions, query: Query) => unknown;
 
 /** How long an answer serves others, in ms. */
 const freshMs = 900;
 
-const answers: Readonly<Record<string, Answer>> = {
+const answers: Readonly<Record<string, QueryHandler>> = {
   history: ({ watcher, now }) => watcher.hour.read(now()),
   'clean-ups': ({ watcher, now }) => complete(now, watcher.cleanUps.list),
   bar: ({ watcher }, query) => watcher.tasks.find(Number(query.get('id'))) ?? {},

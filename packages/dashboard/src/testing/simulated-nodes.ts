@@ -86,7 +86,7 @@ export class SimulatedNodes implements Source {
   }
 }
 
-interface Run {
+interface SimulatedJob {
   readonly ref: string;
   readonly job: string;
   readonly start: number;
@@ -105,7 +105,7 @@ class SimulatedNode {
   /** What has happened since the last look. */
   readonly #news: NodeEvent[] = [];
   /** What each executor does, and when it gets its next job. */
-  readonly #runs: (Run | undefined)[] = Array.from({ length: executorsOf }, () => undefined);
+  readonly #runs: (SimulatedJob | undefined)[] = Array.from({ length: executorsOf }, () => undefined);
   readonly #free: number[];
   readonly #failed: Map<string, number> = new Map();
   #random: number;
@@ -232,7 +232,7 @@ class SimulatedNode {
     this.#events.push(...this.#news.splice(0).sort((a, b) => a.at - b.at));
   }
 
-  #passOne(executor: number, first: Run | undefined, now: number): void {
+  #passOne(executor: number, first: SimulatedJob | undefined, now: number): void {
     let run = first;
     while (true) {
       if (run === undefined) {
@@ -248,7 +248,7 @@ class SimulatedNode {
     this.#runs[executor] = run;
   }
 
-  #begin(start: number): Run {
+  #begin(start: number): SimulatedJob {
     const { job, ms } = tickets[Math.floor(this.#draw() * tickets.length)] ?? jobs[0];
     const fails = this.#weather === 'failing' && job in messages && this.#draw() < 0.3;
     const length = ms * (0.4 + 1.2 * this.#draw()) * (fails ? 0.3 : 1);
@@ -256,7 +256,7 @@ class SimulatedNode {
     return { ref: `00c0ffee00c0ffee-${this.#index}${this.#refs}`, job, start, end: start + length, fails };
   }
 
-  #finish(executor: number, run: Run): void {
+  #finish(executor: number, run: SimulatedJob): void {
     if (run.fails) this.#failed.set(run.job, (this.#failed.get(run.job) ?? 0) + 1);
     else this.#done += 1;
     this.#tell('end', executor, run, run.end);
@@ -264,7 +264,7 @@ class SimulatedNode {
     this.#free[executor] = run.end + 20 + pause * this.#draw() ** 3;
   }
 
-  #tell(is: 'start' | 'end', executor: number, { ref, job, start, fails }: Run, at: number): void {
+  #tell(is: 'start' | 'end', executor: number, { ref, job, start, fails }: SimulatedJob, at: number): void {
     const failure = is === 'end' && fails ? { code: 'job_failed', cause: messages[job] } : {};
     const ms = is === 'end' ? { ms: Math.round(at - start) } : {};
     const seq = this.#events.length + this.#news.length + 1;

@@ -21,16 +21,24 @@ interface Bar extends BarFacts {
   readonly entry: number;
 }
 
-type Entry = readonly [kind: number, id: number, row: number, job: number, start: number, ms: number, more: number];
+type TaskRecord = readonly [
+  kind: number,
+  id: number,
+  row: number,
+  job: number,
+  start: number,
+  ms: number,
+  more: number,
+];
 
 /** Where a page is in the task stream. */
-export interface Place {
+export interface TaskCursor {
   readonly entry: number;
   readonly row: number;
   readonly job: number;
 }
 
-export const beginning: Place = { entry: 0, row: 0, job: 0 };
+export const beginning: TaskCursor = { entry: 0, row: 0, job: 0 };
 
 /** What runs and has run in which executor. Bounded: the oldest entries are dropped. */
 export class TaskStream {
@@ -44,7 +52,7 @@ export class TaskStream {
   readonly #closed: Map<number, Bar> = new Map();
   /** Their references. */
   readonly #ended: Set<string> = new Set();
-  readonly #entries: Entry[] = [];
+  readonly #entries: TaskRecord[] = [];
   #count = 0;
   #ids = 0;
 
@@ -85,7 +93,7 @@ export class TaskStream {
   }
 
   /** What follows a place, and the next place. Where that is forgotten, and at first, it begins with all running jobs. */
-  after(place: Place, now: number): { readonly bars: Bars; readonly next: Place } {
+  after(place: TaskCursor, now: number): { readonly bars: Bars; readonly next: TaskCursor } {
     const oldest = this.#count - this.#entries.length;
     const isFirst = place === beginning || place.entry < oldest;
     const { entry, row, job } = isFirst ? beginning : place;
@@ -93,7 +101,7 @@ export class TaskStream {
     const to = Math.min(this.#count, from + (isFirst ? maxAtFirst : maxAtOnce));
     const bars = isFirst ? [...this.#open.values()].flatMap((bar) => (bar.entry < from ? entryOf(bar) : [])) : [];
     for (let at = from; at < to; at += 1) {
-      const one = this.#entries[at % capacity] as Entry;
+      const one = this.#entries[at % capacity] as TaskRecord;
       // Its end follows, and has all that is known of it.
       const isOver = isFirst && one[0] === barKind.job && one[5] < 0 && this.#closed.has(one[1]);
       if (!isOver) bars.push(...one);
@@ -162,12 +170,12 @@ export class TaskStream {
     this.#push(entryOf(bar));
   }
 
-  #push(entry: Entry): void {
+  #push(entry: TaskRecord): void {
     this.#entries[this.#count % capacity] = entry;
     this.#count += 1;
   }
 }
 
-function entryOf({ id, row, jobIndex, start, ms = -1, outcome: how }: Bar): Entry {
+function entryOf({ id, row, jobIndex, start, ms = -1, outcome: how }: Bar): TaskRecord {
   return [barKind.job, id, row, jobIndex, Math.round(start), Math.round(ms), how];
 }

@@ -1,6 +1,6 @@
 /** The operations of a transaction, and their effect on a tree. */
 import { EngineError } from '../errors.ts';
-import type { Fields, NodeRecord, Place, Tree } from './tree.ts';
+import type { Fields, NodeRecord, ChildPosition, Tree } from './tree.ts';
 import { insertRecord, isWithin, orderFor, recordIn, removeRecord, rootId, subtreeIn, volatileId } from './tree.ts';
 
 /** A node that a transaction inserts. */
@@ -10,7 +10,7 @@ export interface Insert {
   readonly type: string;
   readonly name: string;
   readonly fields: Fields;
-  readonly place: Place;
+  readonly place: ChildPosition;
 }
 
 /** Changes fields; `undefined` removes one. */
@@ -26,7 +26,7 @@ export interface Assign {
 export interface Move {
   readonly do: 'move';
   readonly id: string;
-  readonly place: Place;
+  readonly place: ChildPosition;
   readonly since?: number | undefined;
 }
 

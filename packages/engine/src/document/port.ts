@@ -3,12 +3,12 @@ import { DocumentOwner, UnknownDraft } from './owner.ts';
 import type { Question } from './queries.ts';
 
 /** An answer of the owner; `again`: it does not know the transaction, and needs all of its operations. */
-export type Answer = { readonly revision: number; readonly value: unknown } | { readonly again: true };
+export type OwnerReply = { readonly revision: number; readonly value: unknown } | { readonly again: true };
 
 /** The way to the owner of a document. */
 export interface DocumentPort {
   /** @throws EngineError */
-  ask(question: Question, draft?: Draft): Promise<Answer>;
+  ask(question: Question, draft?: Draft): Promise<OwnerReply>;
   /** Resolves with the revision that has the changes. @throws EngineError */
   commit(draft: Draft): Promise<number | { readonly again: true }>;
   abort(draft: string): Promise<void>;

@@ -93,7 +93,7 @@ export function isWithin(tree: Tree, id: string, above: string): boolean {
 }
 
 /** A place among the children of a parent. */
-export interface Place {
+export interface ChildPosition {
   readonly parent: string;
   /** The id of a sibling. Default: behind the last one. */
   readonly before?: string | undefined;
@@ -101,7 +101,7 @@ export interface Place {
 }
 
 /** The order key for a place. `before` and `after` must be children of the parent. */
-export function orderFor(tree: Tree, { parent, before, after }: Place, id: string): string {
+export function orderFor(tree: Tree, { parent, before, after }: ChildPosition, id: string): string {
   const [from, to] = [parent + separator, parent + behind];
   const orderOf = (sibling: string): string => existing(tree, sibling).order;
   if (before !== undefined) {

@@ -2,7 +2,7 @@ import { pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { DocumentChange, Draft } from '../document/owner.ts';
-import type { Answer, DocumentPort } from '../document/port.ts';
+import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
 import { explained, valueOf } from './reply.ts';
 
@@ -64,9 +64,9 @@ export class OwnerClient implements DocumentPort {
     return this.#actor.stream(handler, args, { signal, timeout: Infinity });
   }
 
-  async ask(question: Question, draft?: Draft): Promise<Answer> {
+  async ask(question: Question, draft?: Draft): Promise<OwnerReply> {
     const answer = await this.call('ask', { question, draft });
-    return 'again' in answer ? answer : (answer.value as Answer);
+    return 'again' in answer ? answer : (answer.value as OwnerReply);
   }
 
   async commit(draft: Draft): Promise<number | { readonly again: true }> {

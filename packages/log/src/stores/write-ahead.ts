@@ -21,7 +21,7 @@ export interface LateBackend extends LogBackend {
 const [lateMs, mostBytes] = [1_000, 4 * 1024 * 1024];
 const noSpace: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-interface Waiting {
+interface UnflushedFrame {
   readonly frame: Frame;
   readonly resolve: (isStored: true) => void;
   readonly reject: (error: unknown) => void;
@@ -46,7 +46,7 @@ export class WriteAhead implements LogBackend {
   readonly #ends: Map<string, { readonly last: number; readonly number: number }> = new Map();
   /** The newest safe record of each of these logs. */
   readonly #safe: Map<string, number> = new Map();
-  #waiting: Waiting[] = [];
+  #waiting: UnflushedFrame[] = [];
   #writing: Promise<void> | undefined;
   #isWriting = false;
   /** What has to happen between two writes. */

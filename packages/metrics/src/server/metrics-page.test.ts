@@ -7,13 +7,13 @@ import { observeProcess, serveMetrics } from './index.ts';
 let server: PageServer | undefined;
 afterEach(() => server?.close());
 
-interface Answer {
+interface PageResponse {
   readonly status: number | undefined;
   readonly type: string | undefined;
   readonly body: string;
 }
 
-function ask(path: string, headers: Record<string, string> = {}): Promise<Answer> {
+function ask(path: string, headers: Record<string, string> = {}): Promise<PageResponse> {
   return new Promise((resolve, reject) => {
     const asking = request(`${server?.address}${path}`, { headers }, (response) => {
       let body = '';

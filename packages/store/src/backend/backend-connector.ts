@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import type { Clock, Entropy } from '@muster/rexi';
 import { ClusterError, shown, systemClock, systemEntropy } from '@muster/rexi';
-import { after, settleEach, type Answer, type Backend, type BackendItem } from './backend.ts';
+import { after, settleEach, type MaybePromise, type Backend, type BackendItem } from './backend.ts';
 import type {
   CallOptions,
   Capabilities,
@@ -108,7 +108,7 @@ export class BackendConnector implements Connector {
     this.#steady = isSteady && new SteadyCalls({ backend, clock, entropy, timeout });
     this.#calls = this.#steady ?? backend;
     this.#keys = keys ?? namedKeys(this.name);
-    const remove = (id: string, signal: AbortSignal): Answer<unknown> => backend.remove(id, signal);
+    const remove = (id: string, signal: AbortSignal): MaybePromise<unknown> => backend.remove(id, signal);
     this.#undoing = new Undoing({ clock, remove, isLate: capabilities.reach === 'network' });
   }
 
@@ -122,8 +122,8 @@ export class BackendConnector implements Connector {
   }
 
   #put(id: string, bytes: Uint8Array, options: PutOptions): Promise<string> {
-    let writing: Answer<unknown>;
-    const write = (signal: AbortSignal): Answer<string> =>
+    let writing: MaybePromise<unknown>;
+    const write = (signal: AbortSignal): MaybePromise<string> =>
       after((writing = this.#write(id, bytes, signal)), () => this.#keys.keyOf(id));
     return this.call(options, { store: this.name, isWrite: true }, write, () => this.#undoing.add([id], writing));
   }
@@ -217,7 +217,7 @@ export class BackendConnector implements Connector {
     key: string,
     options: CallOptions,
     nothing: T,
-    work: (calls: BackendCalls, id: string, signal: AbortSignal) => Answer<T>,
+    work: (calls: BackendCalls, id: string, signal: AbortSignal) => MaybePromise<T>,
   ): Promise<T> {
     return this.call<T>(options, { key, store: this.name }, (signal) => {
       const id = this.#idOf(key);
@@ -232,7 +232,7 @@ export class BackendConnector implements Connector {
   protected call<T>(
     { signal, deadline, timeout = this.#timeout }: CallOptions,
     about: About,
-    work: (signal: AbortSignal) => Answer<T>,
+    work: (signal: AbortSignal) => MaybePromise<T>,
     undo?: () => void,
   ): Promise<T> {
     if (this.#closing) return Promise.reject(new StoreError('closed', { ...about, detail: 'it was closed' }));
@@ -250,7 +250,7 @@ export class BackendConnector implements Connector {
     }
   }
 
-  async #follow<T>(answer: Answer<T>, { bounds, about, controller, undo }: UnderWay): Promise<T> {
+  async #follow<T>(answer: MaybePromise<T>, { bounds, about, controller, undo }: UnderWay): Promise<T> {
     this.#running += 1;
     if (this.#running === 1) this.#backend.busy?.(true);
     try {
@@ -272,7 +272,7 @@ export class BackendConnector implements Connector {
     }
   }
 
-  #write(id: string, bytes: Uint8Array, signal: AbortSignal): Answer<unknown> {
+  #write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown> {
     const { largest } = this.capabilities;
     if (bytes.length <= largest) return this.#calls.write(id, unshared(bytes), signal);
     const detail = `an object may have ${largest} bytes, not ${bytes.length}`;
@@ -384,19 +384,19 @@ export function namedKeys(name: string, form: RegExp = idForm): KeyForm {
   };
 }
 
-function read(calls: BackendCalls, id: string, signal: AbortSignal): Answer<Uint8Array | undefined> {
+function read(calls: BackendCalls, id: string, signal: AbortSignal): MaybePromise<Uint8Array | undefined> {
   return calls.read(id, signal);
 }
 
-function exists(calls: BackendCalls, id: string, signal: AbortSignal): Answer<boolean> {
+function exists(calls: BackendCalls, id: string, signal: AbortSignal): MaybePromise<boolean> {
   return after(calls.size(id, signal), (size) => size !== undefined);
 }
 
-function stat(calls: BackendCalls, id: string, signal: AbortSignal): Answer<ObjectStat | undefined> {
+function stat(calls: BackendCalls, id: string, signal: AbortSignal): MaybePromise<ObjectStat | undefined> {
   return after(calls.size(id, signal), (size) => (size === undefined ? undefined : { size }));
 }
 
-function remove(calls: BackendCalls, id: string, signal: AbortSignal): Answer<unknown> {
+function remove(calls: BackendCalls, id: string, signal: AbortSignal): MaybePromise<unknown> {
   return calls.remove(id, signal);
 }
 

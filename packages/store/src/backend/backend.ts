@@ -1,7 +1,7 @@
 import type { StoreErrorCode } from '../errors.ts';
 
 /** Synchronous results are returned directly, because a promise would cost more than many a memory access. */
-export type Answer<T> = T | Promise<T>;
+export type MaybePromise<T> = T | Promise<T>;
 
 /**
  * The part of a connector that differs between backends. `BackendConnector` does the rest: keys, timeouts, cancelling,
@@ -11,16 +11,16 @@ export interface Backend {
   /** Whether its calls ignore signals and always run to their end. Then no signals are created. */
   readonly isUnstoppable?: boolean;
   /** Returns the bytes. Undefined: the object does not exist. `signal`: nobody waits any more. */
-  read(id: string, signal: AbortSignal): Answer<Uint8Array | undefined>;
+  read(id: string, signal: AbortSignal): MaybePromise<Uint8Array | undefined>;
   /**
    * Stores the bytes atomically for readers. Settles when nothing more can happen, also after an abort of `signal`,
    * because a failed or cancelled object is removed then. A synchronous error means that nothing was stored.
    */
-  write(id: string, bytes: Uint8Array, signal: AbortSignal): Answer<unknown>;
+  write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown>;
   /** Size of the object in bytes. Undefined: it does not exist. */
-  size(id: string, signal: AbortSignal): Answer<number | undefined>;
+  size(id: string, signal: AbortSignal): MaybePromise<number | undefined>;
   /** Removes the object and the remains of an unfinished write. A missing object is not an error. */
-  remove(id: string, signal: AbortSignal): Answer<unknown>;
+  remove(id: string, signal: AbortSignal): MaybePromise<unknown>;
   /** Reads several objects, if that is faster than separate calls. Returns a result for each, in order. */
   readMany?(ids: readonly string[], signal: AbortSignal): Promise<PromiseSettledResult<Uint8Array | undefined>[]>;
   writeMany?(items: readonly BackendItem[], signal: AbortSignal): Promise<PromiseSettledResult<unknown>[]>;
@@ -56,7 +56,7 @@ export interface BackendItem {
 }
 
 /** Continues with a result, synchronously if possible. */
-export function after<T, R>(answer: Answer<T>, then: (value: T) => R): Answer<R> {
+export function after<T, R>(answer: MaybePromise<T>, then: (value: T) => R): MaybePromise<R> {
   return answer instanceof Promise ? answer.then(then) : then(answer);
 }
 
@@ -64,7 +64,7 @@ export function after<T, R>(answer: Answer<T>, then: (value: T) => R): Answer<R>
 export function settleEach<I, T>(
   items: readonly I[],
   width: number,
-  work: (item: I) => Answer<T>,
+  work: (item: I) => MaybePromise<T>,
 ): Promise<PromiseSettledResult<T>[]> {
   return new Promise((resolve) => {
     const outcomes: PromiseSettledResult<T>[] = [];

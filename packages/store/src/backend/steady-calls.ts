@@ -2,7 +2,7 @@ import { backoffDelay } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { waitFor } from '../single-flight.ts';
-import type { Answer, Backend } from './backend.ts';
+import type { MaybePromise, Backend } from './backend.ts';
 import { reasonOf } from './reason.ts';
 import { retryCall } from './retry.ts';
 
@@ -17,7 +17,7 @@ interface SteadyOptions {
   readonly timeout: number | undefined;
 }
 
-type Work<T> = () => Answer<T>;
+type Work<T> = () => MaybePromise<T>;
 
 /** Delays before opening another connection. */
 const reconnecting = { first: 50, max: 2_000 };
@@ -73,19 +73,19 @@ export class SteadyCalls implements BackendCalls {
     this.#silence = options.backend.reconnect && new Silence(options.clock);
   }
 
-  read(id: string, signal: AbortSignal): Answer<Uint8Array | undefined> {
+  read(id: string, signal: AbortSignal): MaybePromise<Uint8Array | undefined> {
     return this.#call(signal, () => this.#options.backend.read(id, signal));
   }
 
-  write(id: string, bytes: Uint8Array, signal: AbortSignal): Answer<unknown> {
+  write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown> {
     return this.#call(signal, () => this.#options.backend.write(id, bytes, signal), true);
   }
 
-  size(id: string, signal: AbortSignal): Answer<number | undefined> {
+  size(id: string, signal: AbortSignal): MaybePromise<number | undefined> {
     return this.#call(signal, () => this.#options.backend.size(id, signal));
   }
 
-  remove(id: string, signal: AbortSignal): Answer<unknown> {
+  remove(id: string, signal: AbortSignal): MaybePromise<unknown> {
     return this.#call(signal, () => this.#options.backend.remove(id, signal));
   }
 
@@ -108,7 +108,7 @@ export class SteadyCalls implements BackendCalls {
     this.#timer?.cancel();
   }
 
-  #call<T>(signal: AbortSignal, work: Work<T>, isWrite = false): Answer<T> {
+  #call<T>(signal: AbortSignal, work: Work<T>, isWrite = false): MaybePromise<T> {
     if (this.#cut) throw this.#cut;
     const answer = work();
     if (!(answer instanceof Promise)) return answer;
@@ -154,7 +154,7 @@ export class SteadyCalls implements BackendCalls {
   }
 
   /** Repeats a write after creating what was missing. Simultaneous failures share this preparation. */
-  async #prepared<T>(answer: Answer<T>, write: Work<T>): Promise<T> {
+  async #prepared<T>(answer: MaybePromise<T>, write: Work<T>): Promise<T> {
     const { backend } = this.#options;
     try {
       return await answer;

@@ -1,12 +1,12 @@
 import { backoffDelay } from '@muster/base';
 import type { Clock, Timer } from '@muster/rexi';
-import { settleEach, type Answer } from './backend.ts';
+import { settleEach, type MaybePromise } from './backend.ts';
 import { StoreError } from '../errors.ts';
 import { bounded, waitFor } from '../single-flight.ts';
 
 interface UndoingOptions {
   readonly clock: Clock;
-  readonly remove: (id: string, signal: AbortSignal) => Answer<unknown>;
+  readonly remove: (id: string, signal: AbortSignal) => MaybePromise<unknown>;
   /**
    * Whether a failed write may still take effect, e.g. if only the answer was lost. Then its object is removed again, soon
    * and once more after 10 s: a connection that was silent may still deliver what it held.

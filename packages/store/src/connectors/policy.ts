@@ -19,7 +19,7 @@ export interface Policy {
 }
 
 /** The location of this process. */
-export interface Place {
+export interface ProcessLocation {
   readonly host: string;
   readonly zone?: string | undefined;
 }
@@ -42,7 +42,7 @@ export function checkPolicy(policy: Policy): void {
 }
 
 /** Whether the connector is open here. A policy with zones excludes processes without a zone. */
-export function isOpenAt({ hosts, zones }: Policy, { host, zone }: Place): boolean {
+export function isOpenAt({ hosts, zones }: Policy, { host, zone }: ProcessLocation): boolean {
   if (hosts !== undefined && !hosts.some((name) => matches(name, host))) return false;
   return zones === undefined || (zone !== undefined && zones.includes(zone));
 }

@@ -46,7 +46,7 @@ export interface ObjectTableStats {
   readonly refused: number;
 }
 
-interface Entry {
+interface HeldObject {
   readonly bytes: Uint8Array;
   readonly session: string;
   /** Undefined: the session owns it. */
@@ -64,7 +64,7 @@ export class ObjectTable {
   readonly incarnation: string;
   readonly #entropy: Entropy;
   readonly #budget: number;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, HeldObject>();
   readonly #ofJob = new Map<number, Set<string>>();
   readonly #ofSession = new Map<string, Set<string>>();
   /** Bytes of the objects of each session. */
@@ -243,7 +243,7 @@ export class ObjectTable {
     }
   }
 
-  #release(id: string, entry: Entry): void {
+  #release(id: string, entry: HeldObject): void {
     this.#entries.delete(id);
     this.#bytes -= entry.bytes.length;
     remove(this.#ofSession, entry.session, id);

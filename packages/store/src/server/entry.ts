@@ -21,7 +21,7 @@ export interface Borrow extends Hold {
   readonly mutable: boolean;
 }
 
-export interface Entry {
+export interface KeptObject {
   readonly id: string;
   content: Content;
   /** Bytes of the object; 0 where there are none. */
@@ -42,21 +42,21 @@ const mostBorrows = 4_096;
 export const unlent: Map<string, Borrow> = new Map();
 
 /** @throws StoreError `not_owner` */
-export function checkOwner(entry: Entry, token: string | undefined): void {
+export function checkOwner(entry: KeptObject, token: string | undefined): void {
   if (entry.owner?.token === token) return;
   const detail = entry.owner ? 'another one owns it' : 'nobody owns it';
   throw new StoreError('not_owner', { detail });
 }
 
 /** @throws StoreError `borrowed` */
-export function checkUnborrowed(entry: Entry): void {
+export function checkUnborrowed(entry: KeptObject): void {
   if (entry.borrows.size === 0) return;
   const isMutable = [...entry.borrows.values()].some(({ mutable }) => mutable);
   throw new StoreError('borrowed', { detail: isMutable ? 'one has it to change it' : `${entry.borrows.size} read it` });
 }
 
 /** Many may read or one may change. @throws StoreError `borrowed` or `full` */
-export function lend(entry: Entry, token: string, borrow: Borrow): void {
+export function lend(entry: KeptObject, token: string, borrow: Borrow): void {
   const isChanged = [...entry.borrows.values()].some(({ mutable }) => mutable);
   if (borrow.mutable || isChanged) checkUnborrowed(entry);
   if (entry.borrows.size >= mostBorrows) {
@@ -67,7 +67,7 @@ export function lend(entry: Entry, token: string, borrow: Borrow): void {
 }
 
 /** Its owner, or who has borrowed it to change it. @throws StoreError `not_owner` or `borrowed` */
-export function checkMayChange(entry: Entry, token: string): void {
+export function checkMayChange(entry: KeptObject, token: string): void {
   if (entry.borrows.get(token)?.mutable) return;
   checkOwner(entry, token);
   checkUnborrowed(entry);

@@ -3,7 +3,7 @@ import { LastIds } from '../objects/last-ids.ts';
 import { ownHeld, type Held } from '../objects/pieces.ts';
 import { Deadlines } from './deadlines.ts';
 import { checkMayChange, checkOwner, checkUnborrowed, lend, unlent } from './entry.ts';
-import type { Content, Entry, Settled, Waiter } from './entry.ts';
+import type { Content, KeptObject, Settled, Waiter } from './entry.ts';
 import { Leases } from './leases.ts';
 import { entryCost, Room, type RoomOptions } from './room.ts';
 
@@ -55,7 +55,7 @@ type Due =
  * not answered can be undone, and who knows an id may read it.
  */
 export class Keeper {
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, KeptObject>();
   readonly #leases = new Leases();
   readonly #due = new Deadlines<Due>((what, at) => this.#isStill(what, at));
   readonly #room: Room;
@@ -326,7 +326,7 @@ export class Keeper {
     if (this.#entries.has(id)) throw new StoreError('settled', { detail: 'its id is taken' });
     if (lease !== undefined) this.#leases.check(lease);
     this.#makeRoom(size);
-    const entry: Entry = { id, content, size, owner: undefined, borrows: unlent, lease, doomed: false };
+    const entry: KeptObject = { id, content, size, owner: undefined, borrows: unlent, lease, doomed: false };
     this.#entries.set(id, entry);
     this.#room.take(size + entryCost);
     if (lease !== undefined) this.#leases.attach(lease, id);
@@ -341,13 +341,13 @@ export class Keeper {
     for (const id of victims) this.#remove(this.#entry(id));
   }
 
-  #settle(entry: Entry, content: Content, size: number, settled: Settled): void {
+  #settle(entry: KeptObject, content: Content, size: number, settled: Settled): void {
     const { content: before } = entry;
     this.#fill(entry, content, size);
     if (before.is === 'pending') for (const waiter of before.waiters) waiter(settled);
   }
 
-  #fill(entry: Entry, content: Content, size: number): void {
+  #fill(entry: KeptObject, content: Content, size: number): void {
     this.#forgetContent(entry);
     entry.content = content;
     entry.size = size;
@@ -356,7 +356,7 @@ export class Keeper {
   }
 
   /** Whether it may go when room is wanted. */
-  #weigh(entry: Entry): void {
+  #weigh(entry: KeptObject): void {
     const { id, content, owner, lease, doomed, size } = entry;
     const isSpillable = this.#room.whenFull === 'spill' && size > 0;
     const isFree = owner === undefined && lease === undefined && !doomed && this.#room.whenFull === 'evict';
@@ -364,7 +364,7 @@ export class Keeper {
     else this.#room.busy(id);
   }
 
-  #setOwner(entry: Entry, token: string, ms: number | undefined, now: number): void {
+  #setOwner(entry: KeptObject, token: string, ms: number | undefined, now: number): void {
     const until = ms === undefined ? undefined : now + ms;
     entry.owner = { token, until };
     if (until !== undefined) this.#due.add(until, { is: 'owner', id: entry.id, token });
@@ -395,7 +395,7 @@ export class Keeper {
     if (entry.borrows.size === 0) this.#remove(entry);
   }
 
-  #remove(entry: Entry): void {
+  #remove(entry: KeptObject): void {
     const { id, lease } = entry;
     this.#entries.delete(id);
     this.#room.busy(id);
@@ -406,31 +406,31 @@ export class Keeper {
     this.#gone.add(id);
   }
 
-  #forgetContent({ content, size }: Entry): void {
+  #forgetContent({ content, size }: KeptObject): void {
     if (content.is === 'spilled') this.#unspill(content.key);
     else this.#room.give(size);
   }
 
-  #pending(id: string): Entry {
+  #pending(id: string): KeptObject {
     const entry = this.#entry(id);
     if (entry.content.is === 'pending') return entry;
     throw new StoreError('settled', { detail: 'it has its object, or was rejected' });
   }
 
-  #ownedBy(id: string, token: string): Entry {
+  #ownedBy(id: string, token: string): KeptObject {
     const entry = this.#entry(id);
     checkOwner(entry, token);
     return entry;
   }
 
-  #entry(id: string): Entry {
+  #entry(id: string): KeptObject {
     const entry = this.#entries.get(id);
     if (entry) return entry;
     throw new StoreError(this.#gone.has(id) ? 'evicted' : 'missing');
   }
 }
 
-function hasBytes({ content }: Entry): boolean {
+function hasBytes({ content }: KeptObject): boolean {
   return content.is === 'bytes' || content.is === 'spilled';
 }
 
@@ -438,6 +438,6 @@ function rejected(reason: string): StoreError {
   return new StoreError('rejected', { detail: reason });
 }
 
-function tellWaiters({ content }: Entry, settled: Settled): void {
+function tellWaiters({ content }: KeptObject, settled: Settled): void {
   if (content.is === 'pending') for (const waiter of content.waiters) waiter(settled);
 }

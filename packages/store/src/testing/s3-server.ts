@@ -39,7 +39,7 @@ export function wrongSignature({ method, path, query, headers }: Signed, access:
   return hmac(key, text).toString('hex') === signature ? undefined : 'SignatureDoesNotMatch';
 }
 
-interface Answer {
+interface S3Reply {
   readonly status: number;
   readonly body?: string | Buffer;
   readonly etag?: string;
@@ -48,7 +48,7 @@ interface Answer {
   readonly cutAfter?: number;
 }
 
-const failed = (status: number, code: string): Answer => ({ status, body: `<Error><Code>${code}</Code></Error>` });
+const failed = (status: number, code: string): S3Reply => ({ status, body: `<Error><Code>${code}</Code></Error>` });
 const etagOf = (bytes: Buffer): string => `"${createHash('md5').update(bytes).digest('hex')}"`;
 
 /** Behaves like a bucket with Object Lock. */
@@ -72,7 +72,7 @@ export class S3Server {
   /** Parts by upload. */
   readonly uploads: Map<string, Map<number, Buffer>> = new Map();
   /** Can return another answer to a request. `carryOut` executes the request, and returns its normal answer. */
-  instead: (method: string, url: string, carryOut: () => Answer) => Answer | undefined = () => undefined;
+  instead: (method: string, url: string, carryOut: () => S3Reply) => S3Reply | undefined = () => undefined;
   /** The most simultaneous connections so far. */
   mostSockets = 0;
   readonly #http = createServer((request, response) => void this.#serve(request, response));
@@ -107,7 +107,7 @@ export class S3Server {
     const bytes = Buffer.concat(body);
     const wrong =
       wrongSignature({ method, path, query, headers }, this.access) ?? wrongChecksum(method, headers, bytes);
-    const carryOut = (): Answer => this.#answer(method, path, query, bytes);
+    const carryOut = (): S3Reply => this.#answer(method, path, query, bytes);
     const answer = wrong === undefined ? (this.instead(method, url, carryOut) ?? carryOut()) : failed(403, wrong);
     const { status, body: content = '', etag, location, cutAfter } = answer;
     const length = Buffer.byteLength(content);
@@ -120,7 +120,7 @@ export class S3Server {
     response.end(method === 'HEAD' ? undefined : content);
   }
 
-  #answer(method: string, path: string, query: string, bytes: Buffer): Answer {
+  #answer(method: string, path: string, query: string, bytes: Buffer): S3Reply {
     const asked = new URLSearchParams(query);
     if (path.startsWith('/none/')) return failed(404, 'NoSuchBucket');
     if (asked.has('uploads')) return this.#open();
@@ -133,7 +133,7 @@ export class S3Server {
     return found === undefined ? failed(404, 'NoSuchKey') : { status: 200, body: found };
   }
 
-  #open(): Answer {
+  #open(): S3Reply {
     const upload = `upload/${(this.#last += 1)}`;
     this.uploads.set(upload, new Map());
     return {
@@ -142,7 +142,7 @@ export class S3Server {
     };
   }
 
-  #upload(method: string, path: string, upload: string, number: number, bytes: Buffer): Answer {
+  #upload(method: string, path: string, upload: string, number: number, bytes: Buffer): S3Reply {
     const parts = this.uploads.get(upload);
     if (parts === undefined) return failed(404, 'NoSuchUpload');
     if (method === 'DELETE') this.uploads.delete(upload);
@@ -152,7 +152,7 @@ export class S3Server {
     return { status: 200, etag: etagOf(bytes) };
   }
 
-  #complete(path: string, upload: string, parts: ReadonlyMap<number, Buffer>, list: string): Answer {
+  #complete(path: string, upload: string, parts: ReadonlyMap<number, Buffer>, list: string): S3Reply {
     const named = [...list.matchAll(/<PartNumber>(\d+)<\/PartNumber><ETag>([^<]+)<\/ETag>/g)];
     const all = named.map(([, number]) => parts.get(Number(number)) ?? Buffer.alloc(0));
     if (named.some(([, , etag], at) => etag !== etagOf(all[at] ?? Buffer.alloc(0)))) return failed(400, 'InvalidPart');

@@ -2,13 +2,13 @@ import type { Delivery } from '../events.ts';
 
 /** An entry that was handed back. */
 interface Again {
-  readonly entry: Entry;
+  readonly entry: StoredMessage;
   /** Not before that time. */
   readonly due: number;
 }
 
 /** A stored message. */
-export interface Entry extends Delivery {
+export interface StoredMessage extends Delivery {
   readonly at: number;
   readonly hasObject: boolean;
   /** Milliseconds on the clock at which it was accepted. */
@@ -24,7 +24,7 @@ export class Group {
   /** What was accepted up to here does not wait for this group: it was not there yet. */
   readonly since: number;
   /** By position: who has it. */
-  readonly #taken = new Map<number, { readonly entry: Entry; readonly by: object }>();
+  readonly #taken = new Map<number, { readonly entry: StoredMessage; readonly by: object }>();
   readonly #again = new Map<number, Again>();
 
   constructor(cursor: number, since: number) {
@@ -41,7 +41,7 @@ export class Group {
     return this.#taken.has(at) || this.#again.has(at);
   }
 
-  take(entry: Entry, by: object): Entry {
+  take(entry: StoredMessage, by: object): StoredMessage {
     this.#taken.set(entry.at, { entry, by });
     return entry;
   }
@@ -63,8 +63,8 @@ export class Group {
   }
 
   /** The first of the entries that are due again. */
-  due(now: number): Entry | undefined {
-    let first: Entry | undefined;
+  due(now: number): StoredMessage | undefined {
+    let first: StoredMessage | undefined;
     for (const { entry, due } of this.#again.values())
       if (due <= now && entry.at < (first?.at ?? Infinity)) first = entry;
     if (first) this.#again.delete(first.at);
@@ -77,7 +77,7 @@ export class Group {
     return Math.max(0, Math.min(...[...this.#again.values()].map(({ due }) => due)) - now);
   }
 
-  #giveBack(entry: Entry, due: number): void {
+  #giveBack(entry: StoredMessage, due: number): void {
     this.#taken.delete(entry.at);
     this.#again.set(entry.at, { entry, due });
   }

@@ -13,7 +13,7 @@ import type {
   TopicSettings,
 } from '../events.ts';
 import { holding } from '../pause.ts';
-import type { Entry, Group } from './group.ts';
+import type { StoredMessage, Group } from './group.ts';
 import { Topic } from './topic.ts';
 
 export interface MemoryEventsOptions {
@@ -125,8 +125,8 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     };
   }
 
-  #take(topic: Topic, group: Group, reader: object, most: number): Entry[] {
-    const found: Entry[] = [];
+  #take(topic: Topic, group: Group, reader: object, most: number): StoredMessage[] {
+    const found: StoredMessage[] = [];
     while (found.length < most) {
       const entry = group.due(this.#clock.now()) ?? topic.next(group);
       if (entry === undefined) break;

@@ -1,4 +1,4 @@
-import type { Entry } from './group.ts';
+import type { StoredMessage } from './group.ts';
 import type { Message } from '../events.ts';
 import { Group } from './group.ts';
 
@@ -10,7 +10,7 @@ export class Topic {
   readonly groups: Map<string, Group> = new Map();
   /** Room for so many entries. */
   behind = 10_000;
-  readonly #entries = new Map<number, Entry>();
+  readonly #entries = new Map<number, StoredMessage>();
   /** Registered producers; true: it has ended the topic. */
   readonly #producers = new Map<string, boolean>();
   /** The number of the last message of each producer. */
@@ -50,7 +50,7 @@ export class Topic {
   }
 
   /** The position before the first entry that `fits`. */
-  before(fits: (entry: Entry) => boolean): number {
+  before(fits: (entry: StoredMessage) => boolean): number {
     for (const entry of this.#entries.values()) if (fits(entry)) return entry.at - 1;
     return this.#end;
   }
@@ -63,7 +63,7 @@ export class Topic {
   }
 
   /** The next entry for a group that it has not had yet. */
-  next(group: Group): Entry | undefined {
+  next(group: Group): StoredMessage | undefined {
     while (group.cursor < this.#end) {
       group.cursor += 1;
       const entry = this.#entries.get(group.cursor);
@@ -73,7 +73,7 @@ export class Topic {
   }
 
   /** One reader less. @returns the entry if it was the last one and an object is to be removed */
-  release(group: Group, at: number): Entry | undefined {
+  release(group: Group, at: number): StoredMessage | undefined {
     const entry = this.#entries.get(at);
     if (entry === undefined || at <= group.since) return undefined;
     entry.readers -= 1;
@@ -83,7 +83,7 @@ export class Topic {
   }
 
   /** Forgets a group, and releases all that it has not acknowledged. */
-  leave(name: string): Entry[] {
+  leave(name: string): StoredMessage[] {
     const group = this.groups.get(name);
     if (group === undefined) return [];
     this.groups.delete(name);

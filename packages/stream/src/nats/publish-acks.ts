@@ -16,7 +16,7 @@ interface Batch {
   timer: Timer;
 }
 
-interface Answer {
+interface PublishAck {
   readonly seq?: number;
   readonly error?: { readonly code: number; readonly description: string };
 }
@@ -71,7 +71,7 @@ export class PublishAcks {
     const batch = this.#batches.get(id);
     if (batch === undefined) return;
     // An empty answer says that nobody has heard the message.
-    const answer: Answer = data.length === 0 ? { error: { code: 503, description: 'no stream' } } : parse(data);
+    const answer: PublishAck = data.length === 0 ? { error: { code: 503, description: 'no stream' } } : parse(data);
     if (answer.seq === undefined || answer.error) return this.#fail(id, this.#refused(answer));
     batch.places[at] = answer.seq;
     batch.left -= 1;
@@ -81,7 +81,7 @@ export class PublishAcks {
     batch.resolve(batch.places);
   }
 
-  #refused({ error }: Answer): ClusterError {
+  #refused({ error }: PublishAck): ClusterError {
     const reason = error?.description ?? 'it has answered something else';
     if (error?.code === 503) return this.#nats.away(new Error(reason));
     return new ClusterError('overloaded', `JetStream "${this.#nats.name}" did not store an event: ${reason}.`);
@@ -101,8 +101,8 @@ export class PublishAcks {
   }
 }
 
-function parse(data: Uint8Array): Answer {
-  return JSON.parse(Buffer.from(data).toString()) as Answer;
+function parse(data: Uint8Array): PublishAck {
+  return JSON.parse(Buffer.from(data).toString()) as PublishAck;
 }
 
 /** The one header that a message needs, by which the server recognises what it has stored. Written as it travels: the client's own take longer. */

@@ -19,7 +19,7 @@ export interface OutboxOptions {
 }
 
 /** An event that was accepted and is not published yet. */
-interface Waiting {
+interface UnpublishedEvent {
   /** Undefined until its value is in the store; null if it could not be stored. */
   event: PackedEvent | undefined | null;
   /** What it takes of the room. */
@@ -36,7 +36,7 @@ interface Waiting {
  */
 export class Outbox {
   readonly #options: OutboxOptions;
-  #waiting: Waiting[] = [];
+  #waiting: UnpublishedEvent[] = [];
   #bytes = 0;
   #timer: Timer | undefined;
   #isDue = false;
@@ -57,7 +57,7 @@ export class Outbox {
     this.#bytes += bytes;
     return new Promise<void>((resolve, reject) => {
       const isReady = !(packed instanceof Promise);
-      const waiting: Waiting = { event: isReady ? packed : undefined, bytes, resolve, reject };
+      const waiting: UnpublishedEvent = { event: isReady ? packed : undefined, bytes, resolve, reject };
       this.#waiting.push(waiting);
       if (isReady) return this.#look();
       packed.then(
@@ -80,7 +80,7 @@ export class Outbox {
     await over;
   }
 
-  #ready(waiting: Waiting, event: PackedEvent | null): void {
+  #ready(waiting: UnpublishedEvent, event: PackedEvent | null): void {
     waiting.event = event;
     this.#look();
   }
@@ -125,7 +125,7 @@ export class Outbox {
   }
 
   /** The first events that are ready, as many as fit one batch. */
-  #take(): readonly Waiting[] {
+  #take(): readonly UnpublishedEvent[] {
     const { batch } = this.#options;
     let count = 0;
     let bytes = 0;

@@ -35,7 +35,7 @@ const times = {
 const plain = 0x6d;
 
 /** The entries of one stream. One that was deleted has no fields. */
-type Answer = readonly [
+type ReadReply = readonly [
   key: Buffer,
   entries: readonly (readonly [position: Buffer, fields: readonly Buffer[] | null])[],
 ];
@@ -227,7 +227,7 @@ export class RedisReader implements Subscription {
 }
 
 function entriesIn(answer: unknown): Found[] {
-  const [, entries] = (answer ?? [undefined, []]) as Answer;
+  const [, entries] = (answer ?? [undefined, []]) as ReadReply;
   return entries.flatMap(([position, fields]) => {
     const [kind, bytes] = fields ?? [];
     return bytes ? [{ position: position.toString('latin1'), bytes, attempt: 1, isPlain: kind?.[0] === plain }] : [];
