@@ -131,8 +131,10 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
   const faults = scheduleOf(options, world, duration);
   const injector = new Injector(world);
   const unhandled = (error: unknown): void => world.thrown(error);
+  // The garbage collector finds leaks at any time, also those of code that ran before. No seed could repeat that.
+  const warned = (warning: Error): void => void (warning.name === 'MusterLeak' || world.thrown(warning));
   process.on('unhandledRejection', unhandled);
-  process.on('warning', unhandled);
+  process.on('warning', warned);
   const realWallClock = simulateWallClock();
   try {
     world.begin();
@@ -147,7 +149,7 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
   } finally {
     realWallClock();
     process.off('unhandledRejection', unhandled);
-    process.off('warning', unhandled);
+    process.off('warning', warned);
   }
   const { history, loop, constants } = world;
   return {
