@@ -1,34 +1,28 @@
 import { spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import ts from 'typescript';
 
-const options = { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext, rewriteRelativeImportExtensions: true };
 let folder: string;
-
-async function compile(from: string, to: string): Promise<void> {
-  const { outputText } = ts.transpileModule(await readFile(from, 'utf8'), { compilerOptions: options });
-  await writeFile(to, outputText);
-}
 
 /** What production is like: no code from strings, no `__proto__`, perhaps no native code. Only a process can be that. */
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'value-codec-'));
-  const source = import.meta.dirname;
-  await mkdir(join(folder, 'value'));
-  const imports = { '#chance': './failpoint.js' };
-  await writeFile(join(folder, 'package.json'), JSON.stringify({ type: 'module', imports }));
-  await compile(join(source, '../failpoint/on.ts'), join(folder, 'failpoint.js'));
   const msgpackr = createRequire(import.meta.url).resolve('msgpackr');
   await symlink(msgpackr.slice(0, msgpackr.lastIndexOf('msgpackr')), join(folder, 'node_modules'));
-  const files = (await readdir(source)).filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'));
-  for (const name of files) await compile(join(source, name), join(folder, 'value', name.replace(/ts$/, 'js')));
-  for (const name of ['errors', 'constants', 'close-code']) {
-    await compile(join(source, '..', `${name}.ts`), join(folder, `${name}.js`));
-  }
+  await build({
+    entryPoints: [join(import.meta.dirname, 'index.ts')],
+    outfile: join(folder, 'value.mjs'),
+    bundle: true,
+    external: ['msgpackr'],
+    conditions: ['@muster/source'],
+    format: 'esm',
+    platform: 'node',
+    target: 'es2022',
+  });
 });
 
 afterAll(() => rm(folder, { recursive: true }));
@@ -37,7 +31,7 @@ const script = `
   import assert from 'node:assert/strict';
   import { setTimeout as pause } from 'node:timers/promises';
   import * as msgpackr from 'msgpackr/pack';
-  import { ValueCodec } from './value/index.js';
+  import { ValueCodec } from './value.mjs';
   const codec = new ValueCodec();
   const text = '\\ufeff' + 'é語😀'.repeat(40);
   const row = (n) => ({ n, 'a b': 'x'.repeat(n), text, deep: [{ n, constructor: n }], map: new Map([[n, { n: -0 }]]) });
@@ -74,7 +68,7 @@ test.each<[string, Record<string, string>]>([
 const binaries = (size: number): string => `
   import { constants, PerformanceObserver } from 'node:perf_hooks';
   import { setImmediate as turn } from 'node:timers/promises';
-  import { ValueCodec } from './value/index.js';
+  import { ValueCodec } from './value.mjs';
   const codec = new ValueCodec();
   const rows = Array.from({ length: 60_000 / ${size} }, (_, id) => codec.snapshot({ id, data: Buffer.alloc(${size}) }));
   const batch = Buffer.from(codec.packRows(rows));
