@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import type { TestSpecification } from 'vitest/node';
+import type { ProjectConfig, TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { Report } from './test/harness/report.ts';
 
@@ -11,12 +11,31 @@ const setupFiles = ['test/harness/processor-time.ts'];
 
 /** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
-  setupFiles,
+  setupFiles: [...setupFiles, 'test/harness/equal-bytes.ts'],
   // Only for what hangs: tests wait for each step with a deadline of its own.
   testTimeout: 120_000,
   hookTimeout: 120_000,
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
 };
+
+const unitFiles = ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'];
+
+/** Unit tests read the packages' sources, so they need no build. */
+export const unitTests = (options: ProjectConfig) => ({
+  resolve: { conditions: source },
+  ssr: { resolve: { conditions: source } },
+  test: {
+    setupFiles: [...setupFiles, 'test/harness/unit-setup.ts'],
+    // Only for what hangs: some compute for seconds, and a busy machine makes a minute of that.
+    testTimeout: 90_000,
+    hookTimeout: 90_000,
+    // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
+    isolate: false,
+    // Room for short-lived objects from the start: fewer collections.
+    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],
+    ...options,
+  },
+});
 
 const folder = (name: string) => ({ ...endToEnd, name, include: [`test/${name}/*.e2e.ts`] });
 
@@ -38,23 +57,7 @@ export default defineConfig({
     reporters,
     sequence: { sequencer: ByFolder },
     projects: [
-      {
-        // Unit tests read the packages' sources, so they need no build.
-        resolve: { conditions: source },
-        ssr: { resolve: { conditions: source } },
-        test: {
-          name: 'unit',
-          include: ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'],
-          setupFiles: [...setupFiles, 'test/harness/seed.ts'],
-          // Only for what hangs: some compute for seconds, and a busy machine makes a minute of that.
-          testTimeout: 90_000,
-          hookTimeout: 90_000,
-          // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
-          isolate: false,
-          maxWorkers: processors,
-          sequence: { groupOrder: 0 },
-        },
-      },
+      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors, sequence: { groupOrder: 0 } }),
       // They wait more than they work, so there are more of them than processors.
       ...sideBySide.map((name) => ({
         test: { ...folder(name), maxWorkers: processors + 2, sequence: { groupOrder: 1 } },

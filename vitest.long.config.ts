@@ -1,7 +1,10 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
-import { endToEnd, reporters } from './vitest.config.ts';
+import { root } from './test/harness/root.ts';
+import { endToEnd, reporters, unitTests } from './vitest.config.ts';
 
 /** The hunt for planted bugs takes many times as long as any other file. */
 class PlantedFirst extends BaseSequencer {
@@ -11,15 +14,27 @@ class PlantedFirst extends BaseSequencer {
   }
 }
 
+/** The files below a folder that `npm test` runs with few rounds. */
+function withRounds(folder: string): string[] {
+  const files = readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' });
+  const tests = files.filter((file) => /\.(test|e2e)\.ts$/.test(file)).map((file) => join(folder, file));
+  return tests.filter((file) => /\brounds\(/.test(readFileSync(join(root, file), 'utf8')));
+}
+
+const sources = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/src`);
+const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
+const again = { env, testTimeout: 3_600_000 };
+
 /** What `npm run test:long` runs. Two files at a time, since most of them keep one processor busy. */
 export default defineConfig({
   test: {
-    ...endToEnd,
     reporters,
-    name: 'long',
-    include: ['test/long/*.long.ts'],
-    testTimeout: 3_600_000,
     maxWorkers: 2,
     sequence: { sequencer: PlantedFirst },
+    projects: [
+      { test: { ...endToEnd, name: 'long', include: ['test/long/*.long.ts'], testTimeout: 3_600_000 } },
+      { test: { ...endToEnd, ...again, name: 'behaviour', include: withRounds('test/behaviour') } },
+      unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),
+    ],
   },
 });

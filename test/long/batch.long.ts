@@ -1,6 +1,6 @@
+import { rounds } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { simulate } from '../../packages/batch/src/testing/simulation.ts';
-import { rounds } from '../harness/rounds.ts';
 
 const seeds = rounds(200);
 

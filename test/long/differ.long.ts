@@ -1,6 +1,6 @@
+import { rounds } from '@muster/rexi/testing';
 import { Differ, toldFailedSeed } from '@muster/testkit/differ';
 import { expect, it } from 'vitest';
-import { rounds } from '../harness/rounds.ts';
 
 /** The same programs each time, so that a failure comes from a change. `npm run differ` draws others. */
 const [from, count] = [1_000, rounds(400)];

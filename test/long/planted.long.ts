@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { threads } from '../harness/rounds.ts';
+import { threads } from '../harness/threads.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
 

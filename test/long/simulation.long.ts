@@ -1,8 +1,9 @@
+import { rounds } from '@muster/rexi/testing';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { rounds, threads } from '../harness/rounds.ts';
+import { threads } from '../harness/threads.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-sim.js', import.meta.url));
 const testBuild = '--conditions=@muster/failpoints';

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import { simulate } from './simulate.ts';
@@ -16,10 +17,13 @@ describe('Jobs that request jobs', () => {
     expect(children.length).toBeGreaterThan(20);
   });
 
-  it.each([1, 2, 3])('leave no child behind when nodes, links and coordinators fail (seed %i)', async (seed) => {
-    const { violations } = await simulate({ seed, scenario: 'nested', duration: 30_000 });
-    expect(violations).toEqual([]);
-  });
+  it.each(Array.from({ length: rounds(1) }, (_, at) => at + 1))(
+    'leave no child behind when nodes, links and coordinators fail (seed %i)',
+    async (seed) => {
+      const { violations } = await simulate({ seed, scenario: 'nested', duration: 30_000 });
+      expect(violations).toEqual([]);
+    },
+  );
 
   it('violate a rule if their children continue after them', async () => {
     const unplant = plantedBug('nested-jobs-continue').plant();

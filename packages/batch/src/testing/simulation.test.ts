@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Blocks } from '../catalog/blocks.ts';
 import { Deadlines } from '../catalog/deadlines.ts';
@@ -9,7 +10,7 @@ import { simulate } from './simulation.ts';
 
 describe('A pipeline whose catalog, storage, producers and consumers are killed', () => {
   it('keeps every promise', async () => {
-    for (let seed = 1; seed <= 10; seed += 1) expect([seed, await simulate(seed)]).toEqual([seed, []]);
+    for (let seed = 1; seed <= rounds(2); seed += 1) expect([seed, await simulate(seed)]).toEqual([seed, []]);
   });
 
   afterEach(() => vi.restoreAllMocks());

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import type { JobContext } from '@muster/worker/jobs';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -237,7 +238,7 @@ describe('Streams of any size, window and reading pattern', () => {
         await bench.world.clock.pass(1_000);
         expect([bench.world.jobs, bench.cluster.load.held, bench.cluster.load.granted]).toEqual([[], 0, 0]);
       }),
-      { numRuns: 40 },
+      { numRuns: rounds(8) },
     );
   }, 60_000);
 });

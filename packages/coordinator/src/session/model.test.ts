@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Ledger } from '../../test/ledger.ts';
@@ -6,8 +7,6 @@ import { command, endings, Scene } from '../../test/scene.ts';
 /** Errors that a caller may get. Any other error is a bug. */
 const ends =
   /^(value|done|job_failed|executor_lost|down|cancelled|closed|fenced|incomplete|timeout|unavailable|maintenance|lease_lost|killed|unreachable|overloaded)$/;
-
-const runs = Number(process.env['MUSTER_RUNS'] ?? 150);
 
 it('rule 1: whatever callers and the world do, every cast ends once, rows are a prefix, and nothing is left', async () => {
   await fc.assert(
@@ -35,6 +34,6 @@ it('rule 1: whatever callers and the world do, every cast ends once, rows are a 
         }
       },
     ),
-    { numRuns: runs },
+    { numRuns: rounds(30) },
   );
 }, 600_000);

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import fc from 'fast-check';
@@ -108,7 +109,7 @@ describe('An engine', () => {
         expect(await engine.document.find('/volatile/scratch')).toHaveLength(1);
         expect((await engine.log()).map(({ message }) => message)).toEqual(['wrote 1', 'wrote 2', 'wrote 3']);
       }),
-      { numRuns: 50 },
+      { numRuns: rounds(10) },
     );
   });
 

@@ -12,6 +12,7 @@ import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { byFlow } from './testing/by-flow.ts';
+import { rounds } from '../testing/rounds.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 
@@ -92,12 +93,12 @@ it('Messages arrive once, complete, and in order within their flow', () => {
       // If the constants of both sides differ, acks may only arrive with heartbeats, and a link may take one frame at a
       // time. Then everything is slow, but it arrives.
       const waiting = (): boolean => missing(coordinator, worker) || missing(worker, coordinator);
-      for (let rounds = 0; waiting() && rounds < 5_000; rounds++) clock.advance(1_000);
+      for (let seconds = 0; waiting() && seconds < 5_000; seconds++) clock.advance(1_000);
       clock.advance(1_000);
       expect(byFlow(worker.heard)).toEqual(byFlow(coordinator.sent));
       expect(byFlow(coordinator.heard)).toEqual(byFlow(worker.sent));
       expect([...coordinator.ends, ...worker.ends]).toEqual([]);
     }),
-    { numRuns: 250, interruptAfterTimeLimit: 8_000 },
+    { numRuns: rounds(50), interruptAfterTimeLimit: rounds(8_000) },
   );
 });

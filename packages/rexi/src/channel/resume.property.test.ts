@@ -13,6 +13,7 @@ import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { resume } from './resume.ts';
 import { byFlow } from './testing/by-flow.ts';
+import { rounds } from '../testing/rounds.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 const long = fc.integer({ min: 0, max: 3_000 }).map((size) => Buffer.alloc(size, size));
@@ -153,13 +154,13 @@ it('Messages arrive once, complete, and in order within their flow, however ofte
         const missing = (from: Party, to: Party): boolean =>
           to.heard.body.length < from.sent.body.length || to.heard.control.length < from.sent.control.length;
         const waiting = (): boolean => missing(coordinator, worker) || missing(worker, coordinator);
-        for (let rounds = 0; waiting() && rounds < 5_000; rounds++) clock.advance(1_000);
+        for (let seconds = 0; waiting() && seconds < 5_000; seconds++) clock.advance(1_000);
         clock.advance(1_000);
         expect([...coordinator.ends, ...worker.ends]).toEqual([]);
         expect(byFlow(worker.heard)).toEqual(byFlow(coordinator.sent));
         expect(byFlow(coordinator.heard)).toEqual(byFlow(worker.sent));
       },
     ),
-    { numRuns: 250, interruptAfterTimeLimit: 8_000 },
+    { numRuns: rounds(50), interruptAfterTimeLimit: rounds(8_000) },
   );
 });

@@ -5,6 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { writeAtOnce } from './write-at-once.ts';
+import { rounds } from '../testing/rounds.ts';
 
 /** Both ends of a connection. */
 async function pair(): Promise<{ near: Socket; far: Socket }> {
@@ -49,7 +50,7 @@ describe('A write at once', () => {
       await once(far, 'end');
       expect([Buffer.concat(arrived).equals(expected), done]).toEqual([true, all.length]);
     });
-    await fc.assert(property, { numRuns: 25 });
+    await fc.assert(property, { numRuns: rounds(5) });
   });
 
   it('reports an error if the socket is destroyed', async () => {

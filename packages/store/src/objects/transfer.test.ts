@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { encodeMessage, ProtocolError } from '@muster/rexi';
 import type { ObjectChunk, ObjectGet } from '@muster/rexi';
 import fc from 'fast-check';
@@ -199,7 +200,7 @@ describe('a transfer, whatever the order and timing of its messages, and whereve
         else expect(link.outcome.error.code).toBe('lost');
         expect(link.outcome.ok || lostAfter !== undefined).toBe(true);
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(200) },
     );
   });
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { seededEntropy, virtualClock } from '@muster/rexi/testing';
+import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '../errors.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { Desk } from './desk.ts';
@@ -233,7 +233,7 @@ describe('two clients of two servers', () => {
         await world.clock.pass(1_000);
         expect(world.clock.waiting).toBe(0);
       }),
-      { numRuns: 25 },
+      { numRuns: rounds(5) },
     );
   });
 });

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { ValueCodec } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -80,7 +81,7 @@ describe('Any thrown value', () => {
         expect(described(value).message.length).toBeLessThanOrEqual(1_000);
         expect(described(value).stack.length).toBeLessThanOrEqual(16_384);
       }),
-      { numRuns: 1_000 },
+      { numRuns: rounds(200) },
     );
   });
 

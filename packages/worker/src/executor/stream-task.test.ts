@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import fc from 'fast-check';
@@ -458,6 +459,6 @@ async function follow({ rows, sizes, window, steps, slow }: Plan): Promise<void>
 
 describe('any stream with any window', () => {
   it('never exceeds it, sends its rows in order, and ends exactly once', async () => {
-    await fc.assert(fc.asyncProperty(plan, follow), { numRuns: 300 });
+    await fc.assert(fc.asyncProperty(plan, follow), { numRuns: rounds(60) });
   });
 });

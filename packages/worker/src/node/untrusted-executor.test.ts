@@ -1,6 +1,6 @@
 import type { Message } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { virtualClock } from '@muster/rexi/testing';
+import { rounds, virtualClock } from '@muster/rexi/testing';
 import fc from 'fast-check';
 import { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
@@ -301,7 +301,7 @@ describe('An executor that sends', () => {
         for (const counter of [1, 2, 3, 4]) expect(rig.endsOf(counter)).toHaveLength(1);
         expect(rig.bench.jobs.all).toEqual([]);
       }),
-      { numRuns: 400 },
+      { numRuns: rounds(80) },
     );
   });
 });

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { FakeExecutor } from '../../test/pool-bench.ts';
@@ -245,6 +246,6 @@ it('No task gets an ending executor, no request is lost, and there are never too
       await world.end();
       expect([...world.broken]).toEqual([]);
     }),
-    { numRuns: 1_000 },
+    { numRuns: rounds(200) },
   );
 }, 120_000);

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Fate, Kind, Plant, Scene, Step } from '../../test/supervisor-world.ts';
@@ -96,7 +97,7 @@ it.each(strategies)(
       fc.property(sceneFor(strategy), (scene) => {
         expect(play(scene)).toEqual([]);
       }),
-      { ...options, numRuns: 2_500 },
+      { ...options, numRuns: rounds(500) },
     );
   },
   120_000,

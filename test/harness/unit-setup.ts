@@ -1,0 +1,22 @@
+// Set up before each file of unit tests.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import fc from 'fast-check';
+import { afterAll } from 'vitest';
+// oxlint-disable-next-line import/no-unassigned-import -- as a file of the set-up, it would add its tester again for each file
+import './equal-bytes.ts';
+
+// Elsewhere properties get new cases each time. In CI, a rare old bug would fail a change that has nothing to do with it.
+if (process.env['CI']) fc.configureGlobal({ seed: 1 });
+
+// Before Node 24, a storage that was used once slows every promise of the process, and files share their process.
+const used: Set<AsyncLocalStorage<unknown>> = new Set();
+// oxlint-disable-next-line typescript/unbound-method -- it is called with its `this`
+const { run } = AsyncLocalStorage.prototype;
+AsyncLocalStorage.prototype.run = function (this: AsyncLocalStorage<unknown>, ...args: Parameters<typeof run>) {
+  used.add(this);
+  return run.apply(this, args);
+};
+afterAll(() => {
+  AsyncLocalStorage.prototype.run = run;
+  for (const storage of used) storage.disable();
+});
