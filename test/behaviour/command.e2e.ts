@@ -148,8 +148,8 @@ describe('muster-worker that cannot serve any more', () => {
 
 describe('muster-worker with a wrong option', () => {
   const cases: readonly (readonly [string, RegExp, () => string[]])[] = [
-    ['an option that there is not', /'--colour'.*--help lists the options/, () => [...base(), '--colour', 'red']],
-    ['a word that is no option', /'jobs\.mjs'.*--help lists the options/, () => [...base(), 'jobs.mjs']],
+    ['an option that there is not', /'--colour'.*see --help/, () => [...base(), '--colour', 'red']],
+    ['a word that is no option', /'jobs\.mjs'.*see --help/, () => [...base(), 'jobs.mjs']],
     ['nothing', /--id is missing/, () => []],
     ['an option of nothing', /--data-dir "": it is empty/, () => [...base(), '--data-dir', '']],
     ['a name that is none', /--id: Invalid node id "a b"/, () => [...base(), '--id', 'a b']],

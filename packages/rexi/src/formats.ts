@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, isInteger } from '@muster/base';
 
 /**
  * Older builds may have to read stored data. So a new generation of formats is only written after the operator has
@@ -22,7 +22,7 @@ export function formatsWritten(): number {
 
 export function formatsOf(said: string = '1', newest: number): number {
   const formats = Number(said);
-  if (Number.isInteger(formats) && formats >= 1 && formats <= newest) return formats;
+  if (isInteger(formats, 1, newest)) return formats;
   const text = `MUSTER_FORMATS must be a whole number from 1 to ${newest}, the newest formats that this build writes; got "${said}".`;
   throw new ClusterError('bad_options', text, { detail: 'MUSTER_FORMATS' });
 }

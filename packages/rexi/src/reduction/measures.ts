@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, isInteger } from '@muster/base';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
 import type { ExactSum } from './exact-sum.ts';
@@ -185,7 +185,7 @@ export function top<Row>(
   by: (row: Row) => Ordered | undefined,
   direction: 'asc' | 'desc' = 'desc',
 ): Measure<Row, Row[]> {
-  if (!Number.isInteger(rows) || rows < 1 || rows > 10_000)
+  if (!isInteger(rows, 1, 10_000))
     throw new ClusterError('bad_options', `top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
   return measure('top', { max: rows, direction, entries: [] }, (state, row: Row) =>
     best(state, { by: orderedOf(by(row), 'top') ?? null, row }, plainCopy),

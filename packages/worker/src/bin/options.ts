@@ -1,7 +1,7 @@
 import type { LogLevel, TlsOptions } from '@muster/rexi';
-import { ClusterError, constants, defaults, logLevels } from '@muster/rexi';
+import { constants, defaults, logLevels } from '@muster/rexi';
 import { fstatSync } from 'node:fs';
-import { parseArgs } from 'node:util';
+import { badUsage, badValue, flag, parseCommandLine, parseSize, text, texts } from '@muster/base/cli';
 import { splitOptions } from './environment.ts';
 import { isLogLevel } from '../log/log.ts';
 import type { JobLimits, LimitName } from '../job/limits.ts';
@@ -102,10 +102,10 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
   const need = (name: 'id' | 'jobs' | 'secret'): string => {
     const value = values[name];
     const isNeeded = only === undefined || (only === 'describe' && name === 'id');
-    if (value === undefined && isNeeded) throw bad(`--${name} is missing (see --help).`);
+    if (value === undefined && isNeeded) throw badUsage(`--${name} is missing (see --help).`);
     return value ?? '';
   };
-  for (const [name, value] of Object.entries(values)) if (value === '') throw wrong(name, '', 'it is empty');
+  for (const [name, value] of Object.entries(values)) if (value === '') throw badValue(name, '', 'it is empty');
   const id = need('id');
   const tls = certificates(values);
   const limits = limitsOf((values.limit ?? []).map(limit));
@@ -145,54 +145,47 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
 
 /** The type is inferred, because the result of `parseArgs` has no shorter name. */
 function parse(argv: readonly string[]) {
-  const text = { type: 'string' } as const;
-  const many = { type: 'string', multiple: true } as const;
-  const flag = { type: 'boolean' } as const;
-  try {
-    return parseArgs({
-      args: joined(argv),
-      options: {
-        id: text,
-        jobs: text,
-        secret: text,
-        listen: text,
-        advertise: text,
-        dial: many,
-        'data-dir': text,
-        snapshots: text,
-        logs: text,
-        lane: many,
-        limit: many,
-        label: many,
-        'health-port': text,
-        'metrics-port': text,
-        executors: text,
-        spares: text,
-        inline: flag,
-        'no-polling': flag,
-        env: text,
-        'env-file': many,
-        'node-options': many,
-        'load-timeout': text,
-        objects: text,
-        set: many,
-        'tls-ca': text,
-        'tls-cert': text,
-        'tls-key': text,
-        'tls-pin': many,
-        plaintext: flag,
-        json: flag,
-        'json-fd': text,
-        'log-level': text,
-        config: flag,
-        describe: flag,
-        help: flag,
-        version: flag,
-      },
-    });
-  } catch (error) {
-    throw bad(`${error instanceof Error ? error.message.split('\n')[0] : String(error)} (--help lists the options)`);
-  }
+  return parseCommandLine({
+    args: joined(argv),
+    options: {
+      id: text,
+      jobs: text,
+      secret: text,
+      listen: text,
+      advertise: text,
+      dial: texts,
+      'data-dir': text,
+      snapshots: text,
+      logs: text,
+      lane: texts,
+      limit: texts,
+      label: texts,
+      'health-port': text,
+      'metrics-port': text,
+      executors: text,
+      spares: text,
+      inline: flag,
+      'no-polling': flag,
+      env: text,
+      'env-file': texts,
+      'node-options': texts,
+      'load-timeout': text,
+      objects: text,
+      set: texts,
+      'tls-ca': text,
+      'tls-cert': text,
+      'tls-key': text,
+      'tls-pin': texts,
+      plaintext: flag,
+      json: flag,
+      'json-fd': text,
+      'log-level': text,
+      config: flag,
+      describe: flag,
+      help: flag,
+      version: flag,
+    },
+  });
 }
 
 /** The value of `--node-options` starts with a dash, which the parser only accepts after `=`. */
@@ -207,16 +200,16 @@ function variables(text: string): readonly string[] {
   if (text === 'none') return [];
   const names = text.split(',');
   if (names.every((name) => /^[^\s=]+$/.test(name))) return names;
-  throw wrong('env', text, 'it must be names of variables, separated by commas, or "none"');
+  throw badValue('env', text, 'it must be names of variables, separated by commas, or "none"');
 }
 
 /** All certificates, or none. */
 function certificates(values: ReturnType<typeof parse>['values']): TlsOptions | undefined {
   const { 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key, 'tls-pin': pins } = values;
   if (ca === undefined && cert === undefined && key === undefined && pins === undefined) return undefined;
-  if (ca === undefined) throw bad('--tls-ca is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
-  if (cert === undefined) throw bad('--tls-cert is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
-  if (key === undefined) throw bad('--tls-key is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
+  if (ca === undefined) throw badUsage('--tls-ca is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
+  if (cert === undefined) throw badUsage('--tls-cert is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
+  if (key === undefined) throw badUsage('--tls-key is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
   return { ca, cert, key, ...(pins && { pins }) };
 }
 
@@ -225,7 +218,7 @@ function lane(text: string): [string, { concurrency: number; queue?: number }] {
   const concurrency = Number(running);
   const queue = waiting === undefined ? undefined : Number(waiting);
   if (!(concurrency >= 1 && Number.isSafeInteger(concurrency) && Number.isSafeInteger(queue ?? 0))) {
-    throw wrong('lane', text, 'it must be NAME=N or NAME=N,Q, with at least 1 job at a time, and 0 or more waiting');
+    throw badValue('lane', text, 'it must be NAME=N or NAME=N,Q, with at least 1 job at a time, and 0 or more waiting');
   }
   return [name, { concurrency, ...(queue === undefined ? {} : { queue }) }];
 }
@@ -234,31 +227,31 @@ interface LaneLimit {
   /** The lane. Empty: all jobs. */
   readonly lane: string;
   readonly name: LimitName;
-  readonly most: number;
+  readonly max: number;
 }
 
 function limit(text: string): LaneLimit {
   const [, lane = '', name = '', value = ''] = /^(?:([\w.-]{1,64}):)?(\w+)=(.+)$/.exec(text) ?? [];
   if (!Object.hasOwn(limitKinds, name))
-    throw wrong(
+    throw badValue(
       'limit',
       text,
       `it must be NAME=VALUE or LANE:NAME=VALUE, with a NAME of ${Object.keys(limitKinds).join(', ')}`,
     );
   const known = name as LimitName;
-  const most = limitKinds[known].unit === 'bytes' ? size('limit', value, text) : count('limit', value, 0, text);
+  const max = limitKinds[known].unit === 'bytes' ? size('limit', value, text) : count('limit', value, 0, text);
   try {
-    checkLimits({ [known]: most }, 'It');
+    checkLimits({ [known]: max }, 'It');
   } catch (error) {
-    throw wrong('limit', text, (error as Error).message.replace(/^It /, 'it ').replace(/\.$/, ''));
+    throw badValue('limit', text, (error as Error).message.replace(/^It /, 'it ').replace(/\.$/, ''));
   }
-  return { lane, name: known, most };
+  return { lane, name: known, max };
 }
 
 /** The limits by lane. Those of all jobs have an empty name. */
 function limitsOf(limits: readonly LaneLimit[]): ReadonlyMap<string, JobLimits> {
   const found = new Map<string, JobLimits>();
-  for (const { lane, name, most } of limits) found.set(lane, { ...found.get(lane), [name]: most });
+  for (const { lane, name, max } of limits) found.set(lane, { ...found.get(lane), [name]: max });
   return found;
 }
 
@@ -269,14 +262,14 @@ function lanesOf(
   const named = Object.fromEntries(lanes);
   const limited = [...limits]
     .filter(([lane]) => lane !== '')
-    .map(([lane, most]) => [lane, { ...named[lane], limits: most }]);
+    .map(([lane, own]) => [lane, { ...named[lane], limits: own }]);
   return { ...named, ...(Object.fromEntries(limited) as Record<string, LaneOptions>) };
 }
 
 /** The node checks the characters of a label. */
 function label(text: string): [string, string] {
   const at = text.indexOf('=');
-  if (at < 1) throw wrong('label', text, 'it must be NAME=VALUE, as zone=a');
+  if (at < 1) throw badValue('label', text, 'it must be NAME=VALUE, as zone=a');
   return [text.slice(0, at), text.slice(at + 1)];
 }
 
@@ -284,28 +277,29 @@ function pageAddress(name: string, text: string | undefined): HealthAddress | un
   if (text === undefined) return undefined;
   const [, host, digits = ''] = /^(?:(.+):)?(\d{1,5})$/.exec(text) ?? [];
   const port = Number(digits);
-  if (digits === '' || port > 65_535) throw wrong(name, text, 'it must be a port, or HOST:PORT');
+  if (digits === '' || port > 65_535) throw badValue(name, text, 'it must be a port, or HOST:PORT');
   return host === undefined ? { port } : { port, host: host.replace(/^\[(.*)\]$/, '$1') };
 }
 
 function setting(text: string): [string, number] {
   const [name = '', ...rest] = text.split('=');
-  if (!Object.hasOwn(defaults, name)) throw wrong('set', text, `there is no constant "${name}"; --config prints all`);
+  if (!Object.hasOwn(defaults, name))
+    throw badValue('set', text, `there is no constant "${name}"; --config prints all`);
   const value = rest.join('=');
-  if (!/^\d+$/.test(value)) throw wrong('set', text, `it must be ${name}=N, a whole number`);
+  if (!/^\d+$/.test(value)) throw badValue('set', text, `it must be ${name}=N, a whole number`);
   try {
     constants({ [name]: Number(value) });
   } catch (error) {
-    throw wrong('set', text, error instanceof Error ? error.message.replace(/\.$/, '') : String(error));
+    throw badValue('set', text, error instanceof Error ? error.message.replace(/\.$/, '') : String(error));
   }
   return [name, Number(value)];
 }
 
 /** `said`: the complete value of the option, if `text` is only a part of it. */
-function count(name: string, text: string, least: number, said: string = text): number {
+function count(name: string, text: string, min: number, said: string = text): number {
   const value = Number(text);
-  if (/^\d+$/.test(text) && Number.isSafeInteger(value) && value >= least) return value;
-  throw wrong(name, said, `it must be a whole number of at least ${least}`);
+  if (/^\d+$/.test(text) && Number.isSafeInteger(value) && value >= min) return value;
+  throw badValue(name, said, `it must be a whole number of at least ${min}`);
 }
 
 /** The number of an open file. */
@@ -314,39 +308,19 @@ function descriptor(name: string, text: string): number {
   try {
     fstatSync(value);
   } catch {
-    throw wrong(name, text, 'no file is open under this number');
+    throw badValue(name, text, 'no file is open under this number');
   }
   return value;
 }
 
-const units: Readonly<Record<string, number>> = {
-  '': 1,
-  kb: 1_000,
-  mb: 1_000 ** 2,
-  gb: 1_000 ** 3,
-  kib: 1_024,
-  mib: 1_024 ** 2,
-  gib: 1_024 ** 3,
-};
-
 /** Parses a number of bytes with an optional unit. `said`: as in `count`. */
 function size(name: string, text: string, said: string = text): number {
-  const [, digits = '', unit = ''] = /^(\d+) ?([kmg]i?b)?$/i.exec(text) ?? [];
-  const value = Number(digits) * (units[unit.toLowerCase()] ?? 0);
-  if (value >= 1 && Number.isSafeInteger(value)) return value;
-  throw wrong(name, said, 'it must be a number of bytes, with or without a unit: KiB, MiB, GiB, kB, MB, GB');
+  const value = parseSize(text);
+  if (value !== undefined) return value;
+  throw badValue(name, said, 'it must be a number of bytes, with or without a unit: KiB, MiB, GiB, kB, MB, GB');
 }
 
 function level(name: string, text: string): LogLevel {
   if (isLogLevel(text)) return text;
-  throw wrong(name, text, `it must be one of ${logLevels.join(', ')}`);
-}
-
-/** A sentence that names the option with its value. */
-function wrong(name: string, text: string, why: string): ClusterError {
-  return bad(`--${name} ${/^[\w.:=,/+-]+$/.test(text) ? text : JSON.stringify(text)}: ${why}.`);
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
+  throw badValue(name, text, `it must be one of ${logLevels.join(', ')}`);
 }

@@ -1,5 +1,4 @@
-import { ClusterError } from '@muster/rexi';
-import { parseArgs } from 'node:util';
+import { badUsage, flag, parseCommandLine, text } from '@muster/base/cli';
 import { ownerOf } from '../pool/life.ts';
 
 export const reloadUsage = `muster-worker reload: a node of this machine loads its jobs module anew, and its certificates, as on SIGHUP.
@@ -15,25 +14,13 @@ Running jobs finish with the previous module. The node's log contains the result
 
 /** Sends the signal. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
 export async function reload(argv: readonly string[]): Promise<string> {
-  const { id, 'data-dir': given, help } = valuesOf(argv);
+  const options = { id: text, 'data-dir': text, help: flag };
+  const { id, 'data-dir': given, help } = parseCommandLine({ args: [...argv], options }).values;
   if (help === true) return reloadUsage;
   const dataDir = given ?? (id === undefined ? undefined : `.muster/${id}`);
-  if (dataDir === undefined || dataDir === '') throw bad('--data-dir is missing, or --id (see --help).');
+  if (dataDir === undefined || dataDir === '') throw badUsage('--data-dir is missing, or --id (see --help).');
   const pid = await ownerOf(dataDir);
-  if (pid === undefined) throw bad(`No node runs on the data directory ${dataDir}.`);
+  if (pid === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
   process.kill(pid, 'SIGHUP');
   return `The node (process ${pid}) reloads its jobs; its log contains the result.`;
-}
-
-function valuesOf(argv: readonly string[]): { id?: string; 'data-dir'?: string; help?: boolean } {
-  const text = { type: 'string' } as const;
-  try {
-    return parseArgs({ args: [...argv], options: { id: text, 'data-dir': text, help: { type: 'boolean' } } }).values;
-  } catch (error) {
-    throw bad(`${(error as Error).message.split('\n')[0]} (--help lists the options)`);
-  }
-}
-
-function bad(message: string): ClusterError {
-  return new ClusterError('bad_options', message);
 }

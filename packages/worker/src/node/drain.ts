@@ -1,5 +1,5 @@
 import type { Channel, Clock, Constants } from '@muster/rexi';
-import { onAbort } from '@muster/rexi';
+import { onAbort, pause } from '@muster/base';
 import type { Log } from '../log/log.ts';
 import type { HandOver } from './hand-over.ts';
 import type { Jobs } from './jobs/jobs.ts';
@@ -71,7 +71,7 @@ export class Drain {
     const { clock, constants, jobs, channels } = this.#options;
     await jobs.table.idle();
     const flushed = Promise.all(channels().map((channel) => channel.flushed()));
-    await Promise.race([flushed, new Promise<void>((resolve) => clock.after(constants.write, resolve))]);
+    await Promise.race([flushed, pause(constants.write, { clock })]);
   }
 
   async #handOver(one: HandOver, whenQuiet: Promise<void>): Promise<void> {

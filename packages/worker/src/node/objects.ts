@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import type { Clock, Constants, Entropy, Identity, Message, Transport } from '@muster/rexi';
 import { Channel, CloseCode, ClusterError } from '@muster/rexi';
 import type { ObjectAsk, ObjectOwner, ObjectPort } from '@muster/store';
@@ -132,7 +133,7 @@ export class Objects implements HandOver {
   async handOver({ quiet, deadline }: Draining): Promise<void> {
     await quiet;
     const { clock } = this.#options;
-    while (!deadline.aborted && this.#reading) await new Promise<void>((resolve) => clock.after(pollMs, resolve));
+    while (!deadline.aborted && this.#reading) await pause(pollMs, { clock });
   }
 
   get #reading(): boolean {

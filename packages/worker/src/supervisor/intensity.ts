@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import type { Entropy } from '@muster/rexi';
 import type { Backoff, SupervisorRules } from './spec.ts';
 
@@ -32,12 +33,5 @@ export class Intensity {
 export function delayOf(backoff: Backoff | undefined, attempt: number, entropy: Entropy): number {
   if (backoff === undefined) return 0;
   const { firstMs, mostMs, jitter = 0 } = backoff;
-  const full = Math.min(firstMs * 2 ** Math.min(attempt, 50), mostMs);
-  return jitter === 0 ? full : full * (1 - jitter * randomOf(entropy));
-}
-
-/** A random number from 0 to less than 1. */
-function randomOf(entropy: Entropy): number {
-  const [high = 0, low = 0] = entropy.bytes(2);
-  return (high * 256 + low) / 65_536;
+  return backoffDelay({ first: firstMs, max: mostMs, jitter }, attempt, entropy);
 }

@@ -1,8 +1,8 @@
+import { pause } from '@muster/base';
 /** The changes that operators can make to a node. The node's history records each with the operator. */
 import type { OperationAnswers, Peer } from '@muster/rexi';
 import { logLevels, mostListed, parseRef, shownJobs } from '@muster/rexi';
-import type { Job } from '../jobs/job.ts';
-import type { Reason } from '../jobs/job.ts';
+import type { Job, Reason } from '../jobs/job.ts';
 import { aText, bad, fieldsOf, oneOf, texts, whole } from './question.ts';
 import type { RequestedNode } from './requested-node.ts';
 
@@ -16,7 +16,7 @@ export async function kill(node: RequestedNode, { id }: Peer, value: unknown): P
   const { found, unknown } = selectJobs(node, refs, coordinator);
   note('operator', { by: id, did: 'kill', refs: found.map(({ task }) => task.ref), why });
   const ended = agent.jobs.kills.killAll(found, reasonOf(id, why));
-  const late = new Promise<void>((resolve) => clock.after(constants.killGrace + constants.kill, resolve));
+  const late = pause(constants.killGrace + constants.kill, { clock });
   await Promise.race([ended, late]);
   const left = found.filter((job) => !job.isOver).map(({ task }) => task.ref);
   return { killed: found.length - left.length, unknown, left: left.slice(0, mostListed) };

@@ -1,4 +1,5 @@
-import { ClusterError, mostListed } from '@muster/rexi';
+import { ClusterError, isInteger } from '@muster/base';
+import { mostListed } from '@muster/rexi';
 
 /** The type of a field, as a test and as text. */
 export interface FieldType<T> {
@@ -28,7 +29,7 @@ export function oneOf<T extends string>(...known: readonly T[]): FieldType<T> {
 
 export function whole(min: number, max: number): FieldType<number> {
   return {
-    matches: (value): value is number => Number.isInteger(value) && Number(value) >= min && Number(value) <= max,
+    matches: (value): value is number => isInteger(value, min, max),
     is: `an integer from ${min} to ${max}`,
   };
 }
