@@ -1,4 +1,8 @@
-import { version } from './version.ts';
+/** The version of this build. */
+export const version = '0.2.0';
+
+/** The version of builds that do not announce one. */
+export const firstVersion = '0.1.0';
 
 /**
  * The features that this build has beyond the first release, which announces none. Names are permanent. To add one, see

@@ -1,4 +1,4 @@
-import { ClusterError, isInteger } from '@muster/base';
+import { ClusterError } from '@muster/base';
 
 /** The protocol's one table of constants. Times in milliseconds, sizes in bytes. */
 export const defaults = {
@@ -93,7 +93,7 @@ export function constants(changes: Partial<Constants> = {}): Constants {
       throw new ClusterError('bad_options', `Unknown constant "${name}"; known: ${Object.keys(defaults).join(', ')}.`);
     }
     const [least, most] = bounds[name as keyof Constants] ?? usual;
-    if (!isInteger(value, least, most)) {
+    if (!Number.isSafeInteger(value) || value < least || value > most) {
       throw new ClusterError(
         'bad_options',
         `The constant "${name}" must be a whole number from ${least} to ${most}; got ${value}.`,

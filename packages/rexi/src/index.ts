@@ -20,8 +20,8 @@ export type {
   Timer,
   Transport,
 } from './seams.ts';
-export { capabilities, firstBuild, ownBuild } from './capabilities.ts';
-export { peerOf } from './peer-of.ts';
+export { capabilities, firstBuild, firstVersion, ownBuild } from './capabilities.ts';
+export { peerOf, tooOld } from './peer.ts';
 export type { Build, Capability } from './capabilities.ts';
 export { holdProcess, systemClock, systemEntropy } from '@muster/base';
 export { onAbort } from '@muster/base';
@@ -32,21 +32,18 @@ export { readMemory } from './read-memory.ts';
 export { ownFile } from './build/bundled.ts';
 export { KeptBuild } from './build/kept-build.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
-export { firstVersion } from './version.ts';
 export { SerialMap } from './deprecated/serial-map.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';
 export type { Chance, Failpoint } from './failpoint/points.ts';
 
-export { tooOld } from './mismatch.ts';
 export { ClusterError, codes, JobError, ProtocolError } from '@muster/base';
 export type { ErrorCode, ErrorContext } from '@muster/base';
 export { aFunction, anObject, anything, aSwitch, aText, checkOptions, isObject, oneOf, shown } from '@muster/base';
 export type { Rule, Rules } from '@muster/base';
-export { isReservedName } from './reserved-name.ts';
-export type { ReservedName } from './reserved-name.ts';
-export { rowsName, shownJobs, shownName, valueExpected } from './rows-name.ts';
+export { isReservedName, rowsName, shownJobs, shownName, valueExpected } from './rows-name.ts';
+export type { ReservedName } from './rows-name.ts';
 export { verbsOf } from './verbs.ts';
 export type { Caller } from './verbs.ts';
 export { childVerbs } from './nested/child-words.ts';
@@ -56,8 +53,7 @@ export { RowReader } from './row-reader.ts';
 export type { RowSource } from './row-reader.ts';
 export { jobWaits, onJobWaits } from './nested/job-waits.ts';
 export type { JobWaits } from './nested/job-waits.ts';
-export { gatheredCodec } from './nested/gathered.ts';
-export { errorHook } from './nested/error-hook.ts';
+export { errorHook, gatheredCodec } from './nested/error-hook.ts';
 export { castTrace, isCorrelationId, isTraceparent, isTracestate, traceOf } from './trace.ts';
 export type { Trace } from './trace.ts';
 export { CloseCode } from './close-code.ts';
@@ -152,7 +148,7 @@ export { formatRoleKey, looksLikeRoleKey, parseRoleKey } from './handshake/role-
 export { subprotocol } from './handshake/transcript.ts';
 export { pinOf } from './handshake/certificate.ts';
 export { checkTls, prepareTransport, wsTransport } from './transport/ws.ts';
-export type { TlsOptions } from './transport/tls-options.ts';
+export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
 export type { WsLimits } from './transport/ws-limits.ts';

@@ -1,4 +1,4 @@
-import { isReservedName } from './reserved-name.ts';
+import { isReservedName } from './rows-name.ts';
 
 /** The methods of a job. `one` is the same as calling the job. */
 const verbs = [

@@ -15,8 +15,8 @@ import {
   encodeCall,
   encodeError,
 } from '../../../packages/store/src/server/wire.ts';
-import { joinAsk, splitAsk } from '../../../packages/worker/src/nested/ask-frame.ts';
-import { announced } from '../../../packages/worker/src/wire/capabilities.ts';
+import { joinAsk, splitAsk } from '../../../packages/worker/src/nested/pieces.ts';
+import { announced } from '../../../packages/worker/src/wire/messages.ts';
 import { Inbox, InvalidFrame } from '../../../packages/worker/src/wire/inbox.ts';
 import type { MessageCodec } from '../../../packages/worker/src/wire/message-codec.ts';
 import { codecsFor, fromExecutor, messageCodec, toExecutor } from '../../../packages/worker/src/wire/message-codec.ts';

@@ -6,13 +6,13 @@ import type { Traffic } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { anyOf } from '../message/testing/spoken.ts';
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { peerOf } from '../peer.ts';
 import type { LinkEnd, Peer, Role } from '../seams.ts';
 import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
-import { byFlow } from './testing/by-flow.ts';
 import { rounds } from '../testing/rounds.ts';
+import { byFlow } from './testing/scripted-link.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 

@@ -1,6 +1,6 @@
 import { ProtocolError } from '@muster/base';
 import { chance } from '#chance';
-import { tooOld } from '../mismatch.ts';
+import { tooOld } from '../peer.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Constants } from '../constants.ts';
 import { checkRole, encodeMessage, layoutOf, maySkip, readMessage } from '../message/codec.ts';

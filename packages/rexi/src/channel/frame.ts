@@ -88,3 +88,12 @@ function readPiece(bytes: Buffer, at: number): Piece {
 export function badFrame(what: string): ProtocolError {
   return new ProtocolError(CloseCode.badFrame, `The peer sent a frame that ${what}.`);
 }
+
+/** The peer sent something that contradicts the state of the conversation. */
+export function badState(what: string): ProtocolError {
+  return new ProtocolError(CloseCode.badState, `The peer ${what}.`);
+}
+
+export function tooLarge(what: string): ProtocolError {
+  return new ProtocolError(CloseCode.tooLarge, `The peer sent ${what}.`);
+}

@@ -4,8 +4,7 @@ import { Reader } from '../message/layout.ts';
 import type { Traffic } from '../message/layouts.ts';
 import { Assembly } from './assembly.ts';
 import type { Frame, Piece } from './frame.ts';
-import { badFrame, readFrame } from './frame.ts';
-import { tooLarge } from './violation.ts';
+import { badFrame, readFrame, tooLarge } from './frame.ts';
 
 /** Turns frames into messages, in order and once, and decides when to ack. */
 export class Inbox {

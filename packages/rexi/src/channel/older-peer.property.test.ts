@@ -1,13 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { firstBuild, ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { peerOf, tooOld } from '../peer.ts';
 import { constants } from '../constants.ts';
 import { Codec, layoutOf, maySkip, type Layouts } from '../message/codec.ts';
 import { layouts, type Layout } from '../message/layouts.ts';
 import type { Message } from '../message/message.ts';
 import { anyMessage } from '../message/testing/spoken.ts';
-import { tooOld } from '../mismatch.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { Channel } from './channel.ts';
 import { Inbox } from './inbox.ts';

@@ -1,10 +1,9 @@
 import { ClusterError } from '@muster/base';
 import { defaults, type Constants } from '../constants.ts';
 import type { Traffic } from '../message/layouts.ts';
-import { badState } from './violation.ts';
+import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';
 import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
-import { frameHead, lanes, pieceHead, writeFrameHead } from './frame.ts';
 import { InFlightLimit } from './in-flight.ts';
 import { Block, loanOf } from './lending-reads.ts';
 import { cut, sizeOf, type Kept, type Pending } from './pending.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { peerOf } from '../peer.ts';
 import { constants, type Constants } from '../constants.ts';
 import { trafficOf } from '../message/codec.ts';
 import type { Traffic } from '../message/layouts.ts';
@@ -12,8 +12,8 @@ import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import { memoryLinks, type MemoryLink } from '../transport/memory-link.ts';
 import { Channel } from './channel.ts';
 import { resume } from './resume.ts';
-import { byFlow } from './testing/by-flow.ts';
 import { rounds } from '../testing/rounds.ts';
+import { byFlow } from './testing/scripted-link.ts';
 
 const peer = (role: Role): Peer => peerOf({ role, id: role, incarnation: '0123456789abcdef' }, ownBuild);
 const long = fc.integer({ min: 0, max: 3_000 }).map((size) => Buffer.alloc(size, size));

@@ -5,7 +5,7 @@ import type { Message, SessionRefused } from '../message/message.ts';
 import type { Clock, Link, LinkEnd } from '../seams.ts';
 import { Inbox } from './inbox.ts';
 import { Outbox } from './outbox.ts';
-import { badState } from './violation.ts';
+import { badState } from './frame.ts';
 
 /** The answer to an attempt to resume a session. */
 export type ResumeAnswer =

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { firstBuild, ownBuild, type Build } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { type Build, firstBuild, ownBuild } from '../capabilities.ts';
+import { peerOf } from '../peer.ts';
 import type { Identity } from '../seams.ts';
 import { seededEntropy } from '../testing/seeded-entropy.ts';
 import { virtualClock } from '../testing/virtual-clock.ts';

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { peerOf } from '../peer.ts';
 import type { DialOptions, Entropy, Keys, Peer } from '../seams.ts';
 import { authorityOf } from './authority.ts';
 import { readBuild, writeBuild } from './build.ts';

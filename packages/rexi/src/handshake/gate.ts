@@ -1,5 +1,5 @@
-import { ownBuild, type Build } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { type Build, ownBuild } from '../capabilities.ts';
+import { peerOf } from '../peer.ts';
 import type { Clock, Entropy, Identity, Role } from '../seams.ts';
 import { normalAuthority } from './authority.ts';
 import { buildHeader, readBuild, writeBuild } from './build.ts';

@@ -1,7 +1,7 @@
 import { ClusterError, codes, JobError } from '@muster/base';
 import type { ErrorCode } from '@muster/base';
 import type { RefHook, ValueLimits } from '../value/index.ts';
-import { ValueCodec } from '../value/index.ts';
+import { ValueCodec, valueLimits } from '../value/index.ts';
 
 /** The first character of an error's key. References never start with it. */
 const mark = '!';
@@ -46,4 +46,15 @@ function errorOf(text: string, codec: ValueCodec): ClusterError {
       Object.defineProperty(error, field, { value, configurable: true, enumerable: field !== 'name' });
   }
   return error;
+}
+
+/**
+ * Limits of what Muster gathers for one request of a job: all its parts, or all its answers. Each value in there has the
+ * usual limits. These only bound the memory of the coordinator, and leave room for the lists and records around the values.
+ */
+const limits: ValueLimits = { ...valueLimits, bytes: 2 ** 30, items: 2 ** 26, depth: valueLimits.depth + 8 };
+
+/** The codec for the heads and answers of a job's requests, which travel in pieces if no message can carry them. */
+export function gatheredCodec(refs: RefHook): ValueCodec {
+  return new ValueCodec({ refs: errorHook(refs, limits), limits });
 }

@@ -9,8 +9,7 @@ import { dialFailed } from './failure.ts';
 import { SocketReads } from './socket-reads.ts';
 import { UnixLink } from './unix-link.ts';
 import type { WsTools } from './ws-dial.ts';
-import { answerOf, headersOf } from './ws-headers.ts';
-import { abstract, abstractUnfilled, maxHeaderSize } from './ws-options.ts';
+import { abstract, abstractUnfilled, answerOf, headersOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's answer and its socket. */
 interface Answered {

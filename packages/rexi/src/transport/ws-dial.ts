@@ -11,11 +11,10 @@ import { dialFailed } from './failure.ts';
 import type { Reached } from './open-tcp.ts';
 import { openPlain, openTls, type Connection, type DialRun } from './tls-connection.ts';
 import type { TlsSource } from './tls-source.ts';
-import { answerOf, headersOf } from './ws-headers.ts';
+import { answerOf, headersOf, maxHeaderSize, socketOptions } from './ws-options.ts';
 import { knock } from './ws-knock.ts';
 import { WsLink } from './ws-link.ts';
 import type { WsLimits } from './ws-limits.ts';
-import { maxHeaderSize, socketOptions } from './ws-options.ts';
 
 /** What both halves of the transport use. */
 export interface WsTools {

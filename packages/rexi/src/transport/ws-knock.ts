@@ -5,8 +5,7 @@ import { subprotocol } from '../handshake/transcript.ts';
 import { dialFailed } from './failure.ts';
 import type { Entropy } from '../seams.ts';
 import type { Connection } from './tls-connection.ts';
-import { answerOf } from './ws-headers.ts';
-import { maxHeaderSize } from './ws-options.ts';
+import { answerOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's first answer. */
 export interface Knocked {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { headerSize, writeHeader } from './ws-frame.ts';
+import { headerSize, writeHeader } from './frame-buffers.ts';
 import { WsReader } from './ws-reader.ts';
 
 const largest = 66_000;

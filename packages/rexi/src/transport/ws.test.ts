@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ownBuild } from '../capabilities.ts';
-import { peerOf } from '../peer-of.ts';
+import { peerOf } from '../peer.ts';
 import { newIdentity } from '../handshake/identity.ts';
 import { holdPort } from '../testing/held-port.ts';
 import { bytes, dial, failure, listen, onlyOne, pair, Recorder } from '../testing/link-bench.ts';

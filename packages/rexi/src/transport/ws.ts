@@ -3,8 +3,7 @@ import { unixName } from '../handshake/authority.ts';
 import type { Clock, Entropy, Role, Transport } from '../seams.ts';
 import type { OpenWaiting } from '../waiting/accept-nodes.ts';
 import { Reached } from './open-tcp.ts';
-import type { TlsOptions } from './tls-options.ts';
-import type { TlsSource } from './tls-source.ts';
+import type { TlsOptions, TlsSource } from './tls-source.ts';
 import type { WsTools } from './ws-dial.ts';
 import { wsDefaults, type WsLimits } from './ws-limits.ts';
 

@@ -15,7 +15,7 @@ import { bytes, coordinator, dial, dialling, failure, finish, listen, secret } f
 import { linkSuite } from '../testing/link-suite.ts';
 import { opened, upgrade, wsBench, type Certificates, type WsBench } from '../testing/ws-bench.ts';
 import { authority, certificates, days, hosts } from './testing/certificates.ts';
-import type { TlsOptions } from './tls-options.ts';
+import type { TlsOptions } from './tls-source.ts';
 import { checkTls, wsTransport } from './ws.ts';
 
 linkSuite('wss', () => wsBench({}, certificates), { describe, it, expect });

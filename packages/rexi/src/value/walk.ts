@@ -4,8 +4,18 @@ import { Refusal, explain, pathOf } from './refusal.ts';
 import type { Step } from './refusal.ts';
 import type { Shape } from './shape.ts';
 import type { Snapshot, WalkContext } from './snapshot.ts';
-import { survivesUtf8, unfitField, unfitKey } from './text.ts';
-import { BIG_BYTES, HEAVY, MARK, MAX_RECORDS, escapeKey, mapWeight, needsEscape } from './wire.ts';
+import {
+  BIG_BYTES,
+  escapeKey,
+  HEAVY,
+  mapWeight,
+  MARK,
+  MAX_RECORDS,
+  needsEscape,
+  survivesUtf8,
+  unfitField,
+  unfitKey,
+} from './wire.ts';
 import type { Kind } from './wire.ts';
 
 const NONE: never[] = [];

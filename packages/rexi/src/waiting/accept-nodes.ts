@@ -6,10 +6,8 @@ import type { Clock, Entropy, Refusal, Timer } from '../seams.ts';
 import { listenFailed } from '../transport/failure.ts';
 import { wsDefaults, type WsLimits } from '../transport/ws-limits.ts';
 import { Lobby } from '../transport/ws-lobby.ts';
-import { hereLine, readAnswer, useLine, waitLine, writeGreeting, writeRefusal } from './greeting.ts';
-import { readLines } from './line-reader.ts';
-import { readQuestion, type Question } from './operator-lines.ts';
-import { passOperator } from './pass-operator.ts';
+import { hereLine, readAnswer, readLines, useLine, waitLine, writeGreeting, writeRefusal } from './greeting.ts';
+import { passOperator, type Question, readQuestion } from './operator-lines.ts';
 import { WaitingConnections, type WaitingConnection } from './waiting-connections.ts';
 import { waitingAddress, waitingName } from './waiting-name.ts';
 

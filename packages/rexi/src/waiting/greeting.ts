@@ -5,6 +5,7 @@ import { isId } from '../handshake/identity.ts';
 import { sentence } from '../handshake/refusal.ts';
 import { roleKey } from '../handshake/role-key.ts';
 import { fieldBytes, listenerRole, nonceBytes } from '../handshake/transcript.ts';
+import type { Socket } from 'node:net';
 
 /*
  * What both sides say on a connection that a node has opened, before the service uses it as if it had dialled the node:
@@ -86,4 +87,26 @@ export function writeRefusal(reason: string, text: string): string {
 export function readRefusal(line: string): { readonly reason: string; readonly text: string } | undefined {
   const [, reason, text] = /^no ([a-z-]{1,24}) (.*)$/.exec(line) ?? [];
   return reason === undefined || text === undefined ? undefined : { reason, text: sentence(text) };
+}
+
+/** Reads lines from a socket until the returned function is called. Closes the socket if a line is too long, or if anything follows the last one. */
+export function readLines(socket: Socket, take: (line: string) => void): () => void {
+  let text = '';
+  let isOver = false;
+  const read = (chunk: Buffer): void => {
+    text += chunk.toString('latin1');
+    for (;;) {
+      const end = text.indexOf('\n');
+      if (end < 0 || isOver) break;
+      const line = text.slice(0, end);
+      text = text.slice(end + 1);
+      take(line);
+    }
+    if (text.length > (isOver ? 0 : lineBytes)) socket.destroy();
+  };
+  socket.on('data', read);
+  return () => {
+    isOver = true;
+    socket.off('data', read);
+  };
 }

@@ -4,8 +4,7 @@ import type { Clock, Credential, Role } from '../seams.ts';
 import { dialFailed } from '../transport/failure.ts';
 import { openTcp, Reached } from '../transport/open-tcp.ts';
 import type { OpenWaiting } from './accept-nodes.ts';
-import { hereLine, readGreeting, readRefusal } from './greeting.ts';
-import { readLines } from './line-reader.ts';
+import { hereLine, readGreeting, readLines, readRefusal } from './greeting.ts';
 import { endLine, readNode, writeQuestion, type Question } from './operator-lines.ts';
 import { waitingAddress, waitingName } from './waiting-name.ts';
 

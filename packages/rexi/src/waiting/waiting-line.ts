@@ -3,8 +3,7 @@ import { ClusterError, onAbort } from '@muster/base';
 import type { Clock, Entropy, ServiceDialOptions, Timer } from '../seams.ts';
 import { openTcp, type Reached } from '../transport/open-tcp.ts';
 import { probeAfter } from './accept-nodes.ts';
-import { hereLine, readGreeting, readRefusal, useLine, waitLine, writeAnswer } from './greeting.ts';
-import { readLines } from './line-reader.ts';
+import { hereLine, readGreeting, readLines, readRefusal, useLine, waitLine, writeAnswer } from './greeting.ts';
 import { Pace } from './pace.ts';
 
 export interface WaitingLineOptions extends ServiceDialOptions {

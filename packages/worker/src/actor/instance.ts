@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
-import { InvalidMessage } from '../wire/invalid-message.ts';
+import { InvalidMessage } from '../wire/inbox.ts';
 import type { Executor, ExecutorEvents, Executors, Failure, Task } from '../executor/executor.ts';
 import { packRefusal } from '../wire/refusal.ts';
 import { lineCodec } from '../log/line-codec.ts';

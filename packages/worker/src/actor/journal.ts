@@ -1,6 +1,6 @@
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
-import { InvalidMessage } from '../wire/invalid-message.ts';
+import { InvalidMessage } from '../wire/inbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import { cut, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
 

@@ -17,8 +17,9 @@ import { reload } from './reload.ts';
 import { readSecret } from './secret.ts';
 import type { Signals } from './signals.ts';
 import { readStore } from './snapshot-store.ts';
-import { Terminal } from './terminal.ts';
 import { now } from './wall-clock.ts';
+import { readFileSync } from 'node:fs';
+import { isatty } from 'node:tty';
 
 /** Executes the command line. */
 export async function run(signals: Signals): Promise<void> {
@@ -206,4 +207,32 @@ function say(
   const line = `${json ? JSON.stringify({ event, at: now(), ...facts }) : sentence}\n`;
   if (jsonFd === undefined) process.stdout.write(line);
   else lines.write(line);
+}
+
+/** When a terminal is closed, the system first signals the process, and removes the terminal some microseconds later. */
+const delay = 20;
+
+/** The terminal in which the node was started. Undefined: none. */
+class Terminal {
+  readonly #streams: readonly number[] = [0, 1, 2].filter((stream) => isatty(stream));
+  readonly #hadControl: boolean = hasControl();
+
+  /**
+   * Whether a SIGHUP means that the terminal was closed. Otherwise, such as in a service or after `nohup`, it asks the node to reload.
+   */
+  async isClosed(): Promise<boolean> {
+    if (this.#streams.length === 0) return false;
+    await new Promise((resolve) => void setTimeout(resolve, delay));
+    return !this.#streams.some((stream) => isatty(stream)) || (this.#hadControl && !hasControl());
+  }
+}
+
+/** Whether the process has a controlling terminal, according to /proc. */
+function hasControl(): boolean {
+  try {
+    const stat = readFileSync('/proc/self/stat', 'latin1');
+    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[4] !== '0';
+  } catch {
+    return false;
+  }
 }

@@ -1,5 +1,5 @@
 import { mostListed } from '@muster/rexi';
-import { InvalidMessage } from '../wire/invalid-message.ts';
+import { InvalidMessage } from '../wire/inbox.ts';
 import { wrongRule } from '../actor/rules.ts';
 import { checkLimits } from '../job/limits.ts';
 import type { ActorRole, JobEntry } from './executor.ts';

@@ -1,6 +1,6 @@
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import { InvalidMessage } from '../wire/invalid-message.ts';
+import { InvalidMessage } from '../wire/inbox.ts';
 import type { Notice } from '../wire/notice.ts';
 import {
   checkNotice,

@@ -23,7 +23,7 @@ import { findDescendants } from '../reaper/tree-killer.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init } from '../wire/messages.ts';
-import { announced } from '../wire/capabilities.ts';
+import { announced } from '../wire/messages.ts';
 import { codecsFor } from '../wire/message-codec.ts';
 
 /** Maximum number of unsent bytes before streams are paused. */

@@ -1,9 +1,8 @@
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
-import type { AskFrame } from './ask-frame.ts';
-import { joinAsk, splitAsk } from './ask-frame.ts';
-import { fetchPieces, fitsWhole, sendPieces } from './pieces.ts';
+import type { AskFrame } from './pieces.ts';
+import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
 
 /**
  * Requests to the agent. With `ask`, the job waits and lends its slot to other jobs; with `ask-aside`, it does not

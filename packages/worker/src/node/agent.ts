@@ -33,13 +33,11 @@ import type { Limits } from './jobs/limits.ts';
 import { JobMetrics } from './metrics/job-metrics.ts';
 import { eventCounter, observeNode } from './metrics/observe-node.ts';
 import type { Objects } from './objects.ts';
-import { onlyAnswers } from './only-answers.ts';
+import { onlyAnswers, Sessions } from './sessions.ts';
 import { recordEvent } from './record.ts';
-import type { RequestedNode } from './requests/requested-node.ts';
+import type { RequestedNode, Shell } from './requests/requested-node.ts';
 import { answer } from './requests/requests.ts';
 import type { LinkId, Session, SessionEffect } from './sessions.ts';
-import { Sessions } from './sessions.ts';
-import type { Shell } from './shell.ts';
 
 export interface AgentOptions {
   readonly id: string;

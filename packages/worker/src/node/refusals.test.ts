@@ -1,6 +1,6 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { Refusals } from './refusals.ts';
+import { Refusals } from './record.ts';
 
 it('A node logs why it refuses a link, once a minute for each host and reason', () => {
   const lines: unknown[] = [];

@@ -1,4 +1,4 @@
-import type { Constants, JobManner, LinkEnd, Message, Supports } from '@muster/rexi';
+import type { Constants, JobManner, LinkEnd, Message, Role, Supports } from '@muster/rexi';
 import { CloseCode, mostListed } from '@muster/rexi';
 import { Agenda } from '../supervisor/agenda.ts';
 import type { Labels } from './labels.ts';
@@ -433,3 +433,12 @@ function close(link: LinkId, code: number, reason: string): SessionEffect {
 function refuse(link: LinkId, session: number, code: string, reason: string): SessionEffect[] {
   return [{ do: 'send', link, message: { type: 'session-refused', session, code, reason } }];
 }
+
+/** The rule is in an object so that test builds can break it. */
+export const onlyAnswers = {
+  /**
+   * Whether a node sends this peer heartbeats only as answers to its own. So nothing is unread at a guardian that dies, and its
+   * kernel closes the link. If something were unread, it would reset the link, as routers do that have forgotten it.
+   */
+  to: (role: Role): boolean => role === 'guardian',
+};

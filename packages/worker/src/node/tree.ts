@@ -32,12 +32,10 @@ import { Agent } from './agent.ts';
 import { listenError, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
 import { DialledServices } from './dialled-services.ts';
 import type { FailureRecord } from './failures.ts';
-import type { Phase } from './health/health.ts';
+import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
-import type { Health } from './health/health.ts';
 import type { HealthAddress, HealthServer } from './health/health-server.ts';
-import { serveHealth } from './health/health-server.ts';
-import { metricsPlace } from './health/metrics-place.ts';
+import { metricsPlace, serveHealth } from './health/health-server.ts';
 import { InlineFaults } from './inline-faults.ts';
 import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
@@ -45,8 +43,8 @@ import { Descriptors } from './health/descriptors.ts';
 import { Limits, unenforced } from './jobs/limits.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
-import { Refusals } from './refusals.ts';
-import type { Shell } from './shell.ts';
+import { Refusals } from './record.ts';
+import type { Shell } from './requests/requested-node.ts';
 import { Vigil } from './health/vigil.ts';
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */

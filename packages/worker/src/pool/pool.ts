@@ -7,7 +7,7 @@ import type { LaunchOptions } from './launcher.ts';
 import { Launcher } from './launcher.ts';
 import { processOf } from './process-of.ts';
 import { keyOf } from './start-options.ts';
-import { oneLine } from '../log/one-line.ts';
+import { oneLine } from '../log/log.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
 import { isUp, isUsedSpare } from './pool-slot.ts';

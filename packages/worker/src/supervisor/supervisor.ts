@@ -1,8 +1,7 @@
 import type { Clock, Entropy, Timer } from '@muster/rexi';
-import { CallerContext, ClusterError, systemClock, systemEntropy } from '@muster/rexi';
+import { CallerContext, ClusterError, holdProcess, systemClock, systemEntropy } from '@muster/rexi';
 import { checkRules, checkSpec } from './check-rules.ts';
 import type { SupervisorInput, SupervisorEffect } from './supervisor-input.ts';
-import { Hold } from './hold.ts';
 import type {
   ChildCount,
   ChildInfo,
@@ -13,6 +12,19 @@ import type {
   SupervisorRules,
 } from './spec.ts';
 import { SupervisorCore } from './supervisor-core.ts';
+
+/** Keeps the process alive while it is taken: the clock's timers do not, and between two starts nothing else may. */
+class Hold {
+  #release: (() => void) | undefined;
+
+  set(taken: boolean): void {
+    if (taken) this.#release ??= holdProcess();
+    else {
+      this.#release?.();
+      this.#release = undefined;
+    }
+  }
+}
 
 export interface SupervisorOptions extends SupervisorRules {
   /** Receives the events in order. Errors that it throws are uncaught. Default: none. */

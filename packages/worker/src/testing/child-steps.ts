@@ -1,6 +1,6 @@
 import type { ChildAnswer, ChildAsk, ChildBegin } from '@muster/rexi';
 import { errorHook, ValueCodec } from '@muster/rexi';
-import { joinAsk, splitAsk } from '../nested/ask-frame.ts';
+import { joinAsk, splitAsk } from '../nested/pieces.ts';
 import type { Step, StoreAnswer } from './script.ts';
 
 const codec = new ValueCodec({ refs: errorHook({ encode: () => undefined, decode: (key) => key }) });

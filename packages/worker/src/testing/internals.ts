@@ -14,7 +14,7 @@ export { Turns } from '../pool/turns.ts';
 export { Streams } from '../node/jobs/streams.ts';
 export { Poison } from '../node/jobs/poison.ts';
 export { ObjectTable } from '@muster/store';
-export { onlyAnswers } from '../node/only-answers.ts';
+export { onlyAnswers } from '../node/sessions.ts';
 export { Sessions } from '../node/sessions.ts';
 export { Stopping } from '../node/jobs/stopping.ts';
 export { Intensity } from '../supervisor/intensity.ts';

@@ -8,7 +8,7 @@ import type { Labels } from '../node/labels.ts';
 import type { LaneOptions } from '../node/lanes/lanes.ts';
 import { Lanes } from '../node/lanes/lanes.ts';
 import { Objects } from '../node/objects.ts';
-import type { Shell } from '../node/shell.ts';
+import type { Shell } from '../node/requests/requested-node.ts';
 import { liveJobs, scriptsOf } from './live-jobs.ts';
 import type { Script } from './script.ts';
 import type { ScriptedExecutorsOptions } from './scripted-executors.ts';

@@ -2,8 +2,7 @@ import { u32 } from '@muster/rexi';
 import { expect, it } from 'vitest';
 import { Inbox } from './inbox.ts';
 import { Outbox } from './outbox.ts';
-import type { Capability } from './capabilities.ts';
-import type { FromExecutor, ToExecutor } from './messages.ts';
+import type { Capability, FromExecutor, ToExecutor } from './messages.ts';
 import type { MessageCodec } from './message-codec.ts';
 import { agentCodec, executorCodec, since, messageCodec } from './message-codec.ts';
 

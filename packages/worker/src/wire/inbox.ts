@@ -122,3 +122,8 @@ function joined(head: Buffer, chunk: Buffer): Buffer {
   bytes.set(chunk, head.length);
   return bytes;
 }
+
+/** An executor has sent an invalid message. It can no longer be trusted, and is ended. */
+export class InvalidMessage extends Error {
+  override readonly name: string = 'BadWord';
+}

@@ -2,9 +2,8 @@ import type { Field, Reader } from '@muster/rexi';
 import { bytes, flag, malformed, optional, rest, tagged, u32, u48 } from '@muster/rexi';
 import { f64, lines, name, oneOf, text, texts, trace } from './fields.ts';
 import type { Outbox } from './outbox.ts';
-import type { Capability } from './capabilities.ts';
-import { announced } from './capabilities.ts';
-import type { FromExecutor, ToExecutor } from './messages.ts';
+import type { Capability, FromExecutor, ToExecutor } from './messages.ts';
+import { announced } from './messages.ts';
 
 /** A field that was added to a released message is only sent if both sides have this capability. Otherwise it is undefined. */
 interface LaterField<T> extends Field<T> {

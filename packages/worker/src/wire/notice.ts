@@ -1,6 +1,6 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
-import { InvalidMessage } from './invalid-message.ts';
+import { InvalidMessage } from './inbox.ts';
 
 /** What a job reports besides its rows and value: a sign of life, progress, and log lines. */
 export interface Notice {

@@ -1,12 +1,12 @@
-import { ownBuild, type Build } from '../../capabilities.ts';
-import { peerOf } from '../../peer-of.ts';
+import { type Build, ownBuild } from '../../capabilities.ts';
+import { peerOf } from '../../peer.ts';
 import { constants, type Constants } from '../../constants.ts';
 import { encodeMessage, decodeMessage, trafficOf } from '../../message/codec.ts';
 import type { Traffic } from '../../message/layouts.ts';
 import type { Message } from '../../message/message.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Role } from '../../seams.ts';
 import { virtualClock, type VirtualClock } from '../../testing/virtual-clock.ts';
-import { Channel, type ChannelOptions } from '../channel.ts';
+import { Channel, type ChannelOptions, flowOf } from '../channel.ts';
 import { Inbox } from '../inbox.ts';
 
 /** A link whose other end is the test: it sees what is sent, and says what a peer would, or never should. */
@@ -166,4 +166,9 @@ export function alive({ clock, link }: Talk, ms: number): void {
     clock.advance(1_000);
     link.says({ type: 'heartbeat', stamp: passed });
   }
+}
+
+/** Messages as they can be compared: flows of body messages may overtake each other. */
+export function byFlow({ control, body }: Readonly<Record<Traffic, Message[]>>): Record<Traffic, Message[]> {
+  return { control, body: body.toSorted((one, other) => flowOf(one) - flowOf(other)) };
 }

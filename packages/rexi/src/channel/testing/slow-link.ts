@@ -1,5 +1,5 @@
 import { ownBuild } from '../../capabilities.ts';
-import { peerOf } from '../../peer-of.ts';
+import { peerOf } from '../../peer.ts';
 import type { Clock, Link, LinkHandler, Peer, Role } from '../../seams.ts';
 
 export interface SlowLinkOptions {

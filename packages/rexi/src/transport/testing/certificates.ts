@@ -1,5 +1,5 @@
 import { Authority, type CertifiedRole, type Holder, type Issued } from '../../../../muster/src/certs/authority.ts';
-import type { TlsOptions } from '../tls-options.ts';
+import type { TlsOptions } from '../tls-source.ts';
 import { certifiedRole } from '../../handshake/certificate.ts';
 import type { Role } from '../../seams.ts';
 

@@ -5,8 +5,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Health } from './health.ts';
 import { healthOf } from './health.ts';
 import type { HealthServer } from './health-server.ts';
-import { healthPage, serveHealth } from './health-server.ts';
-import { metricsPlace } from './metrics-place.ts';
+import { healthPage, metricsPlace, serveHealth } from './health-server.ts';
 
 describe('a node is ready', () => {
   it('if it accepts jobs and executors can start; otherwise it lists the reasons', () => {

@@ -1,8 +1,8 @@
 import type { Answer, Message } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
-import { InvalidMessage } from '../../wire/invalid-message.ts';
-import type { AskFrame } from '../../nested/ask-frame.ts';
-import { joinAsk, splitAsk } from '../../nested/ask-frame.ts';
+import { InvalidMessage } from '../../wire/inbox.ts';
+import type { AskFrame } from '../../nested/pieces.ts';
+import { joinAsk, splitAsk } from '../../nested/pieces.ts';
 import type { AskOperation } from '../../nested/child-call.ts';
 import type { Job } from './job.ts';
 

@@ -1,6 +1,6 @@
 import { guard, valueLimits } from '@muster/rexi';
 import type { Turn } from '../../actor/live-actor.ts';
-import { InvalidMessage } from '../../wire/invalid-message.ts';
+import { InvalidMessage } from '../../wire/inbox.ts';
 import type { ExecutorEvents, Failure, Fault, Totals } from '../../executor/executor.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { checkNotice } from '../../wire/notice.ts';

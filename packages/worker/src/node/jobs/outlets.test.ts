@@ -1,7 +1,7 @@
 import type { Message } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
-import { InvalidMessage } from '../../wire/invalid-message.ts';
+import { InvalidMessage } from '../../wire/inbox.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { packLine, sizeOf } from '../../wire/notice.ts';
 import type { Job } from './job.ts';

@@ -1,6 +1,6 @@
 import type { Constants, Message } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { InvalidMessage } from '../../wire/invalid-message.ts';
+import { InvalidMessage } from '../../wire/inbox.ts';
 import type { Notice } from '../../wire/notice.ts';
 import { droppedLine, sizeOf } from '../../wire/notice.ts';
 import { isTooNew } from './check-keys.ts';

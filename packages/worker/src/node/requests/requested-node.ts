@@ -1,11 +1,25 @@
-import type { Clock, Constants, Peer } from '@muster/rexi';
+import type { Clock, Constants, LogLevel, Peer } from '@muster/rexi';
 import type { Executors } from '../../executor/executor.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Labels } from '../labels.ts';
 import type { Lanes } from '../lanes/lanes.ts';
 import type { Objects } from '../objects.ts';
 import type { Sessions } from '../sessions.ts';
-import type { Shell } from '../shell.ts';
+import type { ChildInfo } from '../../supervisor/spec.ts';
+
+/** The functions of a node that operators can use. */
+export interface Shell {
+  /** Refuses new jobs, gives running ones `ms` to finish, and then ends the node. */
+  drain(ms: number): void;
+  /** Reloads the jobs module. @throws ClusterError `unavailable` if it fails; the old module then stays in use. */
+  reload(): Promise<void>;
+  /** The node's options as plain values, including defaults but without secrets. */
+  config(): Readonly<Record<string, unknown>>;
+  /** The parts of the node. Absent: they are not supervised. */
+  tree?(): readonly ChildInfo[];
+  /** The log level. A change applies to the next line. */
+  readonly log: { level: LogLevel };
+}
 
 /** What requests read of a node's agent. */
 interface RequestedAgent {
