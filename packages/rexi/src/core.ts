@@ -10,7 +10,7 @@ export * from './nested/error-hook.ts';
 export * from './nested/job-waits.ts';
 export * from './read-memory.ts';
 export * from './reduction/groups.ts';
-export * from './rows-name.ts';
+export * from './job-name.ts';
 export * from './row-reader.ts';
 export * from './turnover-map.ts';
 export * from './value/index.ts';

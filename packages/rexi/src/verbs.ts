@@ -1,4 +1,4 @@
-import { isReservedName } from './rows-name.ts';
+import { isReservedName } from './job-name.ts';
 
 /** The methods of a job. `one` is the same as calling the job. */
 const verbs = [

@@ -13,8 +13,8 @@ import { formatRoleKey, parseRoleKey } from '../../../packages/rexi/src/handshak
 import { formatRef, parseRef } from '../../../packages/rexi/src/ref.ts';
 import type { Identity } from '../../../packages/rexi/src/seams.ts';
 import { isCorrelationId, isTraceparent, isTracestate } from '../../../packages/rexi/src/trace.ts';
-import * as greetings from '../../../packages/rexi/src/waiting/greeting.ts';
-import { readNode, readQuestion, writeQuestion } from '../../../packages/rexi/src/waiting/operator-lines.ts';
+import * as greetings from '../../../packages/rexi/src/reverse-dial/greeting.ts';
+import { readNode, readQuestion, writeQuestion } from '../../../packages/rexi/src/reverse-dial/operator-lines.ts';
 import { StoreError } from '../../../packages/store/src/errors.ts';
 import { formatObjectKey, parseObjectKey, parseObjectName } from '../../../packages/store/src/objects/object-key.ts';
 import { formatCarried, parseCarried } from '../../../packages/store/src/owned/carried.ts';

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import { isWaitingName } from '../waiting/waiting-name.ts';
+import { isWaitingName } from '../reverse-dial/waiting-name.ts';
 
 /** The error for a timeout. */
 export function dialTimeout(address: string, timeout: number): ClusterError {

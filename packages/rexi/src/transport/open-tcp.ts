@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { onAbort } from '@muster/base';
 import type { Clock } from '../seams.ts';
-import type { OpenWaiting } from '../waiting/accept-nodes.ts';
-import { isWaitingName } from '../waiting/waiting-name.ts';
+import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
+import { isWaitingName } from '../reverse-dial/waiting-name.ts';
 import { connectTcp } from './connect-tcp.ts';
 
 /** Milliseconds between two attempts of an urgent dial. TCP itself repeats a lost request only after a second. */

@@ -5,7 +5,7 @@ import { ClusterError } from '@muster/base';
 import { hostAndPort } from '../handshake/authority.ts';
 import { pinOf, plain, type CertificateFlaw, type Underlay } from '../handshake/certificate.ts';
 import { uncertified } from '../handshake/client.ts';
-import { isWaitingName } from '../waiting/waiting-name.ts';
+import { isWaitingName } from '../reverse-dial/waiting-name.ts';
 import { dialFailed } from './failure.ts';
 import { connectTcp } from './connect-tcp.ts';
 import { openTcp, type TcpRun } from './open-tcp.ts';

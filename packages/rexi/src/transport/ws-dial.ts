@@ -6,7 +6,7 @@ import { reply, refusalOf, type Answer, type Shown } from '../handshake/client.t
 import { subprotocol } from '../handshake/transcript.ts';
 import type { Clock, DialOptions, Entropy, Link, Peer } from '../seams.ts';
 import { race } from './dial-race.ts';
-import type { OpenWaiting } from '../waiting/accept-nodes.ts';
+import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { dialFailed } from './failure.ts';
 import type { Reached } from './open-tcp.ts';
 import { openPlain, openTls, type Connection, type DialRun } from './tls-connection.ts';

@@ -1,7 +1,7 @@
 import { withRequire } from '../build/bundled.ts';
 import { unixName } from '../handshake/authority.ts';
 import type { Clock, Entropy, Role, Transport } from '../seams.ts';
-import type { OpenWaiting } from '../waiting/accept-nodes.ts';
+import type { OpenWaiting } from '../reverse-dial/accept-nodes.ts';
 import { Reached } from './open-tcp.ts';
 import type { TlsOptions, TlsSource } from './tls-source.ts';
 import type { WsTools } from './ws-dial.ts';

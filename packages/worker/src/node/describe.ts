@@ -4,7 +4,7 @@ import { laneIntensity, laneRules } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import type { NodeOptions } from './options.ts';
 import { NodeTree } from './tree.ts';
-import { hopelessFor } from './health/vigil.ts';
+import { hopelessFor } from './health/pool-watch.ts';
 
 /** Describes the supervision tree that a node with these options would have. Starts nothing. */
 export function describeNode(options: NodeOptions): string {

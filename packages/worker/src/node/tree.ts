@@ -45,7 +45,7 @@ import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
 import type { Shell } from './requests/requested-node.ts';
-import { Vigil } from './health/vigil.ts';
+import { Vigil } from './health/pool-watch.ts';
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */
 const rules: SupervisorRules = { strategy: 'one-for-one', intensity: { maxRestarts: 0, withinMs: 1 } };

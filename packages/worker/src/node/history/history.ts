@@ -1,7 +1,7 @@
 import type { Clock, NodeEvent, NodeEvents } from '@muster/rexi';
 import type { Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
-import { Crowd } from './crowd.ts';
+import { Crowd } from './short-jobs.ts';
 
 /** Events that are remembered. */
 const capacity = 16_384;

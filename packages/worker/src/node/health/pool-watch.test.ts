@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { Executors } from '../../executor/executor.ts';
-import { Vigil } from './vigil.ts';
+import { Vigil } from './pool-watch.ts';
 
 describe('a node in which no executor can be started', () => {
   it('keeps trying for a minute, and then fails', async () => {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { constants } from '../constants.ts';
-import { readFrame } from './frame.ts';
+import { readFrame } from '../channel/frame.ts';
 import { LendingReads } from './lending-reads.ts';
-import { Outbox } from './outbox.ts';
+import { Outbox } from '../channel/outbox.ts';
 
 const KiB = 1024;
 
