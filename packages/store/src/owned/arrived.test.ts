@@ -3,7 +3,7 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { refHook } from '../object-ref.ts';
-import { Desk } from '../server/desk.ts';
+import { Desk } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { openStore, type RegisteredStore } from '../store-registry.ts';

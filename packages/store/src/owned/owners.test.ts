@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
-import { Desk } from '../server/desk.ts';
+import { Desk } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { Store } from '../store.ts';

@@ -1,7 +1,7 @@
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { StoreError } from '../errors.ts';
-import { Desk } from '../server/desk.ts';
+import { Desk } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { Store } from '../store.ts';

@@ -6,7 +6,7 @@ import { Line } from './line.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';
-import { Vigil } from './vigil.ts';
+import { Vigil } from './answer-polling.ts';
 import { ClientMemory, type MemorySharing } from './sharing.ts';
 import { WirePort } from './wire-port.ts';
 import { serverChunk, serverConstants } from './wire.ts';

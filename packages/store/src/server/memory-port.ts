@@ -1,6 +1,6 @@
 import { StoreError } from '../errors.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import type { Desk } from './desk.ts';
+import type { Desk } from './call-handler.ts';
 import type { ServerPorts } from './server-connector.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { MetricsSnapshot } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
-import { Desk, type Spill } from './desk.ts';
+import { Desk, type Spill } from './call-handler.ts';
 import type { KeeperStats } from './keeper.ts';
 import { Life } from './life.ts';
 import { Line } from './line.ts';
@@ -12,7 +12,7 @@ import { ServerConnector } from './server-connector.ts';
 import { ServerLink } from './server-link.ts';
 import { serverMetrics } from './server-metrics.ts';
 import { ServerMemory, type MemorySharing } from './sharing.ts';
-import { Vigil } from './vigil.ts';
+import { Vigil } from './answer-polling.ts';
 import { serverChunk, serverConstants } from './wire.ts';
 
 export interface ObjectServerOptions {

@@ -4,7 +4,7 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { Desk, type DeskOptions } from './desk.ts';
+import { Desk, type DeskOptions } from './call-handler.ts';
 import { memoryPorts } from './memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 

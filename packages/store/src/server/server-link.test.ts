@@ -3,7 +3,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { pattern } from '../testing/pattern.ts';
-import { Desk } from './desk.ts';
+import { Desk } from './call-handler.ts';
 import { ServerLink } from './server-link.ts';
 import { encodeCall } from './wire.ts';
 

@@ -6,7 +6,7 @@ import { ObjectSender } from '../objects/object-sender.ts';
 import { PieceByPiece, type Held } from '../objects/pieces.ts';
 import { violation } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
-import type { Desk } from './desk.ts';
+import type { Desk } from './call-handler.ts';
 import type { Reserved } from './keeper.ts';
 import { decodeCall, encodeAnswer, encodeError, inline, mostOpen, mostUploads, transferCredit } from './wire.ts';
 

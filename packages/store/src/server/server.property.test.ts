@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '../errors.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { Desk } from './desk.ts';
+import { Desk } from './call-handler.ts';
 import { memoryPorts } from './memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 

@@ -4,7 +4,7 @@ import { MemoryConnector } from '../connectors/memory.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import { pattern } from '../testing/pattern.ts';
 import type { ServerAnswer } from './calls.ts';
-import { Desk } from './desk.ts';
+import { Desk } from './call-handler.ts';
 
 /** With room for a million bytes, and a disk that may be slow. */
 function setup(disk: Promise<void> = Promise.resolve()) {

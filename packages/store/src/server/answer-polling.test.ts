@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import { expect, it } from 'vitest';
-import { Vigil } from './vigil.ts';
+import { Vigil } from './answer-polling.ts';
 
 /** Turns of an event loop, each of 10 microseconds; `turn` says whether there was anything to look for. */
 function setup() {
