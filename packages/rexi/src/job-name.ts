@@ -1,6 +1,6 @@
 /*
  * A function that returns the rows of a generator, as decorators do, looks like any other function. Its node offers it under two names:
- * its own, for one value, and this one, for rows. Whoever asks decides.
+ * its own, for one value, and this one, for rows. The caller chooses.
  */
 const mark = '[]';
 

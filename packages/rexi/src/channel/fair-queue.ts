@@ -2,7 +2,7 @@ import { TurnoverMap } from '../turnover-map.ts';
 import { Queue } from './queue.ts';
 
 /** What waits in a fair queue. It belongs to one flow. */
-export interface Entry<T> {
+export interface FlowItem<T> {
   /** The key of its flow. */
   readonly flow: number;
   /** In bytes. */
@@ -35,7 +35,7 @@ export const fairness = {
  *
  * What arrives while no flow waits shares one turn before them, in the order of arrival. So the many small replies of a quick link need no flow each.
  */
-export class FairQueue<T extends Entry<T>> {
+export class FairQueue<T extends FlowItem<T>> {
   /** Bytes that each flow may send in its turn. */
   turn: number;
   readonly #flows: TurnoverMap<number, Flow<T>> = new TurnoverMap();
@@ -112,14 +112,14 @@ export class FairQueue<T extends Entry<T>> {
   }
 }
 
-function append<T extends Entry<T>>(flow: Flow<T>, entry: T): void {
+function append<T extends FlowItem<T>>(flow: Flow<T>, entry: T): void {
   if (flow.last === undefined) flow.first = entry;
   else flow.last.next = entry;
   flow.last = entry;
 }
 
 /** Removes and returns the entries that match. */
-function takeOut<T extends Entry<T>>(flow: Flow<T>, matches: (entry: T) => boolean): T[] {
+function takeOut<T extends FlowItem<T>>(flow: Flow<T>, matches: (entry: T) => boolean): T[] {
   const removed: T[] = [];
   let entry = flow.first;
   flow.first = flow.last = undefined;

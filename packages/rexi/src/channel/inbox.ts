@@ -14,7 +14,7 @@ export class Inbox {
   /** Their bytes. */
   #unfinishedBytes = 0;
   /** So many body bytes make an ack due without a request. */
-  readonly #mostUnacked: number;
+  readonly #maxUnacked: number;
   #isAsked = false;
   #number = 0;
   #acked = 0;
@@ -22,7 +22,7 @@ export class Inbox {
 
   /** `asks`: the peer says for which frames it needs an ack. */
   constructor(constants: Constants, asks = false) {
-    this.#mostUnacked = asks ? Infinity : constants.inFlight / 8;
+    this.#maxUnacked = asks ? Infinity : constants.inFlight / 8;
     this.#constants = constants;
   }
 
@@ -57,7 +57,7 @@ export class Inbox {
   get due(): number | undefined {
     const { controlFrames } = this.#constants;
     const isDue =
-      this.#isAsked || this.#unackedBytes >= this.#mostUnacked || (this.#number - this.#acked) * 64 >= controlFrames;
+      this.#isAsked || this.#unackedBytes >= this.#maxUnacked || (this.#number - this.#acked) * 64 >= controlFrames;
     return isDue ? this.#number : undefined;
   }
 

@@ -6,7 +6,7 @@ import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { InFlightLimit } from './in-flight.ts';
 import { Block, loanOf } from '../fast/lending-reads.ts';
-import { cut, sizeOf, type Kept, type Pending } from './pending.ts';
+import { cut, sizeOf, type Kept, type QueuedMessage } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
 
@@ -14,13 +14,13 @@ import { Queue } from './queue.ts';
 export const smallestFrame: number = frameHead + pieceHead + 1;
 
 /** Smaller frames would consist mostly of headers. */
-const leastFrame = 1_400;
+const minFrame = 1_400;
 
 /** More are left to the garbage collector. */
 const maxWaitingBlocks = 128;
 
 /** A frame that was sent and not acked. */
-interface Sent {
+interface SentFrame {
   readonly number: number;
   readonly traffic: Traffic;
   readonly lane: number;
@@ -32,7 +32,7 @@ interface Sent {
 }
 
 /** A frame without its number. */
-interface Content extends Pick<Sent, 'traffic' | 'lane' | 'size' | 'memory'> {
+interface Content extends Pick<SentFrame, 'traffic' | 'lane' | 'size' | 'memory'> {
   readonly pieces: readonly Uint8Array[];
 }
 
@@ -70,10 +70,10 @@ export interface OutboxOptions {
  * because data in the kernel cannot be overtaken. This also bounds what is kept for another link.
  */
 export class Outbox {
-  readonly #control: Queue<Pending> = new Queue();
-  readonly #body: FairQueue<Pending>;
+  readonly #control: Queue<QueuedMessage> = new Queue();
+  readonly #body: FairQueue<QueuedMessage>;
   /** Body messages that are under way in pieces, oldest first. */
-  readonly #open: Pending[] = [];
+  readonly #open: QueuedMessage[] = [];
   #openBytes = 0;
   readonly #waiting: Record<Traffic, number> = { control: 0, body: 0 };
   readonly #constants: Constants;
@@ -86,9 +86,9 @@ export class Outbox {
   /** Blocks serve all peers. They wait here until the link has written what was acked, or a false ack could show a peer the rows of another. */
   readonly #blocks: Block[] = [];
   /** Unacked frames, oldest first. Control frames are included only if frames are kept. */
-  readonly #unacked: Queue<Sent> = new Queue();
+  readonly #unacked: Queue<SentFrame> = new Queue();
   /** Frames from a broken link that must be sent again, and their bytes. */
-  readonly #repeated: Record<Traffic, Queue<Sent>> = { control: new Queue(), body: new Queue() };
+  readonly #repeated: Record<Traffic, Queue<SentFrame>> = { control: new Queue(), body: new Queue() };
   readonly #repeatedBytes: Record<Traffic, number> = { control: 0, body: 0 };
   #inFlight = 0;
   #controlFrames = 0;
@@ -155,7 +155,7 @@ export class Outbox {
     }
     const loan = isBorrowed ? loanOf(parts) : undefined;
     const copy = isBorrowed && loan === undefined ? this.#memory.copy(parts, size) : undefined;
-    const message: Pending = {
+    const message: QueuedMessage = {
       parts: copy === undefined ? (loan?.parts ?? parts) : [copy],
       memory: copy ?? loan?.block,
       size,
@@ -203,7 +203,7 @@ export class Outbox {
   /** On a slow link, a frame of the full size would keep short messages waiting. */
   #largestFrame(): number {
     if (!this.#interleaves) return this.#frame;
-    return Math.min(this.#frame, Math.max(leastFrame, Math.floor(this.#limit.bytes / 8)));
+    return Math.min(this.#frame, Math.max(minFrame, Math.floor(this.#limit.bytes / 8)));
   }
 
   /** The peer has read all frames up to this one; `read`: when, on its clock. `queued`: bytes that the link has not written yet. */
@@ -303,7 +303,7 @@ export class Outbox {
    * would have to copy it. If frames may be larger than the default, only large messages use the full size. Small
    * messages share frames of the default size, because keeping one of them keeps the whole frame in memory.
    */
-  #fitsBetterAlone({ sent, size }: Pending, used: number, max: number): boolean {
+  #fitsBetterAlone({ sent, size }: QueuedMessage, used: number, max: number): boolean {
     if (sent > 0) return false;
     // A message under way in pieces occupies a lane, and the receiver must copy it.
     if (this.#interleaves && size <= max - frameHead - pieceHead) return size > max - used - pieceHead;
@@ -351,7 +351,7 @@ export class Outbox {
   }
 
   /** The body message whose turn it is. The oldest open one if no more can be under way in pieces. */
-  #choose(max: number): Pending | undefined {
+  #choose(max: number): QueuedMessage | undefined {
     const next = this.#body.peek();
     const [oldest] = this.#open;
     if (next === undefined || oldest === undefined || next.lane !== undefined) return next;
@@ -367,21 +367,21 @@ export class Outbox {
     return lane;
   }
 
-  #keepOpen(message: Pending, lane: number): void {
+  #keepOpen(message: QueuedMessage, lane: number): void {
     if (message.lane !== undefined) return;
     message.lane = lane;
     this.#open.push(message);
     this.#openBytes += message.size;
   }
 
-  #closeLane(message: Pending): void {
+  #closeLane(message: QueuedMessage): void {
     if (message.lane === undefined) return;
     this.#open.splice(this.#open.indexOf(message), 1);
     this.#openBytes -= message.size;
   }
 
   /** Moves as much of a message into the frame as fits. Returns the number of bytes, with its head. */
-  #cut(traffic: Traffic, message: Pending, room: number, pieces: PieceWriter): number {
+  #cut(traffic: Traffic, message: QueuedMessage, room: number, pieces: PieceWriter): number {
     const length = cut(message, room - pieceHead, pieces);
     this.#waiting[traffic] -= length;
     return pieceHead + length;

@@ -1,4 +1,4 @@
-import type { Entry } from './fair-queue.ts';
+import type { FlowItem } from './fair-queue.ts';
 import { firstPiece, lastPiece } from './frame.ts';
 import type { Block } from '../fast/lending-reads.ts';
 import type { PieceWriter } from './piece-writer.ts';
@@ -7,7 +7,7 @@ import type { PieceWriter } from './piece-writer.ts';
 export type Kept = Buffer | Block;
 
 /** A message that is being split into frames. */
-export interface Pending extends Entry<Pending> {
+export interface QueuedMessage extends FlowItem<QueuedMessage> {
   parts: readonly Uint8Array[];
   /** Where it is kept, if it was borrowed. */
   readonly memory: Kept | undefined;
@@ -19,7 +19,7 @@ export interface Pending extends Entry<Pending> {
 }
 
 /** Moves as much of a message into the frame as fits. Returns the number of bytes. */
-export function cut(message: Pending, room: number, frame: PieceWriter): number {
+export function cut(message: QueuedMessage, room: number, frame: PieceWriter): number {
   if (message.sent === 0 && message.atHandOver !== undefined) message.parts = checkSize(message, message.atHandOver());
   const { parts, size, sent } = message;
   const length = Math.min(size - sent, room);
@@ -29,7 +29,7 @@ export function cut(message: Pending, room: number, frame: PieceWriter): number 
   return length;
 }
 
-function checkSize({ size }: Pending, parts: readonly Uint8Array[]): readonly Uint8Array[] {
+function checkSize({ size }: QueuedMessage, parts: readonly Uint8Array[]): readonly Uint8Array[] {
   if (sizeOf(parts) !== size)
     throw new TypeError(`A message of ${size} bytes has ${sizeOf(parts)} bytes when it is sent.`);
   return parts;

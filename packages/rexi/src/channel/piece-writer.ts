@@ -37,7 +37,7 @@ export class PieceWriter {
     return this.#parts;
   }
 
-  /** Another frame may have been written meanwhile: whoever is told that a message has left may send over another link. */
+  /** Another frame may have been written meanwhile: a callback for a sent message may send over another link. */
   #reserve(size: number): number {
     if (used + size > slab.length) {
       slab = Buffer.allocUnsafeSlow(slabSize);

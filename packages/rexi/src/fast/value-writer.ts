@@ -7,7 +7,7 @@ const largest = 8_192;
 
 /** Packed values share memory of this size. */
 const slab = 8_192;
-const leastRoom = 1_024;
+const minRoom = 1_024;
 
 /** Packs small plain values, as most arguments and results are. */
 export class ValueWriter extends PlainWriter {
@@ -24,7 +24,7 @@ export class ValueWriter extends PlainWriter {
     // Getters may pack other values meanwhile.
     if (this.#isBusy) return undefined;
     this.#isBusy = true;
-    if (this.bytes.length - this.at < leastRoom) this.renew(slab);
+    if (this.bytes.length - this.at < minRoom) this.renew(slab);
     const start = this.at;
     this.begin(start + 1);
     try {

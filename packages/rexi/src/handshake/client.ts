@@ -19,7 +19,7 @@ import { refusalError } from './refusal.ts';
 import { listenerRole, nonceBytes, subprotocol, type Transcript } from './transcript.ts';
 
 /** The parts of a listener's answer that the handshake uses. */
-export interface Answer {
+export interface HandshakeAnswer {
   readonly status: number;
   /** `WWW-Authenticate`, `Rexi-Refused`, `Rexi-Reason`, `Rexi-Proof`, `Sec-WebSocket-Protocol`. */
   readonly challenge?: string | undefined;
@@ -32,19 +32,19 @@ export interface Answer {
 }
 
 /** The headers of the second request. */
-export interface Shown {
+export interface CredentialHeaders {
   readonly authorization: string;
   /** The `Rexi-Build` header, if this side announces anything. */
   readonly build?: string | undefined;
 }
 
 /** The second request, and the check of its answer. */
-export interface Reply extends Shown {
+export interface Reply extends CredentialHeaders {
   /**
    * Returns the proven listener. Call it before any frame is read.
    * @throws ClusterError `unauthorized` if the listener has not proved its identity.
    */
-  readonly verify: (answer: Answer) => Peer;
+  readonly verify: (answer: HandshakeAnswer) => Peer;
 }
 
 export type ClientOptions = Pick<DialOptions, 'identity' | 'secret' | 'expect' | 'build'>;
@@ -58,7 +58,7 @@ export function reply(
   address: string,
   options: ClientOptions,
   entropy: Entropy,
-  answer: Answer,
+  answer: HandshakeAnswer,
   underlay: Underlay = plain,
 ): Reply {
   const challenge = readChallenge(answer.challenge ?? '');
@@ -133,7 +133,7 @@ function verify(
   about: Transcript,
   { secret, build }: ClientOptions,
   keys: Keys,
-  answer: Answer,
+  answer: HandshakeAnswer,
 ): Peer {
   if (answer.status !== 101) throw refusalOf(address, answer);
   const shown = readEvidence(answer.proof ?? '');
@@ -151,7 +151,7 @@ function unproven(address: string, id: string, wrong: Flaw | 'build'): ClusterEr
 }
 
 /** The error for an answer that ends the handshake: a refusal, or no Muster node. */
-export function refusalOf(address: string, { status, refused, sentence, protocol }: Answer): ClusterError {
+export function refusalOf(address: string, { status, refused, sentence, protocol }: HandshakeAnswer): ClusterError {
   if (refused !== undefined) return refusalError(address, refused, sentence ?? '');
   const spoken = protocol ?? '';
   if (spoken.startsWith('rexi.') && spoken !== subprotocol) {

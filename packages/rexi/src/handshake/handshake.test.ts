@@ -5,7 +5,7 @@ import { seededEntropy } from '../testing/seeded-entropy.ts';
 import { virtualClock, type VirtualClock } from '../testing/virtual-clock.ts';
 import type { Certificate, Underlay } from './certificate.ts';
 import { everyRole } from './claim.ts';
-import { reply, type Answer, type Reply } from './client.ts';
+import { reply, type HandshakeAnswer, type Reply } from './client.ts';
 import { Gate, type GateOptions, type UpgradeRequest } from './gate.ts';
 import { newIdentity, privateKey, publicKeyOf } from './identity.ts';
 import { answerOf, type Verdict } from './verdict.ts';
@@ -242,7 +242,7 @@ describe('A handshake over TLS', () => {
   const server: Underlay = { binding, certificate: of('w', 'worker') };
 
   /** The gate's answer to a valid proof of `identity` over a connection with this certificate. */
-  function shown(certificate: Certificate, who?: Identity): Answer {
+  function shown(certificate: Certificate, who?: Identity): HandshakeAnswer {
     const { ask, client } = scene();
     const challenge = answerOf(ask({ underlay: { binding, certificate: of('c', 'coordinator') } }));
     const options = { identity: who ?? client, secret };

@@ -1,7 +1,7 @@
 import type { Peer } from '../seams.ts';
 import { buildHeader } from './build.ts';
 import type { CertificateFlaw } from './certificate.ts';
-import type { Answer } from './client.ts';
+import type { HandshakeAnswer } from './client.ts';
 import type { Flaw } from './evidence.ts';
 import type { StaleNonce } from './nonces.ts';
 import { refusals, refusedHeader, sentence, sentenceHeader, type Reason } from './refusal.ts';
@@ -66,7 +66,7 @@ export function refusedFor(flaw: StaleNonce | Flaw | CertificateFlaw, more = '')
 }
 
 /** The verdict in the form that the client reads. */
-export function answerOf(verdict: Verdict): Answer {
+export function answerOf(verdict: Verdict): HandshakeAnswer {
   const { headers } = verdict;
   return {
     status: verdict.kind === 'accepted' ? 101 : verdict.status,

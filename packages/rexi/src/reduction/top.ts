@@ -3,7 +3,7 @@ import type { Ordered } from './order.ts';
 import { compareOrdered } from './order.ts';
 
 /** A row and its sort key. */
-interface Entry {
+interface RankedRow {
   readonly by: Ordered;
   readonly row: unknown;
 }
@@ -12,11 +12,11 @@ interface Entry {
 export interface Best {
   readonly max: number;
   readonly direction: 'asc' | 'desc';
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RankedRow[];
 }
 
 /** Adds an entry. `keep` copies what must be kept of it. */
-export function best(state: Best, entry: Entry, keep: (entry: Entry) => Entry = (same) => same): Best {
+export function best(state: Best, entry: RankedRow, keep: (entry: RankedRow) => RankedRow = (same) => same): Best {
   const { max, entries } = state;
   const at = positionFor(state, entry);
   if (at === max) return state;
@@ -68,7 +68,7 @@ function itemsOf(value: object): Iterable<unknown> {
 }
 
 /** The position of a new entry. It comes after equal ones. Null comes last. */
-function positionFor({ direction, entries }: Best, { by }: Entry): number {
+function positionFor({ direction, entries }: Best, { by }: RankedRow): number {
   const way = direction === 'asc' ? 1 : -1;
   let [from, to] = [0, entries.length];
   while (from < to) {

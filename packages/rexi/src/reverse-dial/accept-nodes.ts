@@ -97,14 +97,14 @@ function bound(
   });
 }
 
-interface Waiting extends WaitingConnection {
+interface WaitingSocket extends WaitingConnection {
   readonly socket: Socket;
 }
 
 class NodeEntrance {
   readonly #options: AcceptOptions;
   readonly #lobby: Lobby;
-  readonly #connections: WaitingConnections<Waiting> = new WaitingConnections();
+  readonly #connections: WaitingConnections<WaitingSocket> = new WaitingConnections();
   readonly #sockets: Set<Socket> = new Set();
   /** When each node has closed its last connection that waited. */
   readonly #closedAt: Map<string, number> = new Map();
@@ -164,7 +164,7 @@ class NodeEntrance {
     this.#sockets.add(socket);
     // While a connection waits, the node has nothing to say.
     const quiet = readLines(socket, () => void socket.destroy());
-    const connection: Waiting = {
+    const connection: WaitingSocket = {
       socket,
       drop: () => void socket.destroy(),
       ask: () => {

@@ -73,7 +73,7 @@ export interface KnownNodes {
   open(id: string, lost: AbortSignal): Promise<Socket>;
 }
 
-/** Answers an operator who has proved his role: with the list of nodes, or with a connection to one, which checks him itself. */
+/** Answers an operator whose role is proven: with the list of nodes, or with a connection to one, which checks the role again. */
 export async function passOperator(socket: Socket, { id }: Question, nodes: KnownNodes): Promise<void> {
   const say = (...lines: string[]): string => lines.map((line) => `${line}\n`).join('');
   if (id === undefined) return void socket.end(say(...nodes.ids.map(writeNode), endLine));

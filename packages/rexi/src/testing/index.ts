@@ -13,7 +13,7 @@ export { virtualClock, type VirtualClock } from './virtual-clock.ts';
 // Both sides of the handshake, for simulated networks.
 export { authority, authorityOf, authoritySet, hostAndPort } from '../handshake/authority.ts';
 export { plain, type Underlay } from '../handshake/certificate.ts';
-export { reply, refusalOf as unwelcome, type Answer, type Shown } from '../handshake/client.ts';
+export { reply, refusalOf as unwelcome, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 export { Gate } from '../handshake/gate.ts';
 export { requestTo } from '../transport/memory.ts';
 export { answerOf } from '../handshake/verdict.ts';

@@ -1,6 +1,6 @@
 import { newIdentity } from '../handshake/identity.ts';
 import type { Underlay } from '../handshake/certificate.ts';
-import type { Answer } from '../handshake/client.ts';
+import type { HandshakeAnswer } from '../handshake/client.ts';
 import type {
   DialOptions,
   Entropy,
@@ -29,7 +29,7 @@ export interface LinkBench {
    * Sends a single upgrade request, as coordinator `c` if there are certificates, and returns the answer. `authorize` creates the
    * `Authorization` header for that connection.
    */
-  request(address: string, authorize?: (underlay: Underlay) => string): Promise<Answer>;
+  request(address: string, authorize?: (underlay: Underlay) => string): Promise<HandshakeAnswer>;
 }
 
 export type MakeBench = () => LinkBench | Promise<LinkBench>;

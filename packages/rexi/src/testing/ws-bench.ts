@@ -5,7 +5,7 @@ import { systemClock } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, schemeOf } from '../handshake/authority.ts';
 import { plain } from '../handshake/certificate.ts';
-import { reply, type Answer } from '../handshake/client.ts';
+import { reply, type HandshakeAnswer } from '../handshake/client.ts';
 import type { Clock, Identity, Role, Transport } from '../seams.ts';
 import { Reached } from '../transport/open-tcp.ts';
 import { openTls, type Connection } from '../transport/tls-connection.ts';
@@ -94,7 +94,7 @@ async function until(done: () => boolean): Promise<void> {
 
 /** The answer to a single upgrade request, and its socket. */
 export interface BareAnswer {
-  readonly answer: Answer;
+  readonly answer: HandshakeAnswer;
   readonly message: IncomingMessage;
   readonly socket: Socket;
 }

@@ -1,6 +1,6 @@
 import { defaults } from '../constants.ts';
 import { authority, authorityOf, authoritySet, hostAndPort } from '../handshake/authority.ts';
-import { reply, refusalOf, type Answer, type Shown } from '../handshake/client.ts';
+import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { Gate, type UpgradeRequest } from '../handshake/gate.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import { answerOf, type Verdict } from '../handshake/verdict.ts';
@@ -27,7 +27,7 @@ export interface MemoryNetwork extends Transport {
   /** Makes `other` an alias of a listener's address, like a port mapping that the listener does not know. */
   alias(other: string, address: string): void;
   /** Sends a single request of a handshake. Even if it is accepted, there is no link. */
-  request(address: string, authorization?: string): Promise<Answer>;
+  request(address: string, authorization?: string): Promise<HandshakeAnswer>;
 }
 
 /**
@@ -68,7 +68,7 @@ class Network implements MemoryNetwork {
     return race(this.#options.clock, address, options, (lost, step) => this.#shake(address, options, lost, step));
   }
 
-  async request(address: string, authorization?: string): Promise<Answer> {
+  async request(address: string, authorization?: string): Promise<HandshakeAnswer> {
     return answerOf((await this.#ask(address, authorization === undefined ? undefined : { authorization })).verdict);
   }
 
@@ -99,7 +99,7 @@ class Network implements MemoryNetwork {
   }
 
   /** Sends one request and returns the answer after a round trip. */
-  async #ask(address: string, shown?: Shown): Promise<{ listener: Bound; verdict: Verdict }> {
+  async #ask(address: string, shown?: CredentialHeaders): Promise<{ listener: Bound; verdict: Verdict }> {
     const host = authorityOf(address);
     await this.#roundTrip();
     const listener = this.#listeners.get(host);
@@ -117,6 +117,6 @@ class Network implements MemoryNetwork {
 }
 
 /** Creates an upgrade request for a listener. */
-export function requestTo(host: string, { authorization, build }: Partial<Shown> = {}): UpgradeRequest {
+export function requestTo(host: string, { authorization, build }: Partial<CredentialHeaders> = {}): UpgradeRequest {
   return { host, origin: undefined, protocols: subprotocol, authorization, build };
 }

@@ -72,7 +72,7 @@ export async function openTcp(
   return socket;
 }
 
-/** Later errors are left to whoever has the socket. */
+/** Later errors are left to the socket's owner. */
 function connected(socket: Socket): Promise<Socket> {
   return new Promise((resolve, reject) => {
     socket.once('connect', () => resolve(socket)).on('error', reject);

@@ -9,7 +9,7 @@
 export const frontBytes = 4;
 const last = 0x8000_0000;
 
-/** Larger frames are delivered in pieces, of which the first has at least `leastPiece` bytes. */
+/** Larger frames are delivered in pieces, of which the first has at least `minPiece` bytes. */
 const large = 65_536;
 const minPiece = 64;
 

@@ -78,7 +78,7 @@ export async function openTls(
   }
 }
 
-/** Waits for the TLS handshake; an error of the socket, or of the one below it, comes first. Later errors are left to whoever has the socket. */
+/** Waits for the TLS handshake; an error of the socket, or of the one below it, comes first. Later errors are left to the socket's owner. */
 function secured(socket: Socket, below: Socket): Promise<void> {
   return new Promise((resolve, reject) => {
     socket.once('secureConnect', () => resolve());

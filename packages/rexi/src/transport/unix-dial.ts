@@ -1,7 +1,7 @@
 import { request, type IncomingMessage } from 'node:http';
 import { connect, type ConnectOpts, type IpcSocketConnectOpts, type Socket } from 'node:net';
 import { authorityOf } from '../handshake/authority.ts';
-import { reply, type Answer, type Shown } from '../handshake/client.ts';
+import { reply, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import type { DialOptions, Link } from '../seams.ts';
 import { race } from './dial-race.ts';
@@ -13,7 +13,7 @@ import { abstract, abstractUnfilled, answerOf, headersOf, maxHeaderSize } from '
 
 /** A listener's answer and its socket. */
 interface Answered {
-  readonly answer: Answer;
+  readonly answer: HandshakeAnswer;
   readonly socket: Socket;
   readonly reads: SocketReads;
   readonly head: Buffer;
@@ -37,7 +37,7 @@ export function unixDial(address: string, name: string, options: DialOptions, to
   });
 }
 
-/** Connects to whoever has the name, also if that is a process of the first release. */
+/** Connects to the process that has the name, also one of the first release. */
 async function connected(address: string, name: string, lost: AbortSignal, { onread }: SocketReads): Promise<Socket> {
   try {
     return await opened({ ...abstract(name), onread }, lost).catch(() =>
@@ -61,7 +61,7 @@ function opened(to: IpcSocketConnectOpts & ConnectOpts, lost: AbortSignal): Prom
 }
 
 /** One upgrade request. Its socket is the caller's then. */
-async function ask(address: string, name: string, lost: AbortSignal, shown?: Shown): Promise<Answered> {
+async function ask(address: string, name: string, lost: AbortSignal, shown?: CredentialHeaders): Promise<Answered> {
   const reads = new SocketReads();
   const socket = reads.of(await connected(address, name, lost, reads));
   const headers = {

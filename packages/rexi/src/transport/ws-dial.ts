@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { ClusterError } from '@muster/base';
 import { WebSocket } from 'ws';
 import { authorityOf, isLoopback, schemeOf } from '../handshake/authority.ts';
-import { reply, refusalOf, type Answer, type Shown } from '../handshake/client.ts';
+import { reply, refusalOf, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import type { Clock, DialOptions, Entropy, Link, Peer } from '../seams.ts';
 import { race } from './dial-race.ts';
@@ -76,7 +76,7 @@ interface RequestOptions {
   readonly tools: WsTools;
   readonly lost: AbortSignal;
   readonly connection: Connection;
-  readonly shown: Shown;
+  readonly shown: CredentialHeaders;
 }
 
 /** The second upgrade request. Unless it results in a link, its socket is destroyed. */
@@ -108,7 +108,7 @@ class Request {
   }
 
   /** Returns the link if `verify` accepts the headers of the 101. */
-  link(verify: (answer: Answer) => Peer): Promise<Link> {
+  link(verify: (answer: HandshakeAnswer) => Peer): Promise<Link> {
     return new Promise((resolve, reject) => {
       this.#answered((answer) => reject(refusalOf(this.#address, answer)), reject);
       this.#ws.once('upgrade', (response) => {
@@ -123,7 +123,7 @@ class Request {
     });
   }
 
-  #answered(answered: (answer: Answer) => void, failed: (error: Error) => void): void {
+  #answered(answered: (answer: HandshakeAnswer) => void, failed: (error: Error) => void): void {
     this.#ws.once('unexpected-response', (_request, response) => {
       answered(answerOf(response));
       this.#hangUp();

@@ -1,6 +1,6 @@
 import { request, type IncomingMessage } from 'node:http';
 import { authorityOf } from '../handshake/authority.ts';
-import { refusalOf, type Answer } from '../handshake/client.ts';
+import { refusalOf, type HandshakeAnswer } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';
 import { dialFailed } from './failure.ts';
 import type { Entropy } from '../seams.ts';
@@ -9,7 +9,7 @@ import { answerOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's first answer. */
 export interface Knocked {
-  readonly answer: Answer;
+  readonly answer: HandshakeAnswer;
   /** Whether the next request may use the same connection. Listeners of the first release close it. */
   readonly isOpen: boolean;
 }

@@ -2,7 +2,7 @@ import type { ClientOptions, ServerOptions } from 'ws';
 import type { WsLimits } from './ws-limits.ts';
 import type { IncomingMessage } from 'node:http';
 import { buildHeader } from '../handshake/build.ts';
-import type { Answer, Shown } from '../handshake/client.ts';
+import type { HandshakeAnswer, CredentialHeaders } from '../handshake/client.ts';
 import { refusedHeader, sentenceHeader } from '../handshake/refusal.ts';
 
 /** Maximum size of all headers of a request or answer, in bytes. */
@@ -37,14 +37,14 @@ export function abstractUnfilled(name: string): { readonly path: string } {
 }
 
 /** The headers of a request. */
-export function headersOf(shown: Shown | undefined): Record<string, string> {
+export function headersOf(shown: CredentialHeaders | undefined): Record<string, string> {
   if (shown === undefined) return {};
   const { authorization, build } = shown;
   return { Authorization: authorization, ...(build !== undefined && { [buildHeader]: build }) };
 }
 
 /** Extracts what the handshake needs from an answer. */
-export function answerOf({ statusCode = 0, headers }: IncomingMessage): Answer {
+export function answerOf({ statusCode = 0, headers }: IncomingMessage): HandshakeAnswer {
   const header = (name: string): string | undefined => [headers[name.toLowerCase()]].flat()[0];
   return {
     status: statusCode,

@@ -5,7 +5,7 @@ import { HEADER } from './wire.ts';
 /** A batch begins with the header of a packed value and a list whose length has two bytes. */
 const headBytes = 4;
 const list16 = 0xdc;
-const mostRows = 0xffff;
+const maxRows = 0xffff;
 
 /** Writes usual rows straight into a batch. All others are left to the codec. */
 export class BatchWriter extends PlainWriter {
@@ -31,7 +31,7 @@ export class BatchWriter extends PlainWriter {
    * the codec.
    */
   add(row: unknown, most: number): boolean {
-    if (this.#count === mostRows || !this.write(row, most)) return false;
+    if (this.#count === maxRows || !this.write(row, most)) return false;
     this.#count++;
     return true;
   }

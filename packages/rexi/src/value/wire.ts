@@ -1,5 +1,5 @@
 /**
- * The packed form of a value, for whoever speaks it from another language.
+ * The packed form of a value, for implementations in other languages.
  *
  *     packed  = header msgpack-value                nothing may follow
  *     header  = 0x10 | 0x11 | 0x13                  version 1; 0x11: marked maps may be inside; 0x13: and escaped keys

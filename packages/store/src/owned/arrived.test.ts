@@ -3,7 +3,7 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { refHook } from '../object-ref.ts';
-import { Desk } from '../server/call-handler.ts';
+import { CallHandler } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { openStore, type RegisteredStore } from '../store-registry.ts';
@@ -21,14 +21,14 @@ afterEach(() => store.close());
 /** A server, a store over it that has a name, and the codec of messages between jobs. */
 async function setup() {
   const clock = virtualClock();
-  const desk = new Desk({ budget: 2 ** 20, whenFull: 'refuse', clock });
-  const ports = memoryPorts(new Map([[instance, desk]]), instance);
+  const callHandler = new CallHandler({ budget: 2 ** 20, whenFull: 'refuse', clock });
+  const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
   const config = { kind: 'server', name: 'server' };
   const connector = new ServerConnector({ config, largest: 2 ** 20, clock, entropy: seededEntropy(1), ports });
   store = await openStore({ name: 'shared', connector, clock });
   const codec = new ValueCodec({ refs: holdingHook(refHook(store)) });
   const travels = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
-  return { clock, codec, travels, owners: new Owners(store), objects: () => desk.stats().objects };
+  return { clock, codec, travels, owners: new Owners(store), objects: () => callHandler.stats().objects };
 }
 
 describe('ownership that travels in a message', () => {

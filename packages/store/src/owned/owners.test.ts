@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryConnector } from '../connectors/memory.ts';
-import { Desk } from '../server/call-handler.ts';
+import { CallHandler } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { Store } from '../store.ts';
@@ -15,18 +15,18 @@ const instance = '0000000000000001';
 /** One server, and processes that use it: each has its own store, and dies when its clock stops. */
 function setup() {
   const clock = virtualClock();
-  const desk = new Desk({ budget: 2 ** 20, whenFull: 'refuse', clock });
+  const callHandler = new CallHandler({ budget: 2 ** 20, whenFull: 'refuse', clock });
   let seed = 0;
   const process = (dead: { yes: boolean } = { yes: false }) => {
     const own = { ...clock, after: (ms: number, fire: () => void) => clock.after(ms, () => void (dead.yes || fire())) };
     const config = { kind: 'server', name: 'server' };
     const entropy = seededEntropy((seed += 1));
-    const ports = memoryPorts(new Map([[instance, desk]]), instance);
+    const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
     const connector = new ServerConnector({ config, largest: 2 ** 20, clock, entropy, ports });
     const store = new Store({ name: 'things', connector, clock: own });
     return { store, owners: new Owners(store), die: () => void (dead.yes = true) };
   };
-  return { clock, process, objects: () => desk.stats().objects };
+  return { clock, process, objects: () => callHandler.stats().objects };
 }
 
 describe('an owned object', () => {

@@ -1,7 +1,7 @@
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { StoreError } from '../errors.ts';
-import { Desk } from '../server/call-handler.ts';
+import { CallHandler } from '../server/call-handler.ts';
 import { memoryPorts } from '../server/memory-port.ts';
 import { ServerConnector } from '../server/server-connector.ts';
 import { Store } from '../store.ts';
@@ -12,12 +12,12 @@ const instance = '0000000000000001';
 /** One server, and processes that use it; one that is dead renews nothing. */
 function setup(budget = 2 ** 20) {
   const clock = virtualClock();
-  const desk = new Desk({ budget, whenFull: 'refuse', clock });
+  const callHandler = new CallHandler({ budget, whenFull: 'refuse', clock });
   let seed = 0;
   const process = () => {
     let dead = false;
     const own = { ...clock, after: (ms: number, fire: () => void) => clock.after(ms, () => void (dead || fire())) };
-    const ports = memoryPorts(new Map([[instance, desk]]), instance);
+    const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
     const config = { kind: 'server', name: 'server' };
     const connector = new ServerConnector({
       config,
@@ -29,7 +29,7 @@ function setup(budget = 2 ** 20) {
     const store = new Store({ name: 'things', connector, clock: own });
     return { store, owners: new Owners(store), die: () => void (dead = true) };
   };
-  return { clock, process, objects: () => desk.stats().objects };
+  return { clock, process, objects: () => callHandler.stats().objects };
 }
 
 async function all<T>(values: AsyncIterable<T>): Promise<T[]> {

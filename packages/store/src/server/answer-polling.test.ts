@@ -1,6 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import { expect, it } from 'vitest';
-import { Vigil } from './answer-polling.ts';
+import { AnswerPolling } from './answer-polling.ts';
 
 /** Turns of an event loop, each of 10 microseconds; `turn` says whether there was anything to look for. */
 function setup() {
@@ -14,38 +14,38 @@ function setup() {
     run?.();
     return run !== undefined;
   };
-  const vigil = new Vigil(clock);
+  const polling = new AnswerPolling(clock);
   const looked = (): number => {
     let turns = 0;
     while (turn()) turns += 1;
     return turns;
   };
-  return { vigil, turn, looked };
+  return { polling, turn, looked };
 }
 
 it('polls for an answer for 0.2 ms, and stops when it arrives', () => {
-  const { vigil, turn, looked } = setup();
-  vigil.asked();
+  const { polling, turn, looked } = setup();
+  polling.asked();
   for (let i = 0; i < 5; i += 1) expect(turn()).toBe(true);
-  vigil.answered();
+  polling.answered();
   expect(looked()).toBe(1);
-  vigil.asked();
+  polling.asked();
   expect(looked()).toBeLessThan(23);
 });
 
 it('sleeps during more and more requests if polling does not help, and polls again when it does', () => {
-  const { vigil, turn, looked } = setup();
+  const { polling, turn, looked } = setup();
   const watched = Array.from({ length: 20 }, () => {
-    vigil.asked();
+    polling.asked();
     const isWatched = looked() > 0;
-    vigil.answered(); // Once nobody keeps the other side from its processor.
+    polling.answered(); // Once nobody keeps the other side from its processor.
     return isWatched;
   });
   expect(watched.flatMap((is, at) => (is ? [at] : []))).toEqual([0, 2, 6, 14]);
-  for (let i = 0; i < 15; i += 1) vigil.asked();
+  for (let i = 0; i < 15; i += 1) polling.asked();
   expect(turn()).toBe(true);
-  vigil.answered();
+  polling.answered();
   looked();
-  vigil.asked();
+  polling.asked();
   expect(looked()).toBeGreaterThan(0);
 });

@@ -3,14 +3,14 @@ import type { Clock } from '@muster/rexi';
 /** Maximum time to poll for an answer, in ms. */
 const longest = 0.2;
 /** Maximum number of consecutive calls without polling after an unsuccessful attempt. */
-const mostSkipped = 255;
+const maxSkipped = 255;
 
 /**
  * Polls for a fast answer instead of sleeping, because on many machines waking up takes longer than the rest of a call.
  * After an unsuccessful attempt, it skips the next calls, with increasing numbers, so that polling does not slow down a
  * busy process, or the other side on the same processor.
  */
-export class Vigil {
+export class AnswerPolling {
   readonly #clock: Clock;
   #isOn = false;
   /** Whether there was a call since the last attempt. */
@@ -46,7 +46,7 @@ export class Vigil {
     if (this.#isAnswered) this.#skipped = 0;
     if (this.#isAsked) this.#until = now + longest;
     else if (this.#isAnswered) return this.#end(0);
-    else if (now >= this.#until) return this.#end(Math.min(mostSkipped, 2 * this.#skipped + 1));
+    else if (now >= this.#until) return this.#end(Math.min(maxSkipped, 2 * this.#skipped + 1));
     this.#isAsked = this.#isAnswered = false;
     this.#clock.soon(this.#look);
   };

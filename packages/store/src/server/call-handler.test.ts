@@ -4,7 +4,7 @@ import { MemoryConnector } from '../connectors/memory.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import { pattern } from '../testing/pattern.ts';
 import type { ServerAnswer } from './calls.ts';
-import { Desk } from './call-handler.ts';
+import { CallHandler } from './call-handler.ts';
 
 /** With room for a million bytes, and a disk that may be slow. */
 function setup(disk: Promise<void> = Promise.resolve()) {
@@ -15,17 +15,17 @@ function setup(disk: Promise<void> = Promise.resolve()) {
     get: (key: string) => spill.get(key),
     evict: (key: string) => spill.evict(key),
   };
-  const desk = new Desk({ budget: 1_000_000, whenFull: 'spill', spill: slow, clock });
+  const callHandler = new CallHandler({ budget: 1_000_000, whenFull: 'spill', spill: slow, clock });
   let made = 0;
   const put = async (size: number, signal = nobodyLeaves): Promise<ServerAnswer> =>
-    desk.answer({ op: 'put', id: `${(made += 1)}`, bytes: pattern(size) }, () => signal);
-  return { desk, clock, put };
+    callHandler.answer({ op: 'put', id: `${(made += 1)}`, bytes: pattern(size) }, () => signal);
+  return { callHandler, clock, put };
 }
 
 describe('A server that spills', () => {
   it('refuses an object at once if there will be no room for it after the running uploads', async () => {
-    const { desk, put } = setup();
-    const coming = await desk.reserve(600_000, nobodyLeaves);
+    const { callHandler, put } = setup();
+    const coming = await callHandler.reserve(600_000, nobodyLeaves);
     await expect(put(1_000_000)).rejects.toMatchObject({ code: 'full' });
     const waits = put(900_000);
     coming.release();
@@ -33,8 +33,8 @@ describe('A server that spills', () => {
   });
 
   it('forgets callers that waited for room and have left', async () => {
-    const { desk, clock, put } = setup();
-    await desk.reserve(600_000, nobodyLeaves);
+    const { callHandler, clock, put } = setup();
+    await callHandler.reserve(600_000, nobodyLeaves);
     const leaving = new AbortController();
     const waits = put(900_000, leaving.signal);
     await clock.settle();
@@ -44,13 +44,13 @@ describe('A server that spills', () => {
 
   it('informs all callers that wait for room when it ends, even those that were about to get some', async () => {
     let turn = (): void => {};
-    const { desk, clock, put } = setup(new Promise((resolve) => (turn = resolve)));
+    const { callHandler, clock, put } = setup(new Promise((resolve) => (turn = resolve)));
     await put(300_000);
-    await desk.reserve(600_000, nobodyLeaves);
+    await callHandler.reserve(600_000, nobodyLeaves);
     const waits = put(900_000);
     const makes = put(300_000);
     await clock.settle();
-    desk.close();
+    callHandler.close();
     turn();
     for (const call of [waits, makes]) await expect(call).rejects.toMatchObject({ code: 'server_gone' });
   });

@@ -12,7 +12,7 @@ export interface Spill {
   evict(key: string): Promise<void>;
 }
 
-export interface DeskOptions extends KeeperOptions {
+export interface CallHandlerOptions extends KeeperOptions {
   readonly clock: Clock;
   /** Only for `whenFull: 'spill'`. */
   readonly spill?: Spill | undefined;
@@ -28,9 +28,9 @@ export interface DeskOptions extends KeeperOptions {
 type Turn<T> = { readonly done: T } | { readonly arrival: Promise<void> };
 
 /** Handles calls for all connections: connects the keeper to the clock, the disk and other servers. */
-export class Desk {
+export class CallHandler {
   readonly #keeper: Keeper;
-  readonly #options: DeskOptions;
+  readonly #options: CallHandlerOptions;
   #alarm: { readonly at: number; readonly timer: Timer } | undefined;
   #closed = false;
   /** Puts that must make room first run one after the other. */
@@ -41,7 +41,7 @@ export class Desk {
   readonly #waiting = new Set<() => void>();
 
   /** @throws ClusterError `bad_options` */
-  constructor(options: DeskOptions) {
+  constructor(options: CallHandlerOptions) {
     this.#options = options;
     this.#keeper = new Keeper({ ...options, unspill: (key) => void options.spill?.evict(key).catch(() => {}) });
   }

@@ -141,13 +141,13 @@ export class Batch {
 }
 
 /** Where to put the bytes of an object's chunk. Undefined: in new memory. */
-export type Place = (id: number, offset: number, length: number) => Uint8Array | undefined;
+export type ChunkTarget = (id: number, offset: number, length: number) => Uint8Array | undefined;
 
 /** The tails of messages in shared memory. */
 export interface SharedTails {
   /** The shared memory, starting with the message that has introduced it. */
   readonly ring: () => RingReader | undefined;
-  readonly place: Place;
+  readonly place: ChunkTarget;
 }
 
 /**
@@ -230,7 +230,7 @@ function pass(each: (message: Message) => void, message: Message | undefined): v
 }
 
 /** Reads the shared bytes of an object's chunk to where they belong. */
-function readChunk(head: Buffer, length: number, ring: RingReader, place: Place): Message | undefined {
+function readChunk(head: Buffer, length: number, ring: RingReader, place: ChunkTarget): Message | undefined {
   ring.check(length);
   if (head.length === chunkHead - sizeBytes) {
     const id = head.readUInt32BE(1);

@@ -1,7 +1,7 @@
 import type { Clock, Constants, Link, LinkEnd, Message, ObjectChunk, Timer } from '@muster/rexi';
 import { CloseCode, Liveness, ProtocolError } from '@muster/rexi';
 import { violation } from '../objects/transfer.ts';
-import { Batch, ChunkReader, readMessages, type Place, type SharedTails } from './line-codec.ts';
+import { Batch, ChunkReader, readMessages, type ChunkTarget, type SharedTails } from './line-codec.ts';
 import { RingReader, RingWriter, type Rings } from './ring.ts';
 
 export interface LineOptions {
@@ -10,7 +10,7 @@ export interface LineOptions {
   /** Handles a message. A ProtocolError closes the link with its code. */
   readonly message: (message: Message) => void;
   /** Where to put the bytes of an object's chunk. */
-  readonly place?: Place;
+  readonly place?: ChunkTarget;
   /** Called once, as the last event. */
   readonly ended: (end: LinkEnd) => void;
   /**

@@ -6,7 +6,7 @@ import { Line } from './line.ts';
 import { addressOfInstance } from './names.ts';
 import type { ServerPorts } from './server-connector.ts';
 import type { ServerKey } from './server-key.ts';
-import { Vigil } from './answer-polling.ts';
+import { AnswerPolling } from './answer-polling.ts';
 import { ClientMemory, type MemorySharing } from './sharing.ts';
 import { WirePort } from './wire-port.ts';
 import { serverChunk, serverConstants } from './wire.ts';
@@ -135,14 +135,14 @@ function portOver(
   sharing?: MemorySharing,
 ): WirePort {
   const table = serverConstants;
-  const vigil = turns && new Vigil(turns);
+  const polling = turns && new AnswerPolling(turns);
   const port: WirePort = new WirePort({
     instance: link.peer.incarnation,
     clock,
     chunk: serverChunk,
     send: (message, tail) => {
       line.send(message, tail);
-      if (message.type === 'request') vigil?.asked();
+      if (message.type === 'request') polling?.asked();
     },
     hangUp: () => line.close(1000, 'nobody asks any more'),
     ...(largest === undefined ? {} : { largest }),
@@ -151,7 +151,7 @@ function portOver(
     clock,
     constants: table,
     message: (message) => {
-      if (message.type !== 'heartbeat') vigil?.answered();
+      if (message.type !== 'heartbeat') polling?.answered();
       port.receive(message);
     },
     place: (id, offset, length) => port.place(id, offset, length),

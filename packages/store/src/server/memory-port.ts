@@ -1,12 +1,12 @@
 import { StoreError } from '../errors.ts';
 import type { ServerAnswer, ServerCall, ServerPort } from './calls.ts';
-import type { Desk } from './call-handler.ts';
+import type { CallHandler } from './call-handler.ts';
 import type { ServerPorts } from './server-connector.ts';
 
 /**
  * Connections to servers in this process by instance, for tests, and for owners and leases without a separate server.
  */
-export function memoryPorts(desks: ReadonlyMap<string, Desk>, home: string): ServerPorts {
+export function memoryPorts(desks: ReadonlyMap<string, CallHandler>, home: string): ServerPorts {
   return {
     home: { instance: home, address: undefined },
     to: ({ instance }) => portOf(desks.get(instance), instance),
@@ -14,12 +14,12 @@ export function memoryPorts(desks: ReadonlyMap<string, Desk>, home: string): Ser
   };
 }
 
-function portOf(desk: Desk | undefined, instance: string): ServerPort {
-  if (desk === undefined || desk.closed) throw new StoreError('server_gone', { store: instance });
+function portOf(callHandler: CallHandler | undefined, instance: string): ServerPort {
+  if (callHandler === undefined || callHandler.closed) throw new StoreError('server_gone', { store: instance });
   return {
     instance,
     // oxlint-disable-next-line require-await -- what is thrown at once is a rejection for who asks
-    ask: async (call: ServerCall, signal: AbortSignal): Promise<ServerAnswer> => desk.answer(call, () => signal),
+    ask: async (call: ServerCall, signal: AbortSignal): Promise<ServerAnswer> => callHandler.answer(call, () => signal),
     close: () => {},
   };
 }

@@ -1,7 +1,7 @@
 import type { MetricsSnapshot } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
-import { Desk, type Spill } from './call-handler.ts';
+import { CallHandler, type Spill } from './call-handler.ts';
 import type { KeeperStats } from './keeper.ts';
 import { Life } from './life.ts';
 import { Line } from './line.ts';
@@ -12,7 +12,7 @@ import { ServerConnector } from './server-connector.ts';
 import { ServerLink } from './server-link.ts';
 import { serverMetrics } from './server-metrics.ts';
 import { ServerMemory, type MemorySharing } from './sharing.ts';
-import { Vigil } from './answer-polling.ts';
+import { AnswerPolling } from './answer-polling.ts';
 import { serverChunk, serverConstants } from './wire.ts';
 
 export interface ObjectServerOptions {
@@ -110,7 +110,7 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
   });
   let ready = (_word: object): void => {};
   const said = new Promise<object>((resolve) => (ready = resolve));
-  const desk: Desk = new Desk({
+  const callHandler: CallHandler = new CallHandler({
     budget,
     whenFull,
     clock,
@@ -123,9 +123,9 @@ export async function serveObjects(options: ObjectServerOptions, seams: ServerSe
     clock,
     identity,
     largest,
-    desk,
+    callHandler,
     memory: seams.memory,
-    vigil: seams.turns && new Vigil(seams.turns),
+    polling: seams.turns && new AnswerPolling(seams.turns),
     ends: [() => reader.close(), () => spill?.close()],
   });
   const accept = (link: Link): void => shell.accept(link);
@@ -155,9 +155,9 @@ interface ShellOptions {
   readonly clock: Clock;
   readonly identity: Identity;
   readonly largest: number;
-  readonly desk: Desk;
+  readonly callHandler: CallHandler;
   readonly memory: MemorySharing | undefined;
-  readonly vigil: Vigil | undefined;
+  readonly polling: AnswerPolling | undefined;
   /** Resources that end with the server. */
   readonly ends: readonly (() => Promise<void> | undefined)[];
 }
@@ -192,13 +192,13 @@ class Shell {
 
   accept(link: Link): void {
     if (this.#closing) return link.abort('the server ends');
-    const { clock, desk, largest, vigil } = this.#options;
+    const { clock, callHandler, largest, polling } = this.#options;
     const memory = this.#options.memory && new ServerMemory(this.#options.memory, (rings) => line.share(rings));
     const served = new ServerLink({
-      desk,
+      callHandler,
       send: (message) => {
         line.send(message);
-        if (message.type === 'response') vigil?.asked();
+        if (message.type === 'response') polling?.asked();
       },
       largest,
       chunk: serverChunk,
@@ -208,7 +208,7 @@ class Shell {
       clock,
       constants: clients,
       message: (message) => {
-        if (message.type !== 'heartbeat') vigil?.answered();
+        if (message.type !== 'heartbeat') polling?.answered();
         served.receive(message);
       },
       mostQueued,
@@ -223,13 +223,13 @@ class Shell {
   }
 
   served(address: string | undefined): ObjectServer {
-    const { identity, desk, largest } = this.#options;
+    const { identity, callHandler, largest } = this.#options;
     return {
       instance: identity.incarnation,
       address,
       largest,
-      stats: () => desk.stats(),
-      metrics: () => serverMetrics(() => desk.stats()),
+      stats: () => callHandler.stats(),
+      metrics: () => serverMetrics(() => callHandler.stats()),
       orphaned: () => {
         this.#life.orphaned();
         this.#look();
@@ -266,8 +266,8 @@ class Shell {
   }
 
   async #end(): Promise<void> {
-    const { desk, ends } = this.#options;
-    desk.close();
+    const { callHandler, ends } = this.#options;
+    callHandler.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));
     for (const line of this.#lines) line.close(CloseCode.goAway, 'the object server ends');
     await this.#left();

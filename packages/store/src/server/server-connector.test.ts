@@ -4,25 +4,25 @@ import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { Desk, type DeskOptions } from './call-handler.ts';
+import { CallHandler, type CallHandlerOptions } from './call-handler.ts';
 import { memoryPorts } from './memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 
 const one = '0000000000000001';
 const two = '0000000000000002';
 
-function setup({ largest = 2 ** 26, ...options }: Partial<DeskOptions> & { largest?: number } = {}) {
+function setup({ largest = 2 ** 26, ...options }: Partial<CallHandlerOptions> & { largest?: number } = {}) {
   const clock = virtualClock();
-  const desks = new Map<string, Desk>();
-  const desk = (): Desk =>
-    new Desk({
+  const desks = new Map<string, CallHandler>();
+  const callHandler = (): CallHandler =>
+    new CallHandler({
       budget: 2 ** 26,
       whenFull: 'refuse',
       clock,
       fetch: async (key) => (await connector(two).get(key)) ?? new Uint8Array(),
       ...options,
     });
-  for (const instance of [one, two]) desks.set(instance, desk());
+  for (const instance of [one, two]) desks.set(instance, callHandler());
   let seed = 0;
   const connector = (home = one): ServerConnector =>
     new ServerConnector({

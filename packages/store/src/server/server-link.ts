@@ -6,12 +6,12 @@ import { ObjectSender } from '../objects/object-sender.ts';
 import { PieceByPiece, type Held } from '../objects/pieces.ts';
 import { violation } from '../objects/transfer.ts';
 import type { ServerAnswer, ServerCall } from './calls.ts';
-import type { Desk } from './call-handler.ts';
+import type { CallHandler } from './call-handler.ts';
 import type { Reserved } from './keeper.ts';
 import { decodeCall, encodeAnswer, encodeError, inline, mostOpen, mostUploads, transferCredit } from './wire.ts';
 
 export interface ServerLinkOptions {
-  readonly desk: Desk;
+  readonly callHandler: CallHandler;
   readonly send: (message: Message) => void;
   /** Maximum size of an object in bytes. */
   readonly largest: number;
@@ -92,10 +92,10 @@ export class ServerLink {
 
   #perform(id: number, call: ServerCall): void {
     try {
-      const { desk, memory } = this.#options;
+      const { callHandler, memory } = this.#options;
       if (call.op === 'memory') return this.#answer(id, call, memory?.offer());
       if (call.op === 'share') memory?.share();
-      const answer = desk.answer(call, () => this.#opened(id).leaving.signal);
+      const answer = callHandler.answer(call, () => this.#opened(id).leaving.signal);
       if (answer instanceof Promise) this.#later(id, call, answer);
       else this.#answer(id, call, answer);
     } catch (error) {
@@ -149,7 +149,7 @@ export class ServerLink {
   }
 
   #receive(id: number, call: ServerCall, size: number): void {
-    const { desk, largest } = this.#options;
+    const { callHandler, largest } = this.#options;
     if (this.#uploads >= mostUploads) throw violation(`sends more than ${mostUploads} objects at a time`);
     if (size <= inline) throw violation(`announced ${size} bytes, which fit the request`);
     const into = new PieceByPiece();
@@ -173,7 +173,7 @@ export class ServerLink {
       return refuse(new StoreError('full', { detail: `an object may have at most ${largest} bytes; got ${size}` }));
     }
     try {
-      const reserved = desk.reserve(size, open.leaving.signal);
+      const reserved = callHandler.reserve(size, open.leaving.signal);
       if (reserved instanceof Promise) reserved.then(begin, refuse);
       else begin(reserved);
     } catch (error) {

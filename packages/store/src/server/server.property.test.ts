@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { StoreError } from '../errors.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { Desk } from './call-handler.ts';
+import { CallHandler } from './call-handler.ts';
 import { memoryPorts } from './memory-port.ts';
 import { ServerConnector } from './server-connector.ts';
 
@@ -19,7 +19,7 @@ interface Known {
 /** Two servers, a client of each, and a plain Map beside them that says what must be so. */
 class World {
   readonly clock = virtualClock();
-  readonly desks = new Map<string, Desk>();
+  readonly desks = new Map<string, CallHandler>();
   readonly map = new Map<string, Known>();
   readonly gone: string[] = [];
   readonly leases = new Map<string, { until: number; at: number }>();
@@ -36,7 +36,7 @@ class World {
     const instance = (this.#count += 1).toString(16).padStart(16, '0');
     const fetch = (key: string): Promise<Uint8Array> =>
       this.clients[at]?.fetch(key) ?? Promise.reject(new Error('none'));
-    this.desks.set(instance, new Desk({ budget: 2 ** 30, whenFull: 'refuse', clock: this.clock, fetch }));
+    this.desks.set(instance, new CallHandler({ budget: 2 ** 30, whenFull: 'refuse', clock: this.clock, fetch }));
     this.homes[at] = instance;
     this.clients[at] = new ServerConnector({
       config: { kind: 'test', name: 'server' },
@@ -206,11 +206,13 @@ async function agree(world: World): Promise<void> {
     const last = world.gone.at(-1);
     if (last !== undefined) expect(['missing', 'evicted', 'server_gone']).toContain(await codeOf(client.fetch(last)));
   }
-  for (const [home, desk] of world.desks) {
+  for (const [home, callHandler] of world.desks) {
     const alive = [...world.map.values()].filter((known) => known.home === home);
-    expect(desk.stats().objects).toBe(alive.length);
-    expect(desk.stats().owned).toBe(alive.filter(({ owner }) => owner && owner.until > world.clock.now()).length);
-    expect(desk.stats().borrows).toBe(alive.reduce((sum, { borrows }) => sum + borrows.length, 0));
+    expect(callHandler.stats().objects).toBe(alive.length);
+    expect(callHandler.stats().owned).toBe(
+      alive.filter(({ owner }) => owner && owner.until > world.clock.now()).length,
+    );
+    expect(callHandler.stats().borrows).toBe(alive.reduce((sum, { borrows }) => sum + borrows.length, 0));
   }
 }
 

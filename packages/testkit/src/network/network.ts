@@ -1,6 +1,6 @@
 import type { Build, DialOptions, Entropy, Link, Listener, ListenOptions, Transport } from '@muster/rexi';
 import { firstBuild, ownBuild, peerOf } from '@muster/rexi';
-import type { Answer, Shown } from '@muster/rexi/testing';
+import type { HandshakeAnswer, CredentialHeaders } from '@muster/rexi/testing';
 import {
   answerOf,
   authority,
@@ -31,7 +31,7 @@ interface Booth {
 
 /** The answer to a request, and the dialling end of the link, if one was created. */
 interface Answered {
-  readonly answer: Answer;
+  readonly answer: HandshakeAnswer;
   readonly link?: Link;
 }
 
@@ -178,7 +178,7 @@ export class Network {
   }
 
   /** A single handshake request, and its answer. */
-  async request(process: SimProcess, address: string, authorization?: string): Promise<Answer> {
+  async request(process: SimProcess, address: string, authorization?: string): Promise<HandshakeAnswer> {
     const { answer, link } = await this.#ask(
       process,
       address,
@@ -189,7 +189,7 @@ export class Network {
   }
 
   /** Sends a request to the listening process, and returns its answer. */
-  #ask(process: SimProcess, address: string, shown?: Shown, build?: Build): Promise<Answered> {
+  #ask(process: SimProcess, address: string, shown?: CredentialHeaders, build?: Build): Promise<Answered> {
     const host = authorityOf(address);
     const target = this.#booths.get(host)?.process.machine.name ?? hostAndPort(host).host;
     const out = this.path(process.machine.name, target);

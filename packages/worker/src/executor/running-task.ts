@@ -9,7 +9,7 @@ import type { Host, HostedActor, HostedTask } from './host.ts';
 import type { Holder } from './job-contexts.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
-import type { FromExecutor, Run } from '../wire/messages.ts';
+import type { FromExecutor, RunMessage } from '../wire/messages.ts';
 
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
@@ -17,7 +17,7 @@ const maxUnreportedLines = 256;
 /** The parameters of a run. */
 export interface RunOptions {
   readonly host: Host;
-  readonly message: Run;
+  readonly message: RunMessage;
   readonly job: LoadedJob;
   readonly args: unknown;
   /** The actor that gets this message. */

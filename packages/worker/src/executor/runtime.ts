@@ -29,7 +29,7 @@ import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
 import { StreamTask } from './stream-task.ts';
 import type { Turn } from './turn.ts';
-import type { FromExecutor, Run, ToExecutor } from '../wire/messages.ts';
+import type { FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
 
 export interface RuntimeOptions {
   readonly node: string;
@@ -276,7 +276,7 @@ export class Runtime implements Host, Tenants, Crowd {
     });
   }
 
-  #run(message: Run): void {
+  #run(message: RunMessage): void {
     const job = this.#jobs.get(message.job) ?? this.#kinds.get(message.job);
     if (job === undefined) return this.#refuse(message, failure('unknown_job', `Unknown job "${message.job}".`));
     let args: unknown;
@@ -295,7 +295,7 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   /** Replaces references by placeholders. If the job has its own executor, they block on first use. */
-  #withPlaceholders({ task, alone, timeLeft }: Run, args: unknown): unknown {
+  #withPlaceholders({ task, alone, timeLeft }: RunMessage, args: unknown): unknown {
     const deadline = timeLeft < 0 ? undefined : this.clock.now() + timeLeft;
     const waits = alone ? this.#lazyValues : undefined;
     return swapRefs(args, (ref) => waits?.of(ref, this.store, task, deadline) ?? lazy(ref));
@@ -358,7 +358,7 @@ export class Runtime implements Host, Tenants, Crowd {
     actor.admit(task, order.job.actor?.concurrent === true, () => this.#begin(task));
   }
 
-  #refuse({ task, alone }: Run, failed: Failure): void {
+  #refuse({ task, alone }: RunMessage, failed: Failure): void {
     this.#heldObjects.end(task);
     this.send({ type: 'failed', task, ...failed });
     if (alone) this.send({ type: 'fit', verdict: 'clean', why: '' });

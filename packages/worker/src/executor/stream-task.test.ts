@@ -10,7 +10,7 @@ import type { Totals } from './executor.ts';
 import type { Host } from './host.ts';
 import { StreamTask } from './stream-task.ts';
 import { Turn } from './turn.ts';
-import type { FromExecutor, Rows, Run } from '../wire/messages.ts';
+import type { FromExecutor, Rows, RunMessage } from '../wire/messages.ts';
 
 type Source = (args: unknown, ctx: JobContext) => AsyncGenerator;
 
@@ -42,7 +42,7 @@ class Rig {
       ended: () => void (this.ends += 1),
     } as unknown as Host;
     const nothing = new Uint8Array(0);
-    const word: Run = {
+    const word: RunMessage = {
       type: 'run',
       task: 1,
       alone: false,

@@ -5,7 +5,7 @@ import type { JobContext, JobShard, JobStore } from '../job/context.ts';
 import { TaskCluster } from '../nested/task-cluster.ts';
 import { packLine, packProgress } from '../wire/notice.ts';
 import type { HostedTask } from './host.ts';
-import type { Run } from '../wire/messages.ts';
+import type { RunMessage } from '../wire/messages.ts';
 
 /** The part of a request that a job handles. */
 interface JobPart {
@@ -32,7 +32,7 @@ export class TaskContext implements MessageContext<unknown> {
   #store: JobStore | undefined;
   #cluster: TaskCluster | undefined;
 
-  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: Run) {
+  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage) {
     this.#task = task;
     this.ref = ref;
     this.trace = trace;

@@ -2,7 +2,7 @@ import { valueExpected } from '@muster/rexi';
 import type { JobContext } from './context.ts';
 
 /** The function of a job. */
-export type Run = (args: unknown, ctx: JobContext) => unknown;
+export type JobFunction = (args: unknown, ctx: JobContext) => unknown;
 
 /** What a job returns, if known before it runs. */
 export type Kind = 'value' | 'rows' | 'plain rows' | 'either';
@@ -27,7 +27,7 @@ export function kindOf(run: object): Kind {
 }
 
 /** The rows of a job that is not a generator itself, but returns one or a promise of one. */
-export function runForRows(name: string, run: Run): Run {
+export function runForRows(name: string, run: JobFunction): JobFunction {
   return (args, ctx) => {
     const made = run(args, ctx);
     return isRows(made) ? made : rowsOf(name, made);

@@ -45,7 +45,7 @@ import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
 import type { Shell } from './requests/requested-node.ts';
-import { Vigil } from './health/pool-watch.ts';
+import { PoolWatch } from './health/pool-watch.ts';
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */
 const rules: SupervisorRules = { strategy: 'one-for-one', intensity: { maxRestarts: 0, withinMs: 1 } };
@@ -236,8 +236,8 @@ export class NodeTree {
     const blind = unenforced(this.#limits.names(executors.jobs.values()));
     if (blind.length > 0 && seams.executors === undefined)
       warn(`Limits of ${blind.join(', ')} are not enforced: /proc cannot be read on this machine.`);
-    const vigil = new Vigil(this.#clock, executors);
-    return { ended: vigil.lost, stop: () => (vigil.end(), executors.close()) };
+    const watch = new PoolWatch(this.#clock, executors);
+    return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
   }
 
   /** If the node allows it, the agent runs inline jobs itself. */

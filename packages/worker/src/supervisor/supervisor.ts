@@ -34,7 +34,7 @@ export interface SupervisorOptions extends SupervisorRules {
 }
 
 /** One start of a child, until it has ended completely. */
-interface Run {
+interface ChildRun {
   readonly controller: AbortController;
   running: Running | undefined;
   asked: boolean;
@@ -78,7 +78,7 @@ export class Supervisor {
   readonly #options: SupervisorOptions;
   /** Functions of children and listeners run in the async context of the supervisor's creator, not of another child. */
   readonly #context: CallerContext = new CallerContext();
-  readonly #runs: Map<number, Run> = new Map();
+  readonly #runs: Map<number, ChildRun> = new Map();
   readonly #waiters: Map<string, Waiter[]> = new Map();
   /** The error with which each child has ended last. */
   readonly #exits: Map<string, unknown> = new Map();
@@ -236,7 +236,7 @@ export class Supervisor {
 
   async #start(spec: ChildSpec, run: number): Promise<void> {
     const controller = new AbortController();
-    const entry: Run = { controller, running: undefined, asked: false };
+    const entry: ChildRun = { controller, running: undefined, asked: false };
     this.#runs.set(run, entry);
     try {
       // In a separate turn, so that synchronous and asynchronous starts behave the same.

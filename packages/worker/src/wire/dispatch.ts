@@ -1,12 +1,12 @@
 import type { ExecutorEvents, Failure, Task } from '../executor/executor.ts';
-import type { FromExecutor, Run } from './messages.ts';
+import type { FromExecutor, RunMessage } from './messages.ts';
 
 /** The messages about one task. */
 export type TaskMessage = Exclude<FromExecutor, { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' }>;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 
 /** The message that starts a task. `alone`: no other task is in its executor. */
-export function runOf(task: Task, alone: boolean): Run {
+export function runOf(task: Task, alone: boolean): RunMessage {
   const { id, job, ref, args, shard, timeLeft = -1, inlineUpTo, trace, actor } = task;
   return { type: 'run', task: id, alone, inlineUpTo, trace, actor, timeLeft, job, ref, shard, args };
 }

@@ -27,7 +27,7 @@ const minPassing = 16_384;
 
 /** How an inbox reads from memory that is used again. */
 export interface Passing {
-  /** Frames of this type are not kept by whoever handles them. Absent: all may be kept. */
+  /** Frames of this type are not kept by their handler. Absent: all may be kept. */
   readonly type?: number;
 }
 

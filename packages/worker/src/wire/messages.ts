@@ -47,7 +47,7 @@ export interface Init {
   readonly understands?: readonly string[] | undefined;
 }
 
-export interface Run {
+export interface RunMessage {
   readonly type: 'run';
   readonly task: number;
   /** Whether no other job uses the executor, so that uncaught errors belong to this job. */
@@ -85,7 +85,7 @@ export interface Abort {
   readonly reason: string;
 }
 
-export interface Answer {
+export interface AnswerMessage {
   readonly type: 'answer';
   readonly request: number;
   readonly ok: boolean;
@@ -104,7 +104,7 @@ export interface Count {
   readonly type: 'count';
 }
 
-export type ToExecutor = Init | Run | Start | Credit | Abort | Answer | Noted | Count;
+export type ToExecutor = Init | RunMessage | Start | Credit | Abort | AnswerMessage | Noted | Count;
 
 /** The jobs module was loaded. `jobs` is its list of `JobEntry` as JSON. */
 export interface Loaded {

@@ -1,15 +1,15 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { Executors } from '../../executor/executor.ts';
-import { Vigil } from './pool-watch.ts';
+import { PoolWatch } from './pool-watch.ts';
 
 describe('a node in which no executor can be started', () => {
   it('keeps trying for a minute, and then fails', async () => {
     const clock = virtualClock(1_000);
     const executors = { trouble: undefined as string | undefined };
-    const vigil = new Vigil(clock, executors as Executors);
+    const watch = new PoolWatch(clock, executors as Executors);
     const lost: string[] = [];
-    vigil.lost.catch((error: Error) => lost.push(error.message));
+    watch.lost.catch((error: Error) => lost.push(error.message));
     executors.trouble = 'No executor can be started: spawn EAGAIN';
     await clock.pass(50_000);
     executors.trouble = undefined;

@@ -9,7 +9,7 @@ export const hopelessFor = 60_000;
 const interval = 5_000;
 
 /** Detects a pool that permanently cannot start executors. */
-export class Vigil {
+export class PoolWatch {
   /** Rejects when the pool has failed. Never resolves. */
   readonly lost: Promise<never>;
   readonly #clock: Clock;

@@ -1,7 +1,7 @@
 import type { Clock, NodeEvent, NodeEvents } from '@muster/rexi';
 import type { Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
-import { Crowd } from './short-jobs.ts';
+import { ShortJobs } from './short-jobs.ts';
 
 /** Events that are remembered. */
 const capacity = 16_384;
@@ -32,7 +32,7 @@ type Told = Omit<NodeEvent, 'seq' | 'at'>;
 export class History {
   readonly #clock: Clock;
   readonly #ring: NodeEvent[] = [];
-  readonly #crowd: Crowd;
+  readonly #shortJobs: ShortJobs;
   /** Number of all events so far. */
   #count = 0;
   /** How many of the latest events are remembered. */
@@ -47,7 +47,7 @@ export class History {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#crowd = new Crowd((at, share) => this.#add(share, at));
+    this.#shortJobs = new ShortJobs((at, share) => this.#add(share, at));
   }
 
   /** Whether somebody asks. */
@@ -57,7 +57,7 @@ export class History {
 
   /** The job was given to its executor. */
   started(job: Job): void {
-    if (!this.isOn || this.#crowd.has(this.#clock.now())) return;
+    if (!this.isOn || this.#shortJobs.has(this.#clock.now())) return;
     this.#add({ is: 'start', ...aboutOf(job) });
   }
 
@@ -67,7 +67,7 @@ export class History {
     const ms = this.#clock.now() - job.parkedSince;
     job.parkedSince = undefined;
     job.parkedMs += ms;
-    if (!this.isOn || ms < minParkedMs || this.#crowd.isDense) return;
+    if (!this.isOn || ms < minParkedMs || this.#shortJobs.isDense) return;
     this.#add({ is: 'parked', ...aboutOf(job), ms: Math.round(ms) });
   }
 
@@ -78,8 +78,8 @@ export class History {
     const { began, dyingSince, outcome, endedBy } = job;
     const ms = began === undefined ? undefined : now - began;
     const executor = job.executor?.id;
-    if (this.#crowd.has(now) && ms !== undefined && executor !== undefined && dyingSince === undefined)
-      if (this.#crowd.add(now, { executor, job: job.entry.name, ms, failed: outcome !== undefined })) return;
+    if (this.#shortJobs.has(now) && ms !== undefined && executor !== undefined && dyingSince === undefined)
+      if (this.#shortJobs.add(now, { executor, job: job.entry.name, ms, failed: outcome !== undefined })) return;
     this.#add({
       is: 'end',
       ...aboutOf(job),
@@ -120,8 +120,8 @@ export class History {
     this.#remember();
     this.#held.get(asker)?.();
     const { wait, after, rate } = question;
-    this.#crowd.rate = rate;
-    this.#crowd.flush(this.#clock.now());
+    this.#shortJobs.rate = rate;
+    this.#shortJobs.flush(this.#clock.now());
     if (wait === 0 || after === undefined || after !== this.#count) return this.#read(question);
     return new Promise((resolve) => {
       const answer = (): void => {
@@ -150,7 +150,7 @@ export class History {
 
   #answerAll(): void {
     this.#isGathering = false;
-    this.#crowd.flush(this.#clock.now());
+    this.#shortJobs.flush(this.#clock.now());
     for (const answer of [...this.#held.values()]) answer();
   }
 

@@ -20,7 +20,7 @@ interface Sum extends Omit<ShortJob, 'failed'> {
 }
 
 /** Sums up short jobs by executor and name, while there are too many to tell of each. */
-export class Crowd {
+export class ShortJobs {
   /** Above so many jobs a second, short ones are told together. */
   rate = 2_000;
   readonly #tell: (at: number, share: Share) => void;

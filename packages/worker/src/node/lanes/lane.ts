@@ -2,7 +2,7 @@ import PQueue from 'p-queue';
 import type { TurnOptions } from '../../pool/turns.ts';
 import { Turns } from '../../pool/turns.ts';
 
-type Run = () => Promise<unknown>;
+type QueuedJob = () => Promise<unknown>;
 
 /** A slot in a lane. Calling it releases the slot; further calls do nothing. */
 export type Slot = () => void;
@@ -14,8 +14,8 @@ export type Slot = () => void;
  */
 export class Lane {
   readonly #slots: number;
-  readonly #turns: Turns<Run> = new Turns();
-  readonly #queue: PQueue<Turns<Run>, TurnOptions>;
+  readonly #turns: Turns<QueuedJob> = new Turns();
+  readonly #queue: PQueue<Turns<QueuedJob>, TurnOptions>;
   /** Number of slots that were taken without waiting. */
   #direct = 0;
 
@@ -28,7 +28,7 @@ export class Lane {
         constructor() {
           return turns;
         }
-      } as new () => Turns<Run>,
+      } as new () => Turns<QueuedJob>,
     });
   }
 

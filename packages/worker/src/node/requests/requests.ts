@@ -14,7 +14,7 @@ export interface Requester {
 }
 
 /** `read` returns the value of the request. */
-type Answer = (node: RequestedNode, peer: Peer, read: () => unknown) => unknown;
+type RequestHandler = (node: RequestedNode, peer: Peer, read: () => unknown) => unknown;
 
 const codec = new ValueCodec();
 
@@ -22,7 +22,7 @@ const codec = new ValueCodec();
  * The answer to each request, as a plain value or a promise of one. A coordinator sees its own jobs, and only the
  * number of others.
  */
-const answers: Readonly<Record<OperationName, Answer>> = {
+const answers: Readonly<Record<OperationName, RequestHandler>> = {
   ping: () => 'pong',
   stats,
   jobs: ({ agent }, { incarnation }) =>
