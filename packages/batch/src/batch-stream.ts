@@ -1,4 +1,4 @@
-import { onAbort, type Clock, type Timer } from '@muster/rexi';
+import { onAbort, type Clock, type Timer } from '@muster/base';
 import type { Claim } from './claim.ts';
 import type { Column } from './columns/column.ts';
 import { BatchMeta } from './meta.ts';

@@ -1,4 +1,4 @@
-import { systemClock } from '@muster/rexi';
+import { systemClock } from '@muster/base';
 import type { CatalogStatus, PartitionOptions } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
 import { Claim, runsFrom, type SomeRows } from './claim.ts';

@@ -1,5 +1,14 @@
-import { backoffDelay, pause, wallClock } from '@muster/base';
-import { ClusterError, onAbort, systemClock, systemEntropy, type Clock, type ErrorCode } from '@muster/rexi';
+import {
+  backoffDelay,
+  ClusterError,
+  onAbort,
+  pause,
+  systemClock,
+  systemEntropy,
+  wallClock,
+  type Clock,
+  type ErrorCode,
+} from '@muster/base';
 import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { isRefused, type OpOutcome, type Op, type Refused, type ResultOf } from './catalog/ops.ts';

@@ -1,5 +1,14 @@
-import { anInteger } from '@muster/base';
-import { anObject, anything, aText, checkOptions, isObject, type Clock, type Rule, type Rules } from '@muster/rexi';
+import {
+  anInteger,
+  anObject,
+  anything,
+  aText,
+  checkOptions,
+  isObject,
+  type Clock,
+  type Rule,
+  type Rules,
+} from '@muster/base';
 import type { PartitionOptions } from './catalog/ops.ts';
 import type { SomeRows } from './claim.ts';
 import type { CallBounds, CatalogHandle } from './link.ts';

@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Rule, Rules } from '@muster/rexi';
 import {
   aFunction,
   anObject,
@@ -9,7 +8,9 @@ import {
   ClusterError,
   systemClock,
   systemEntropy,
-} from '@muster/rexi';
+  type Rule,
+  type Rules,
+} from '@muster/base';
 import { PageAnswers } from './http/answers.ts';
 import type { Ask, Reply, Visitor } from './http/exchange.ts';
 import { text } from './http/exchange.ts';

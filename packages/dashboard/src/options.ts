@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';
 import type { Actions, Source } from './source.ts';
 

@@ -3,7 +3,7 @@ import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { ClusterError, systemClock } from '@muster/rexi';
+import { ClusterError, systemClock } from '@muster/base';
 import { openDashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';

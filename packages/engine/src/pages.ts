@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** Reads a page of `count` items, or of fewer if no message can carry them together. Returns the count that it asked for. */
 export async function readPage<T>(

@@ -1,4 +1,4 @@
-import { onAbort } from '@muster/rexi';
+import { onAbort } from '@muster/base';
 
 /** Wakes all who wait for the next change. */
 export class WakeUp {

@@ -1,4 +1,4 @@
-import { ClusterError, shown } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/base';
 import type { LogSeams } from './backend/backed-logs.ts';
 import type { LogStore } from './log.ts';
 import { memoryLogs } from './stores/memory.ts';

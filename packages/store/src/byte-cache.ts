@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import { ownBytes } from './own-bytes.ts';
 
 const MiB = 2 ** 20;

@@ -1,4 +1,4 @@
-import type { Entropy } from '@muster/rexi';
+import type { Entropy } from '@muster/base';
 
 const idBytes = 16;
 /** Number of random bytes to request at once, which costs little more than those for one ID. */

@@ -1,5 +1,4 @@
-import type { Clock } from '@muster/rexi';
-import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
+import { ClusterError, isObject, onAbort, shown, type Clock } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError, type StoreErrorContext } from './errors.ts';
 

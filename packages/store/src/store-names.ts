@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { CallOptions } from './connector.ts';
 import { StoreError } from './errors.ts';
 import type { Resolver } from './object-ref.ts';

@@ -1,4 +1,4 @@
-import { anything, checkOptions, ClusterError, isObject, type Rules } from '@muster/rexi';
+import { anything, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';

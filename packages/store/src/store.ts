@@ -1,5 +1,6 @@
 import type { StoreCodec } from './serial/store-codec.ts';
-import { ClusterError, formatsWritten, systemClock, type Clock, type RefHook } from '@muster/rexi';
+import { ClusterError, systemClock, type Clock } from '@muster/base';
+import { formatsWritten, type RefHook } from '@muster/rexi';
 import type { MaybePromise } from './backend/backend.ts';
 import { ByteCache } from './byte-cache.ts';
 import type { ByteStore, CallOptions, Connector, PutOptions } from './connector.ts';

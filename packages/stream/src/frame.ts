@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /*
  * A message of an event system. Where messages are broadcast, one carries all events that left together; where they are stored, each

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { Delivery, Subscription } from './events.ts';
 
 /** Bytes that wait for a slow consumer, at most. */

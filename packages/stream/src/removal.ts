@@ -1,6 +1,5 @@
-import { pause } from '@muster/base';
+import { pause, type Clock } from '@muster/base';
 import type { Store } from '@muster/store';
-import type { Clock } from '@muster/rexi';
 
 /** Milliseconds before each further try to remove an object. Afterwards it is left to the lease of its store. */
 const retries = [100, 1_000, 5_000];

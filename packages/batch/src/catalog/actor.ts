@@ -1,5 +1,4 @@
-import { wallClock } from '@muster/base';
-import { onAbort, systemClock } from '@muster/rexi';
+import { onAbort, systemClock, wallClock } from '@muster/base';
 import { actor, type Actor, type ActorContext, type MessageContext } from '@muster/worker/jobs';
 import { Catalog, type LoggedCall } from './catalog.ts';
 import { hideCatalog, showCatalog } from './catalog-figures.ts';

@@ -1,6 +1,5 @@
-import { isInteger } from '@muster/base';
+import { isInteger, isObject } from '@muster/base';
 import { types } from 'node:util';
-import { isObject } from '@muster/rexi';
 import { BatchError } from '../errors.ts';
 import type { Op } from './ops.ts';
 import { isRuns } from './runs.ts';

@@ -1,5 +1,6 @@
 import { types } from 'node:util';
-import { ClusterError, shown, ValueCodec } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/base';
+import { ValueCodec } from '@muster/rexi';
 import { BatchError } from '../errors.ts';
 import type { ColumnForm } from '../catalog/ops.ts';
 

@@ -1,4 +1,4 @@
-import { ClusterError, isObject, shown } from '@muster/rexi';
+import { ClusterError, isObject, shown } from '@muster/base';
 import { openConnector } from '@muster/store';
 import type { BlockStore } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';

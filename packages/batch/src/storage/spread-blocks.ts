@@ -1,4 +1,5 @@
-import { ClusterError, rendezvous, systemClock } from '@muster/rexi';
+import { ClusterError, systemClock } from '@muster/base';
+import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
 import { reasonOf } from '../errors.ts';
 import type { BlockName, BlockStore, NamedBlock } from './block-store.ts';

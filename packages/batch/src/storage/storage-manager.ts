@@ -1,4 +1,4 @@
-import { systemEntropy } from '@muster/rexi';
+import { systemEntropy } from '@muster/base';
 import type { Begun, BlockList, ColumnForm, ColumnPlaces, Joined, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';

@@ -1,4 +1,4 @@
-import { ClusterError, onAbort, type Clock } from '@muster/rexi';
+import { ClusterError, onAbort, type Clock } from '@muster/base';
 import { Catalog, type LoggedCall } from '../catalog/catalog.ts';
 import { Desk } from '../catalog/desk.ts';
 import type { OpOutcome, Change } from '../catalog/ops.ts';

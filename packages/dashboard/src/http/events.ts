@@ -1,5 +1,4 @@
-import { pause } from '@muster/base';
-import type { Clock } from '@muster/rexi';
+import { pause, type Clock } from '@muster/base';
 import type { Watcher } from '../watch/watcher.ts';
 import { beginning } from '../watch/task-stream.ts';
 import type { Hello, Look } from '../wire/events.ts';

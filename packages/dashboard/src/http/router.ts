@@ -1,5 +1,4 @@
-import type { Clock } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, type Clock } from '@muster/base';
 import type { Actions } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Hello } from '../wire/events.ts';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import { reply, text } from '../http/exchange.ts';
 import { askOf, send } from '../http/serve-node.ts';
 import type { Person } from '../options.ts';

@@ -1,5 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { Person, Role } from '../options.ts';
 
 /** Cost of a guess: 32 MiB and some 100 ms. */

@@ -1,5 +1,5 @@
 import type { Run as EngineRun } from '@muster/engine';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { RunLook } from '../wire/answers.ts';
 import { answerSoon } from './answer-soon.ts';
 import type { ServiceCluster } from './cluster.ts';

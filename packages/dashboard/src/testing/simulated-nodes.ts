@@ -1,7 +1,6 @@
-import { pause } from '@muster/base';
+import { ClusterError, pause, type Clock } from '@muster/base';
 import type { Answers, NodeFailure } from '@muster/coordinator';
-import type { Clock, JobFacts, NodeEvent, NodeFacts } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { JobFacts, NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
 
 /** What happens at the nodes. `failing`: some are gone, one drains, and a job often fails. */

@@ -1,4 +1,5 @@
-import type { ClusterError, Clock, NodeEvent, NodeFacts } from '@muster/rexi';
+import type { ClusterError, Clock } from '@muster/base';
+import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
 
 /** How long a question for events may be held, in ms. */

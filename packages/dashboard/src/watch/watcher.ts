@@ -1,4 +1,5 @@
-import type { Clock, NodeEvent } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import type { NodeEvent } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import type { Look, NodeLook, Totals } from '../wire/events.ts';
 import { problemsOf, worst } from './health.ts';

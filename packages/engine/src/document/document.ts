@@ -1,6 +1,5 @@
 import { readPage } from '../pages.ts';
-import type { Entropy } from '@muster/rexi';
-import { systemEntropy } from '@muster/rexi';
+import { systemEntropy, type Entropy } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { DocumentChange } from './owner.ts';
 import type { DocumentPort } from './port.ts';

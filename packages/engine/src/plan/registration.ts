@@ -1,6 +1,4 @@
-import { anInteger } from '@muster/base';
-import { aText, checkOptions, shown } from '@muster/rexi';
-import type { Rule, Rules } from '@muster/rexi';
+import { anInteger, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { checkPattern, overlap } from '../document/scope.ts';
 

@@ -1,5 +1,4 @@
-import type { Entropy } from '@muster/rexi';
-import { isObject, systemEntropy } from '@muster/rexi';
+import { isObject, systemEntropy, type Entropy } from '@muster/base';
 import type { JobContext, JobLimits } from '@muster/worker/jobs';
 import { job } from '@muster/worker/jobs';
 import type { Operation } from '../document/operations.ts';

@@ -1,7 +1,6 @@
 /** Executes a run: performs what `Execution` decides, and keeps the owner of the run up to date. */
 import { shared } from '@muster/metrics';
-import { pause, wallClock } from '@muster/base';
-import type { Clock, Timer } from '@muster/rexi';
+import { pause, wallClock, type Clock, type Timer } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';

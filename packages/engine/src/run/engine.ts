@@ -1,7 +1,15 @@
-import { anInteger, pause, wallClock } from '@muster/base';
-import type { Clock } from '@muster/rexi';
-import { aSwitch, aText, checkOptions, ClusterError, systemClock } from '@muster/rexi';
-import type { Rules } from '@muster/rexi';
+import {
+  anInteger,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  pause,
+  systemClock,
+  wallClock,
+  type Clock,
+  type Rules,
+} from '@muster/base';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
 import { EngineError } from '../errors.ts';

@@ -1,6 +1,5 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
-import { wallClock } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, wallClock } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import type { CheckpointOrder, FailureText, Notice, Outcome } from './checkpoint.ts';
 import type { JobLine, LogLine } from './lines.ts';

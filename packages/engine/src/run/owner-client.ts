@@ -1,6 +1,4 @@
-import { pause } from '@muster/base';
-import type { Clock } from '@muster/rexi';
-import { ClusterError, systemClock } from '@muster/rexi';
+import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
 import type { DocumentChange, Draft } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';

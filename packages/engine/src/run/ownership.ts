@@ -1,6 +1,5 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
-import { pause } from '@muster/base';
-import type { Clock } from '@muster/rexi';
+import { pause, type Clock } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';

@@ -1,5 +1,5 @@
 /** Answers of a run's owner. Errors travel as data, so that nothing of them is lost. */
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import { UnknownDraft } from '../document/owner.ts';
 import type { Conflict, EngineErrorCode } from '../errors.ts';
 import { EngineError } from '../errors.ts';

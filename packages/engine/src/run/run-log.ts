@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { Level, LogLine } from './lines.ts';
 import { isAtLeast, linesAtOnce } from './lines.ts';
 

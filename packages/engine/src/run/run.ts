@@ -1,5 +1,4 @@
-import type { Clock } from '@muster/rexi';
-import { systemClock } from '@muster/rexi';
+import { systemClock, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
 import { aName, bad } from '../plan/registration.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';

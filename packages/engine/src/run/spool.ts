@@ -2,9 +2,7 @@
  * The lines of one attempt, in a file of its node. Each line is written at once, so that none is lost when the process is
  * killed, even in a busy loop. Most jobs are done before anybody reads the file: their last lines come with the result.
  */
-import { pause, wallClock } from '@muster/base';
-import { systemClock } from '@muster/rexi';
-import type { Timer } from '@muster/rexi';
+import { pause, systemClock, wallClock, type Timer } from '@muster/base';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { inspect } from 'node:util';

@@ -1,5 +1,4 @@
-import type { Clock, Entropy } from '@muster/rexi';
-import { systemClock, systemEntropy } from '@muster/rexi';
+import { systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { LogError } from '../errors.ts';
 import { LogFigures } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';

@@ -1,5 +1,4 @@
-import { isInteger } from '@muster/base';
-import { anObject, checkOptions, ClusterError, shown } from '@muster/rexi';
+import { anObject, checkOptions, ClusterError, isInteger, shown } from '@muster/base';
 import type { AppendOptions, ReadOptions } from '../log.ts';
 
 /** Bytes of a log's name: more than the name of any actor has. */

@@ -1,6 +1,4 @@
-import { backoffDelay, pause } from '@muster/base';
-import type { Clock } from '@muster/rexi';
-import { onAbort } from '@muster/rexi';
+import { backoffDelay, onAbort, pause, type Clock } from '@muster/base';
 import { LogError } from '../errors.ts';
 
 /** What can end a wait before the work is done. */

@@ -1,7 +1,7 @@
 import { watch, type FSWatcher } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Key, RootDatabase } from 'lmdb';
-import { aSwitch, aText, systemClock, type Clock } from '@muster/rexi';
+import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
 import {
   closeDatabase,
   committed,

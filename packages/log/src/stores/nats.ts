@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { JetStreamClient, JetStreamManager, StoredMsg } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { ClusterError, type Rules } from '@muster/rexi';
+import { ClusterError, type Rules } from '@muster/base';
 import { holdNats, natsAddress, natsLibraries, openNats, someTime } from '@muster/store/clients';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';

@@ -1,4 +1,4 @@
-import { anything, checkOptions, ClusterError, type Rule, type Rules } from '@muster/rexi';
+import { anything, checkOptions, ClusterError, type Rule, type Rules } from '@muster/base';
 import type { LogSeams } from '../backend/backed-logs.ts';
 
 const common: Readonly<Record<string, Rule>> = { kind: anything, name: anything, clock: anything, entropy: anything };

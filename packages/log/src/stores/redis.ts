@@ -1,6 +1,5 @@
-import { anInteger } from '@muster/base';
+import { anInteger, type Rules } from '@muster/base';
 import { createHash } from 'node:crypto';
-import type { Rules } from '@muster/rexi';
 import { holdRedis, importPeer, openRedis, redisAddress, someTime, type RedisClient } from '@muster/store/clients';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogErrorCode } from '../errors.ts';
 import { AheadFile, type Frame } from './ahead-file.ts';

@@ -1,4 +1,5 @@
-import { ClusterError, isLoopback } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
+import { isLoopback } from '@muster/rexi';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

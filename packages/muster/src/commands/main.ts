@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import { batches } from '../batches/batches.ts';
 import { certs } from '../certs/command.ts';
 import type { Command, Terminal } from './command.ts';

@@ -1,7 +1,8 @@
 import { operate } from '@muster/coordinator';
 import { badUsage } from '@muster/base/cli';
 import { many } from '@muster/base/text';
-import { ClusterError, makeDirectory } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
+import { makeDirectory } from '@muster/rexi';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -1,5 +1,6 @@
 import { printable } from '@muster/base/text';
-import { ClusterError, logLevels } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
+import { logLevels } from '@muster/rexi';
 import type { Log, WorkerNode } from '@muster/worker';
 import { startNode } from '@muster/worker';
 import { mkdtemp, rm } from 'node:fs/promises';

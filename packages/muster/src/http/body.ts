@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import type { Format } from './format.ts';
 import type { Rows } from './rows.ts';
 import { Reading } from './rows.ts';

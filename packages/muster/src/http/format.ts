@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** How rows are written as text. */
 export interface Format<Row> {

@@ -1,4 +1,4 @@
-import { systemClock } from '@muster/rexi';
+import { systemClock } from '@muster/base';
 import { Body } from './body.ts';
 import type { Format, NdjsonOptions, SseOptions } from './format.ts';
 import { ndjson, sse } from './format.ts';

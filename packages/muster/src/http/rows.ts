@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** Rows to be sent: a stream of a cluster, or anything that can be looped over. */
 export interface Rows<Row> extends AsyncIterable<Row> {

@@ -1,4 +1,4 @@
-import { ClusterError, systemClock } from '@muster/rexi';
+import { ClusterError, systemClock } from '@muster/base';
 import type { ServerResponse } from 'node:http';
 import type { Http2ServerResponse } from 'node:http2';
 import { Body } from './body.ts';

@@ -2,7 +2,7 @@
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { ClusterError, shown } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/base';
 import type { LaneOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -1,6 +1,5 @@
 import { types } from 'node:util';
-import type { Clock, Entropy } from '@muster/rexi';
-import { ClusterError, shown, systemClock, systemEntropy } from '@muster/rexi';
+import { ClusterError, shown, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { after, settleEach, type MaybePromise, type Backend, type BackendItem } from './backend.ts';
 import type {
   CallOptions,

@@ -1,5 +1,4 @@
-import { isInteger } from '@muster/base';
-import { aFunction, anything, checkOptions, ClusterError, type Rule, type Rules } from '@muster/rexi';
+import { aFunction, anything, checkOptions, ClusterError, isInteger, type Rule, type Rules } from '@muster/base';
 import type { ConnectorSeams } from './backend-connector.ts';
 
 /** The common options of all connectors. A config also contains `kind`. */

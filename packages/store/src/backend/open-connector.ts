@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { ConnectorSeams } from './backend-connector.ts';
 import type { Connector, ConnectorConfig } from '../connector.ts';
 import { MemoryConnector } from '../connectors/memory.ts';

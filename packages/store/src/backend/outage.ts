@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import type { StoreError } from '../errors.ts';
 
 /** Minimum time between two reports in ms, so that an unreliable backend does not fill the log. */

@@ -1,5 +1,4 @@
-import { backoffDelay } from '@muster/base';
-import type { Clock, Entropy, Timer } from '@muster/rexi';
+import { backoffDelay, type Clock, type Entropy, type Timer } from '@muster/base';
 import { StoreError } from '../errors.ts';
 import { waitFor } from '../single-flight.ts';
 import type { MaybePromise, Backend } from './backend.ts';

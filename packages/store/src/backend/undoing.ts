@@ -1,5 +1,4 @@
-import { backoffDelay } from '@muster/base';
-import type { Clock, Timer } from '@muster/rexi';
+import { backoffDelay, type Clock, type Timer } from '@muster/base';
 import { settleEach, type MaybePromise } from './backend.ts';
 import { StoreError } from '../errors.ts';
 import { bounded, waitFor } from '../single-flight.ts';

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
-import { ClusterError, readSecretFile, systemClock } from '@muster/rexi';
+import { ClusterError, systemClock } from '@muster/base';
+import { readSecretFile } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
 import { objectServer } from '../server/settings.ts';
 import type { FirstWord, OwnedSettings } from '../server/start.ts';

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { constants, lstat as lookAt, rename, unlink } from 'node:fs';
 import { lstat, open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { aSwitch, aText, systemEntropy } from '@muster/rexi';
+import { aSwitch, aText, systemEntropy } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

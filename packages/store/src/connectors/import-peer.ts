@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** As Node says it; and as webpack and Yarn do. */
 const missing: ReadonlySet<string> = new Set(['ERR_MODULE_NOT_FOUND', 'MODULE_NOT_FOUND']);

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path';
-import { aSwitch, aText, systemClock, type Clock } from '@muster/rexi';
+import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, plainKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { anObject, aText, checkOptions, ClusterError, isObject, systemClock, type Clock } from '@muster/rexi';
+import { anObject, aText, checkOptions, ClusterError, isObject, systemClock, type Clock } from '@muster/base';
 import { checkBytes, checkConnectorName, checkKey, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type {
   CallOptions,

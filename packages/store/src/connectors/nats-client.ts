@@ -1,7 +1,7 @@
 import type * as JetStream from '@nats-io/jetstream';
 import type * as Transport from '@nats-io/transport-node';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { aText, type Rule } from '@muster/rexi';
+import { aText, type Rule } from '@muster/base';
 import { isListOf } from '../backend/connector-rules.ts';
 import { importPeer } from './import-peer.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import type { Msg, MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import { holdNats } from './nats-client.ts';
 

@@ -1,6 +1,6 @@
 import type { JetStreamManager } from '@nats-io/jetstream';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
-import { ClusterError, systemClock, type Rules } from '@muster/rexi';
+import { ClusterError, systemClock, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, namedKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

@@ -1,4 +1,4 @@
-import { checkOptions, type Rule, type Rules } from '@muster/rexi';
+import { checkOptions, type Rule, type Rules } from '@muster/base';
 import { texts } from '../backend/connector-rules.ts';
 
 /** Which objects a connector accepts, and where it is open. Absent options allow everything. */

@@ -1,5 +1,6 @@
 import { lstat } from 'node:fs/promises';
-import { ClusterError, makeDirectory, ownUser, privacyOf, warnOnce } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
+import { makeDirectory, ownUser, privacyOf, warnOnce } from '@muster/rexi';
 
 /**
  * Creates a directory that only its owner can access, unless it exists. Volumes of container platforms belong to root,

@@ -1,7 +1,5 @@
-import { backoffDelay, systemEntropy } from '@muster/base';
+import { backoffDelay, systemClock, systemEntropy, type Clock, type Rule } from '@muster/base';
 import type * as Redis from '@redis/client';
-import type { Clock, Rule } from '@muster/rexi';
-import { systemClock } from '@muster/rexi';
 import { isAddressOf, isListOf } from '../backend/connector-rules.ts';
 import { reasonOf } from '../backend/reason.ts';
 import { StoreError } from '../errors.ts';

@@ -1,5 +1,5 @@
 import type * as Library from '@redis/client';
-import { systemClock, type Rules } from '@muster/rexi';
+import { systemClock, type Rules } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

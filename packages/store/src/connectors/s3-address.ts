@@ -1,4 +1,4 @@
-import { ClusterError, shown } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/base';
 
 /**
  * The URL prefix for the keys of a bucket's objects. `bucket` and `prefix` are used literally, even if they contain

@@ -1,5 +1,5 @@
 import { getFips, hash } from 'node:crypto';
-import type { Clock, Entropy } from '@muster/rexi';
+import type { Clock, Entropy } from '@muster/base';
 import type { AwsClient } from 'aws4fetch';
 import { isBrokenConnection, reasonOf } from '../backend/reason.ts';
 import { limitTo } from '../backend/limit.ts';

@@ -1,4 +1,4 @@
-import { aText, systemClock, systemEntropy, type Rules } from '@muster/rexi';
+import { aText, systemClock, systemEntropy, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';

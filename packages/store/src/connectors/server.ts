@@ -1,4 +1,4 @@
-import { anObject, aSwitch, aText, oneOf, type Rules } from '@muster/rexi';
+import { anObject, aSwitch, aText, oneOf, type Rules } from '@muster/base';
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';
 import { linkedPorts } from '../server/linked-ports.ts';

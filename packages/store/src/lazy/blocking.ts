@@ -1,5 +1,5 @@
 import { receiveMessageOnPort, type MessagePort } from 'node:worker_threads';
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 /*

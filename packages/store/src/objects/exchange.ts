@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { AskEvent, AskingMachine, GiveUp, ObjectAsk, Step } from './transfer.ts';
 
 export interface ExchangeOptions<T> {

@@ -1,6 +1,4 @@
-import { Slots } from '@muster/base';
-import type { Clock } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, Slots, type Clock } from '@muster/base';
 import { ByteCache } from '../byte-cache.ts';
 import type { CallOptions } from '../connector.ts';
 import { StoreError, type StoreErrorContext } from '../errors.ts';

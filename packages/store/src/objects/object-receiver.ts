@@ -1,4 +1,5 @@
-import type { ObjectChunk, ObjectHead, ProtocolError } from '@muster/rexi';
+import type { ProtocolError } from '@muster/base';
+import type { ObjectChunk, ObjectHead } from '@muster/rexi';
 import { isStoreErrorCode, StoreError, type StoreErrorContext } from '../errors.ts';
 import { ownBytes } from '../own-bytes.ts';
 import { cancel, defaultCredit, nothing, violation } from './transfer.ts';

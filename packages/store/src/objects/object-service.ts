@@ -1,5 +1,6 @@
 import type { ObjectEnd, ObjectGet } from '@muster/rexi';
-import { CloseCode, ProtocolError } from '@muster/rexi';
+import { ProtocolError } from '@muster/base';
+import { CloseCode } from '@muster/rexi';
 import { parseObjectName, type ObjectName } from './object-key.ts';
 import { ObjectSender } from './object-sender.ts';
 import type { ObjectTable } from './object-table.ts';

@@ -1,4 +1,4 @@
-import type { Entropy } from '@muster/rexi';
+import type { Entropy } from '@muster/base';
 import { LastIds } from './last-ids.ts';
 import { StoreError } from '../errors.ts';
 import { looksLikeObjectKey, parseObjectKey, type ObjectName } from './object-key.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import { ByteCache } from '../byte-cache.ts';
 import type { CallOptions } from '../connector.ts';
 import { StoreError, type StoreErrorContext } from '../errors.ts';

@@ -1,5 +1,6 @@
 import type { ObjectAck, ObjectChunk, ObjectEnd, ObjectGet, ObjectHead } from '@muster/rexi';
-import { CloseCode, defaults, ProtocolError } from '@muster/rexi';
+import { ProtocolError } from '@muster/base';
+import { CloseCode, defaults } from '@muster/rexi';
 import type { StoreError } from '../errors.ts';
 
 /*

@@ -1,5 +1,4 @@
-import type { Clock } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, type Clock } from '@muster/base';
 import type { ByteStore, CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import type { ServerConnector } from '../server/server-connector.ts';

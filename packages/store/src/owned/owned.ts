@@ -1,5 +1,4 @@
-import { isInteger } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, isInteger } from '@muster/base';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { Borrowed } from './borrowed.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 
 /**
  * Renews a hold three times per period. It does not keep the process alive. After the death of the process, its holds

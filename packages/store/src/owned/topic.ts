@@ -1,4 +1,5 @@
-import { ClusterError, endedBy, onAbort } from '@muster/rexi';
+import { ClusterError, onAbort } from '@muster/base';
+import { endedBy } from '@muster/rexi';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
 import { keyOf, type KeyLike } from '../object-ref.ts';

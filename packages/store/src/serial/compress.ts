@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
 import { argumentOf, asBuffer, headerBytes, Tag, tagOf, withHeader } from './form.ts';

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** Encodes and decodes one kind of value. Readers must know it by the same name. Never evaluate decoded data. */
 export interface Serializer<T = unknown> {

@@ -1,4 +1,5 @@
-import { ClusterError, hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
+import { hasEscapedKeys, ValueCodec, type RefHook, type ValueLimits } from '@muster/rexi';
 import { arrayFrom, arrayOf } from './arrays.ts';
 import { decodeColumns, encodeColumns } from './columns.ts';
 import { aligned, argumentOf, asBuffer, headerBytes, isRaw, NewerFormat, Tag, tagOf, withHeader } from './form.ts';

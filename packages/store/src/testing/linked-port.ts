@@ -1,4 +1,5 @@
-import { decodeMessage, encodeMessage, type Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import { decodeMessage, encodeMessage } from '@muster/rexi';
 import type { ObjectPort, ObjectPortHandler } from '../objects/object-port.ts';
 import { ObjectService, type ObjectServiceOptions } from '../objects/object-service.ts';
 import type { ObjectAnswer, ObjectAsk } from '../objects/transfer.ts';

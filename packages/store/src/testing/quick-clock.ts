@@ -1,4 +1,4 @@
-import { systemClock, type Clock } from '@muster/rexi';
+import { systemClock, type Clock } from '@muster/base';
 
 /** Timers of this time in ms and above fire five times as early. */
 const long = 10_000;

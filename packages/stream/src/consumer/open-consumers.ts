@@ -1,5 +1,5 @@
 import { shared } from '@muster/metrics';
-import { systemClock } from '@muster/rexi';
+import { systemClock } from '@muster/base';
 
 /** A consumer, as far as others in its process want to know it. */
 export interface OpenConsumer {

@@ -1,7 +1,6 @@
-import { anInteger } from '@muster/base';
-import { types } from 'node:util';
 import {
   aFunction,
+  anInteger,
   anObject,
   aText,
   checkOptions,
@@ -12,7 +11,8 @@ import {
   type Clock,
   type Rule,
   type Rules,
-} from '@muster/rexi';
+} from '@muster/base';
+import { types } from 'node:util';
 import { ObjectRef, refHook, storeCodec, type Store, type StoreCodec } from '@muster/store';
 import {
   isDurable,

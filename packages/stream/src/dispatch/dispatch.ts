@@ -1,5 +1,17 @@
-import { anInteger, backoffDelay, ClusterError, MusterError, pause } from '@muster/base';
-import { aFunction, anObject, checkOptions, systemClock, type Clock, type Rules, type Timer } from '@muster/rexi';
+import {
+  aFunction,
+  anInteger,
+  anObject,
+  backoffDelay,
+  checkOptions,
+  ClusterError,
+  MusterError,
+  pause,
+  systemClock,
+  type Clock,
+  type Rules,
+  type Timer,
+} from '@muster/base';
 import PQueue from 'p-queue';
 import type { StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';

@@ -1,5 +1,4 @@
-import { wallClock } from '@muster/base';
-import { ClusterError, onAbort, systemClock, type Clock } from '@muster/rexi';
+import { ClusterError, onAbort, systemClock, wallClock, type Clock } from '@muster/base';
 import type {
   CloseOptions,
   Delivery,

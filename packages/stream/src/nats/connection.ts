@@ -7,7 +7,7 @@ import {
   type Clock,
   type Rule,
   type Rules,
-} from '@muster/rexi';
+} from '@muster/base';
 import { importPeer, natsAddress, openNats } from '@muster/store/clients';
 import type { NatsEventsOptions } from './options.ts';
 import type { Msg, MsgHdrs, NatsConnection, Subscription } from '@nats-io/transport-node';

@@ -1,5 +1,4 @@
-import { pause } from '@muster/base';
-import { ClusterError, type Timer } from '@muster/rexi';
+import { ClusterError, pause, type Timer } from '@muster/base';
 import type { StreamInfo } from '@nats-io/jetstream';
 import type { Msg, Subscription as NatsSubscription } from '@nats-io/transport-node';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';

@@ -1,5 +1,5 @@
 import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
-import { checkOptions, ClusterError, oneOf, systemEntropy, type Rules } from '@muster/rexi';
+import { checkOptions, ClusterError, oneOf, systemEntropy, type Rules } from '@muster/base';
 import { IdSource } from '@muster/store';
 import { importPeer } from '@muster/store/clients';
 import type {

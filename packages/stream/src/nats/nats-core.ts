@@ -1,5 +1,4 @@
-import { encodeName } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, encodeName } from '@muster/base';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
 import { Nats, sharesToken, tokenOf } from './connection.ts';

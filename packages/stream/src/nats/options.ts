@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 
 export interface NatsEventsOptions {
   /** Addresses of servers. Default `nats://127.0.0.1:4222`. */

@@ -1,6 +1,5 @@
-import { encodeName, wallClock } from '@muster/base';
+import { ClusterError, encodeName, wallClock } from '@muster/base';
 import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
-import { ClusterError } from '@muster/rexi';
 import type { Delivery, Draft, From } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';

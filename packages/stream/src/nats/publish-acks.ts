@@ -1,4 +1,4 @@
-import { ClusterError, type Timer } from '@muster/rexi';
+import { ClusterError, type Timer } from '@muster/base';
 import type { Msg } from '@nats-io/transport-node';
 import type { Message } from '../events.ts';
 import type { Nats } from './connection.ts';

@@ -1,5 +1,5 @@
 import type { ConsumerInfo } from '@nats-io/jetstream';
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { Places, Stored, Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { Store } from '@muster/store';
 import type { Draft } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';

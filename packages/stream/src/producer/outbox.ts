@@ -1,4 +1,4 @@
-import { ClusterError, type Clock, type Timer } from '@muster/rexi';
+import { ClusterError, type Clock, type Timer } from '@muster/base';
 import { eventBytes, type PackedEvent } from '../frame.ts';
 
 /** A batch leaves as soon as one of these is reached. */

@@ -1,17 +1,18 @@
-import { anInteger, retry } from '@muster/base';
 import {
   aFunction,
+  anInteger,
   anObject,
   aText,
   checkOptions,
   ClusterError,
+  retry,
   systemClock,
   systemEntropy,
   type Clock,
   type Entropy,
   type Rule,
   type Rules,
-} from '@muster/rexi';
+} from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
 import { isDurable, type Draft, type Message, type Publisher, type TopicSettings } from '../events.ts';
 import { encodeFrame, eventBytes, frameBytes, type PackedEvent } from '../frame.ts';

@@ -1,4 +1,4 @@
-import { anything, aText, checkOptions, ClusterError, systemClock, type Clock, type Rules } from '@muster/rexi';
+import { anything, aText, checkOptions, ClusterError, systemClock, type Clock, type Rules } from '@muster/base';
 import { importPeer, openRedis, reasonOf, redisAddress } from '@muster/store/clients';
 import type { Script } from './scripts.ts';
 

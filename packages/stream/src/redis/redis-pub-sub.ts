@@ -1,5 +1,4 @@
-import { encodeName, hasLoneSurrogate } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, encodeName, hasLoneSurrogate } from '@muster/base';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
 import { RedisConnection, type RedisEventsOptions } from './connection.ts';

@@ -1,5 +1,4 @@
-import { backoffDelay, pause } from '@muster/base';
-import { type Timer } from '@muster/rexi';
+import { backoffDelay, pause, type Timer } from '@muster/base';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { RedisConnection } from './connection.ts';

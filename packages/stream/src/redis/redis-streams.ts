@@ -1,5 +1,4 @@
-import { encodeName } from '@muster/base';
-import { ClusterError, systemEntropy } from '@muster/rexi';
+import { ClusterError, encodeName, systemEntropy } from '@muster/base';
 import { IdSource } from '@muster/store';
 import type {
   Draft,

@@ -1,5 +1,13 @@
-import { backoffDelay, encodeName, hasLoneSurrogate, pause, systemEntropy } from '@muster/base';
-import { ClusterError, systemClock, type Clock } from '@muster/rexi';
+import {
+  backoffDelay,
+  ClusterError,
+  encodeName,
+  hasLoneSurrogate,
+  pause,
+  systemClock,
+  systemEntropy,
+  type Clock,
+} from '@muster/base';
 import { StoreError, type ServerConnector } from '@muster/store';
 import { serverConnector, type ServerConnectorSettings } from '@muster/store/server';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
