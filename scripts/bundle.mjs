@@ -7,6 +7,7 @@
 // come, first served: to find and open a file costs a process that starts more than to read some code that it does not need.
 //
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
+// --flat-core saves the file that only forwards to the group `core`. It works only where the bundler can merge the two.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { posix, relative } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -14,7 +15,7 @@ import { rolldown } from 'rolldown';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { together: { type: 'string', multiple: true, default: [] } },
+  options: { together: { type: 'string', multiple: true, default: [] }, 'flat-core': { type: 'boolean' } },
 });
 const { bin, exports, imports } = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -103,6 +104,16 @@ function requiring(id, from) {
 }
 
 const entries = new Set([...built({ bin, exports, imports }), ...started(), ...positionals]);
+const isFlat = values['flat-core'] && entries.delete('core');
+
+/** No user sees the entry `core`, so it may be the file of its group, which exports more than its source does. */
+const flatCore = {
+  name: 'flat-core',
+  buildStart() {
+    if (isFlat) this.emitFile({ type: 'chunk', id: 'src/core.ts', preserveSignature: 'allow-extension' });
+  },
+};
+
 const groups = values.together.map((list, at) => {
   const names = list.split(',');
   return {
@@ -120,12 +131,12 @@ const bundle = await rolldown({
   external: (id) => !/^(\.|\/|src\/|\0|@oxc-project\/)/.test(id),
   platform: 'node',
   transform: { target: 'es2022' },
-  plugins: [places, shortcuts],
+  plugins: [flatCore, places, shortcuts],
 });
 await bundle.write({
   dir: 'dist',
   sourcemap: true,
   entryFileNames: '[name].js',
-  chunkFileNames: 'shared/[name].js',
+  chunkFileNames: ({ name }) => (isFlat && name === 'core' ? 'core.js' : 'shared/[name].js'),
   codeSplitting: { groups },
 });

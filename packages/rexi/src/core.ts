@@ -1,6 +1,25 @@
 // What an executor needs of this package. Nobody imports it by name: see scripts/bundle.mjs.
 export { spoil } from '#chance';
-export * from '@muster/base';
+// By name, because the bundler drops `export *` of another package from a flat core.
+export {
+  aFunction,
+  anObject,
+  anything,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  codes,
+  holdProcess,
+  isObject,
+  JobError,
+  onAbort,
+  oneOf,
+  ProtocolError,
+  shown,
+  systemClock,
+  systemEntropy,
+} from '@muster/base';
 export * from './close-code.ts';
 export * from './constants.ts';
 export * from './ended-by.ts';
