@@ -3,7 +3,7 @@ export { Cluster } from './api/cluster.ts';
 export type { ClusterLoad } from './api/cluster-load.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
-export type { AcceptOptions, ConnectOptions, Seams } from './api/connect-options.ts';
+export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';
 export { nodesFromDns } from './members/dns-source.ts';
 export type { DnsSourceOptions } from './members/dns-source.ts';
 export { nodesFromFile } from './members/file-source.ts';
@@ -28,15 +28,15 @@ export type {
   ScatterOptions,
   StreamOptions,
   UnorderedOptions,
-} from './api/request.ts';
+} from './contract/options.ts';
 export type { Shard, ShardMap } from './placement/shard-map.ts';
 export { placeOf, rendezvous } from '@muster/rexi';
 export type { CopyPlan, CopyReason, PartPlan, RequestPlan } from './explain/request-plan.ts';
 export { ring, shardOf } from './placement/ring.ts';
 export type { Ring, RingNode, RingOptions, RingShard } from './placement/ring.ts';
-export { shardMap as checkedMap } from './api/connect-options.ts';
+export { shardMap as checkedMap } from './hub/connect-options.ts';
 export { moveCopy, splitShard } from './placement/change-ring.ts';
-export type { CircuitState } from './placement/circuit.ts';
+export type { CircuitState } from './session/circuit.ts';
 export { sharesOf } from './placement/node-shares.ts';
 export type { NodeShare } from './placement/node-shares.ts';
 export type { Bookmark } from './request/position.ts';
@@ -44,12 +44,12 @@ export type { RetryPolicy } from './request/attempt-plan.ts';
 export type { Collation, MergeBy } from './request/row-order.ts';
 export { progressBar } from './progress/progress-bar.ts';
 export type { ProgressBar, ProgressOptions, ProgressStream } from './progress/progress-bar.ts';
-export { RowStream } from './api/row-stream.ts';
+export { RowStream } from './request/row-stream.ts';
 export type { GatherStats } from './request/request-spec.ts';
 export { QuorumError } from './operations/quorum-error.ts';
 export type { QuorumResult } from './operations/quorum.ts';
 export type { Group, PartialResult } from './operations/group.ts';
-export type { BroadcastResult, PartOutcome, PartReply } from './operations/replies.ts';
+export type { BroadcastResult, PartOutcome, PartReply } from './contract/results.ts';
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './request/exit-error.ts';
 export type { ClusterJobs, Sendable, Wire } from './api/typed.ts';

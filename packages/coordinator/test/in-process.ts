@@ -5,7 +5,7 @@ import { seededEntropy, Stoppable, virtualClock } from '@muster/rexi/testing';
 import type { MemoryNode, MemoryNodeOptions, Script } from '@muster/worker/testing';
 import { memoryNode } from '@muster/worker/testing';
 import { Cluster } from '../src/api/cluster.ts';
-import type { ConnectOptions } from '../src/api/connect-options.ts';
+import type { ConnectOptions } from '../src/hub/connect-options.ts';
 import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 
 export const secret = 'a secret of some length';

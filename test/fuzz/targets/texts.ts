@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { positionOf, bookmarkOf } from '../../../packages/coordinator/src/request/bookmark.ts';
 import type { Bookmark } from '../../../packages/coordinator/src/request/position.ts';
-import { checkStream } from '../../../packages/coordinator/src/request/request-options.ts';
+import { checkStream } from '../../../packages/coordinator/src/contract/check-options.ts';
 import type { PartSpec } from '../../../packages/coordinator/src/request/request-spec.ts';
 import { parsePath } from '../../../packages/engine/src/document/paths.ts';
 import { fromXml, toXml } from '../../../packages/engine/src/document/xml.ts';

@@ -1,9 +1,9 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { RequestTarget } from '../operations/operations.ts';
-import { checkActorCall, checkActorStream } from '../request/request-options.ts';
-import type { CallOptions, RequestOptions } from '../api/request.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import { checkActorCall, checkActorStream } from '../contract/check-options.ts';
+import type { CallOptions, RequestOptions } from '../contract/options.ts';
+import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { actorPart, checkActorName, homeOf } from './actor-place.ts';
 import type { LogAnswer } from './holders.ts';

@@ -1,5 +1,5 @@
-import type { RequestOptions, CallOptions, StreamOptions } from '../api/request.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RequestOptions, CallOptions, StreamOptions } from '../contract/options.ts';
+import type { RowStream } from '../request/row-stream.ts';
 import type { ActorLink } from './link.ts';
 import type { ActorMonitor } from './monitor.ts';
 import type { FirstOf, Sendable, Wire } from '../api/typed.ts';

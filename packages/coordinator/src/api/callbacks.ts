@@ -1,5 +1,5 @@
 import { CallerContext } from '@muster/rexi';
-import type { RequestOptions } from './request.ts';
+import type { RequestOptions } from '../contract/options.ts';
 
 type Callbacks = Pick<RequestOptions, 'onProgress' | 'onLog' | 'explain'>;
 

@@ -1,4 +1,4 @@
-import type { Incarnation } from '../members/incarnation.ts';
+import type { Incarnation } from '../hub/incarnation.ts';
 
 /** What a coordinator has to do, and holds. */
 export interface ClusterLoad {

@@ -4,7 +4,7 @@ import { InProcess, jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
 import { ClusterNode } from '../session/node.ts';
 import type { Cluster } from './cluster.ts';
-import type { RowStream } from './row-stream.ts';
+import type { RowStream } from '../request/row-stream.ts';
 
 const alphabetical = (a: unknown, b: unknown): number => String(a).localeCompare(String(b));
 

@@ -20,12 +20,12 @@ import { admissionDefaults } from '../limits/admission.ts';
 import { ChildArgs } from '../children/child-args.ts';
 import { Children } from '../children/children.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import { callFor } from '../request/direct-call.ts';
+import { callFor } from '../operations/call.ts';
 import { Request } from '../request/request.ts';
 import type { RequestSpec } from '../request/request-spec.ts';
 import { valueWith } from '../request/bookmark.ts';
 import type { PartBuffer, PartSpec } from '../request/request-spec.ts';
-import { Incarnation } from '../members/incarnation.ts';
+import { Incarnation } from '../hub/incarnation.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { NodeRequests } from '../session/node-requests.ts';
 import { ClusterObjects } from '../session/objects.ts';
@@ -34,9 +34,9 @@ import { checkEvent } from './cluster-events.ts';
 import type { ClusterEvents } from './cluster-events.ts';
 import { loadOf } from './cluster-load.ts';
 import type { ClusterLoad } from './cluster-load.ts';
-import type { ConnectOptions, Seams } from './connect-options.ts';
-import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
-import { observeCluster } from '../metrics/observe-cluster.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
+import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from '../hub/connect-options.ts';
+import { observeCluster } from '../hub/observe-cluster.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
 import { Discovery } from '../members/discovery.ts';
 import type { NodeList } from '../members/member-list.ts';
@@ -44,7 +44,7 @@ import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf, infoOfSource } from '../members/node-info.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import { noNodes, whenUp } from '../members/when-up.ts';
+import { noNodes, whenUp } from '../hub/when-up.ts';
 import { Placement } from '../placement/placement.ts';
 import {
   checkCall,
@@ -54,13 +54,13 @@ import {
   checkScatter,
   checkStream,
   checkUnordered,
-} from '../request/request-options.ts';
+} from '../contract/check-options.ts';
 import type { RequestOverrides } from '../operations/operations.ts';
 import { Operations } from '../operations/operations.ts';
 import type { QuorumResult } from '../operations/quorum.ts';
 import type { Group, PartialResult } from '../operations/group.ts';
 import { reductionOf } from '../operations/reduction.ts';
-import type { BroadcastResult, PartOutcome, PartReply } from '../operations/replies.ts';
+import type { BroadcastResult, PartOutcome, PartReply } from '../contract/results.ts';
 import type {
   AllOptions,
   BroadcastOptions,
@@ -76,12 +76,12 @@ import type {
   ScatterOptions,
   StreamOptions,
   UnorderedOptions,
-} from './request.ts';
+} from '../contract/options.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
-import { inlineBytes } from './request.ts';
+import { inlineBytes } from '../contract/options.ts';
 import type { MergeBy } from '../request/row-order.ts';
 import { RowOrder } from '../request/row-order.ts';
-import { RowStream } from './row-stream.ts';
+import { RowStream } from '../request/row-stream.ts';
 import { specOf } from './spec-of.ts';
 import type { ClusterJobs } from './typed.ts';
 import { Unread } from '../request/unread.ts';

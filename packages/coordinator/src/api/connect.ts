@@ -12,8 +12,8 @@ import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import type { ConnectOptions, Seams } from './connect-options.ts';
-import { certificates, checkConnect, checkNodes, secretBytes } from './connect-options.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
+import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
 
 /**
  * Connects to worker nodes. Resolves when `minNodes` (1) are up, and keeps dialling the others. Requests keep the process alive; an idle

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
 import type { Cluster } from './cluster.ts';
-import { checkConnect } from './connect-options.ts';
+import { checkConnect } from '../hub/connect-options.ts';
 
 let clock: InProcess['clock'];
 const sleep = (ms: number): Promise<number> => new Promise((resolve) => void clock.after(ms, () => resolve(ms)));

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
 import { ring } from '../placement/ring.ts';
 import type { Cluster } from './cluster.ts';
-import { checkNodes } from './connect-options.ts';
+import { checkNodes } from '../hub/connect-options.ts';
 
 /** The value, and a hole behind it. */
 function holed<T>(value: T): T[] {

@@ -1,6 +1,6 @@
 import type { RequestOverrides } from '../operations/operations.ts';
 import type { RequestSpec } from '../request/request-spec.ts';
-import type { RequestOptions } from './request.ts';
+import type { RequestOptions } from '../contract/options.ts';
 
 /** What the options and the kind of the request do not say by themselves. */
 type About = Pick<

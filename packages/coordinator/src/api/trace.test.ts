@@ -2,7 +2,7 @@ import type { ClusterError, Trace } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { NoticeSource } from './request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 
 const id = '4bf92f3577b34da6a3ce929d0e0e4736';
 const traceparent = `00-${id}-00f067aa0ba902b7-01`;

@@ -8,9 +8,9 @@ import type { Cluster } from './cluster.ts';
 import type { ErrorCode } from '@muster/rexi';
 import type { QuorumResult } from '../operations/quorum.ts';
 import type { Group, PartialResult } from '../operations/group.ts';
-import type { BroadcastResult, PartReply } from '../operations/replies.ts';
+import type { BroadcastResult, PartReply } from '../contract/results.ts';
 import type { Shard } from '../placement/shard-map.ts';
-import type { RowStream } from './row-stream.ts';
+import type { RowStream } from '../request/row-stream.ts';
 import type { Wire } from './typed.ts';
 
 class Account {

@@ -3,8 +3,8 @@ import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { Borrowed, ObjectRef, Owned } from '@muster/store';
 import type { QuorumResult } from '../operations/quorum.ts';
 import type { Group, PartialResult } from '../operations/group.ts';
-import type { BroadcastResult, PartOutcome, PartReply } from '../operations/replies.ts';
-import type { RowStream } from './row-stream.ts';
+import type { BroadcastResult, PartOutcome, PartReply } from '../contract/results.ts';
+import type { RowStream } from '../request/row-stream.ts';
 import type {
   AllOptions,
   BroadcastOptions,
@@ -19,7 +19,7 @@ import type {
   ScatterOptions,
   StreamOptions,
   UnorderedOptions,
-} from './request.ts';
+} from '../contract/options.ts';
 
 /** Bytes that can travel. A `DataView` and a `SharedArrayBuffer` cannot. */
 type Bytes =

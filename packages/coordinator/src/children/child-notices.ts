@@ -1,5 +1,5 @@
 import type { ChildNotice } from '@muster/rexi';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 
 /** Number of notices that wait unchanged. */
 const maxNotices = 1_024;

@@ -7,7 +7,7 @@ import { up } from '../../test/up.ts';
 import type { Cluster } from '../api/cluster.ts';
 import { ScatterError } from '../request/exit-error.ts';
 import { QuorumError } from '../operations/quorum-error.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from '../request/row-stream.ts';
 
 /** The part of `ctx.cluster` that the tests use. The umbrella package adds its type. */
 type Inside = JobContext & { readonly cluster: Cluster<Record<string, (...all: unknown[]) => Promise<unknown>>> };

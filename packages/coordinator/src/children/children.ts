@@ -11,7 +11,7 @@ import {
 } from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { ClusterNode } from '../session/node.ts';
-import type { RequestOptions } from '../api/request.ts';
+import type { RequestOptions } from '../contract/options.ts';
 import type { ChildArgs } from './child-args.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';

@@ -1,6 +1,6 @@
 import type { Clock, Constants, Entropy, Identity, Link, Timer, Transport } from '@muster/rexi';
 import { backoff, chance, Channel, CloseCode, ClusterError, constants as tableOf } from '@muster/rexi';
-import { Dials, urgency } from '../session/dials.ts';
+import { Dials, urgency } from '../limits/dials.ts';
 import type { GuardianEffect } from './guardian-core.ts';
 import { GuardianCore } from './guardian-core.ts';
 import type { Begin, FromGuardian, ToGuardian } from './pipe.ts';

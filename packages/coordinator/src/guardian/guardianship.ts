@@ -2,7 +2,7 @@ import type { Clock, Constants, Identity, OpenWaiting, Timer, TlsOptions } from 
 import { ClusterError } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { FromGuardian, ToGuardian } from './pipe.ts';
-import { judging } from '../session/judge.ts';
+import { judging } from '../limits/silence.ts';
 
 /** The coordinator's handle of a guardian process. */
 export interface GuardianProcess {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from '../request/row-stream.ts';
 
 const MiB = 2 ** 20;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
 import type { Cluster } from '../api/cluster.ts';
-import type { ConnectOptions } from '../api/connect-options.ts';
+import type { ConnectOptions } from '../hub/connect-options.ts';
 
 const minute = 60_000;
 /** Shorter than the default, to save heartbeats. */

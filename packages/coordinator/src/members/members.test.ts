@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { InProcess, jobsOf } from '../../test/in-process.ts';
 import { Lists } from '../../test/lists.ts';
 import type { Cluster } from '../api/cluster.ts';
-import type { ConnectOptions } from '../api/connect-options.ts';
+import type { ConnectOptions } from '../hub/connect-options.ts';
 
 const minute = 60_000;
 

@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/rexi';
 import { shownJobs } from '@muster/rexi';
-import type { CircuitState } from '../placement/circuit.ts';
+import type { CircuitState } from '../session/circuit.ts';
 import type { ClusterNode, NodeState } from '../session/node.ts';
 
 /** The state of a node as its coordinator knows it. */

@@ -2,8 +2,8 @@ import type { Script } from '@muster/worker/testing';
 import { describe, expect, it, vi } from 'vitest';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import { JobTimes } from './hedging.ts';
-import type { PartReply } from './replies.ts';
+import { JobTimes } from '../limits/hedging.ts';
+import type { PartReply } from '../contract/results.ts';
 
 const shards = [
   { id: 'a', nodes: ['w1', 'w2', 'w3'] },

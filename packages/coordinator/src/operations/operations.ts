@@ -4,7 +4,7 @@ import { areLasting, ScatterError } from '../request/exit-error.ts';
 import type { RequestSpec, PartSpec, ReplyFormat } from '../request/request-spec.ts';
 import type { Request } from '../request/request.ts';
 import type { Placement } from '../placement/placement.ts';
-import { checkAll, checkBroadcast, checkHedged, checkQuorum } from '../request/request-options.ts';
+import { checkAll, checkBroadcast, checkHedged, checkQuorum } from '../contract/check-options.ts';
 import type {
   AllOptions,
   BroadcastOptions,
@@ -12,14 +12,14 @@ import type {
   HedgedOptions,
   QuorumOptions,
   RequestOptions,
-} from '../api/request.ts';
-import type { JobTimes } from './hedging.ts';
-import { Hedging } from './hedging.ts';
+} from '../contract/options.ts';
+import type { JobTimes } from '../limits/hedging.ts';
+import { Hedging } from '../limits/hedging.ts';
 import type { QuorumResult, QuorumState } from './quorum.ts';
 import { addOutcome, quorumOf, resultOf } from './quorum.ts';
 import { QuorumError } from './quorum-error.ts';
-import type { BroadcastResult, PartOutcome } from './replies.ts';
-import { separate } from './replies.ts';
+import type { BroadcastResult, PartOutcome } from '../contract/results.ts';
+import { separate } from '../contract/results.ts';
 
 /** Overrides for one kind of request. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> &

@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/rexi';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { addOutcome, quorumOf, resultOf } from './quorum.ts';
-import type { PartOutcome } from './replies.ts';
+import type { PartOutcome } from '../contract/results.ts';
 
 const lost = new ClusterError('down', 'lost');
 const outcome = fc.option(fc.nat(2), { nil: undefined });

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual, types } from 'node:util';
 import { serialize } from 'node:v8';
 import type { MissingPart } from '../request/exit-error.ts';
-import type { PartOutcome, PartReply } from './replies.ts';
+import type { PartOutcome, PartReply } from '../contract/results.ts';
 
 /** The answer that enough replicas agree on. */
 export interface QuorumResult<Value> {

@@ -2,9 +2,9 @@ import { ClusterError, isObject } from '@muster/rexi';
 import type { GroupPart } from '@muster/rexi/reduction';
 import { combinerOf, compareOrdered, isMeasure, resultOf, textOf } from '@muster/rexi/reduction';
 import type { PartBuffer } from '../request/request-spec.ts';
-import { checkFold, checkGroups } from '../request/request-options.ts';
+import { checkFold, checkGroups } from '../contract/check-options.ts';
 import type { Group } from './group.ts';
-import type { FoldOptions, GroupsOptions, ScatterOptions } from '../api/request.ts';
+import type { FoldOptions, GroupsOptions, ScatterOptions } from '../contract/options.ts';
 
 /** Combines rows into one value. */
 export interface Reducer<Value> {

@@ -1,6 +1,6 @@
 import type { Clock, Entropy, Identity, Link, LinkEnd, Message, Peer, Response } from '@muster/rexi';
 import { Channel, CloseCode, ClusterError, ValueCodec } from '@muster/rexi';
-import type { Dials } from '../session/dials.ts';
+import type { Dials } from '../limits/dials.ts';
 import { Questions } from '../session/questions.ts';
 import { lostSession } from '../session/trouble.ts';
 import type { ResolvedOptions } from './options.ts';

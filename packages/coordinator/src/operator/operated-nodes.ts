@@ -1,10 +1,10 @@
 import type { Clock, Entropy, Identity, Peer, Transport } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import { checkCertificates } from '../api/connect-options.ts';
+import { checkCertificates } from '../hub/connect-options.ts';
 import { Discovery } from '../members/discovery.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import { Dials } from '../session/dials.ts';
+import { Dials } from '../limits/dials.ts';
 import { duplicateNode } from '../session/trouble.ts';
 import { OperatedNode } from './operated-node.ts';
 import type { ResolvedOptions } from './options.ts';

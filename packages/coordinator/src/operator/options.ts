@@ -9,7 +9,7 @@ import {
   oneOf,
   parseRoleKey,
 } from '@muster/rexi';
-import { anEntrance, certificates, checkNodes, secretBytes } from '../api/connect-options.ts';
+import { anEntrance, certificates, checkNodes, secretBytes } from '../hub/connect-options.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
 

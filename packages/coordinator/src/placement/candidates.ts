@@ -1,5 +1,5 @@
 import { authorityOf, isLoopback } from '@muster/rexi';
-import type { Preference } from '../api/request.ts';
+import type { Preference } from '../contract/options.ts';
 import type { ClusterNode } from '../session/node.ts';
 
 /**

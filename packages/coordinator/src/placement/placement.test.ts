@@ -2,8 +2,8 @@ import { ValueCodec } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import type { ClusterNode } from '../session/node.ts';
 import { Placement } from './placement.ts';
-import { shardMap } from '../api/connect-options.ts';
-import type { Preference } from '../api/request.ts';
+import { shardMap } from '../hub/connect-options.ts';
+import type { Preference } from '../contract/options.ts';
 
 const codec = new ValueCodec();
 const shards = shardMap([

@@ -9,7 +9,7 @@ import { Candidates, maxCandidates } from './candidates.ts';
 import type { Ring } from './ring.ts';
 import { overlaps, shardAt } from './ring.ts';
 import { Standings } from './standings.ts';
-import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../api/request.ts';
+import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
 
 const none = new Uint8Array();

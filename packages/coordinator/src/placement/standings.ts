@@ -1,4 +1,4 @@
-import type { Preference } from '../api/request.ts';
+import type { Preference } from '../contract/options.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { KnownNodes } from './candidates.ts';
 import { rankOf } from './candidates.ts';

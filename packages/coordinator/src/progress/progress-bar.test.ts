@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import type { VirtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 import type { ProgressBar, ProgressOptions } from './progress-bar.ts';
 import { progressBar } from './progress-bar.ts';
 import { progressText } from './text.ts';

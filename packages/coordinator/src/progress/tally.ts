@@ -1,6 +1,6 @@
 import type { Range } from '../cover/filling.ts';
 import { fill } from '../cover/filling.ts';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 
 /** The progress of one part. */
 interface Part {

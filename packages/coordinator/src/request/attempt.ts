@@ -9,7 +9,7 @@ import type { Window, WindowBudget } from '../limits/window-budget.ts';
 import { WindowDemand } from '../limits/window-demand.ts';
 import type { PartSpec } from './request-spec.ts';
 import type { ClusterNode } from '../session/node.ts';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 
 /** A batch of rows that waits to be read. */
 interface Batch {

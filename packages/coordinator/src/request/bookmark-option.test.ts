@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkStream } from './request-options.ts';
+import { checkStream } from '../contract/check-options.ts';
 
 it.each(['null', '5', '"ab"'])('A bookmark that comes back with the range %s is rejected', (range) => {
   const startAfter = JSON.parse(`{ "parts": [{ "shard": 1, "range": ${range}, "after": 7 }] }`) as never;

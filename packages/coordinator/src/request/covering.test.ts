@@ -6,7 +6,7 @@ import { up } from '../../test/up.ts';
 import type { Bookmark } from './position.ts';
 import type { Cluster } from '../api/cluster.ts';
 import { idOf } from '../placement/ring.ts';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 import type { ShardMap } from '../placement/shard-map.ts';
 
 const part = 2 ** 28;

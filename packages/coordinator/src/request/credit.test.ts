@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { InProcess } from '../../test/in-process.ts';
 import type { Cluster } from '../api/cluster.ts';
-import type { ConnectOptions } from '../api/connect-options.ts';
+import type { ConnectOptions } from '../hub/connect-options.ts';
 
 /** The largest binary that fits into a row, after the overhead of the codec and of the batch. */
 const largest = 16_711_680 - 16;

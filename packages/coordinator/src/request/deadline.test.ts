@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from './row-stream.ts';
 
 const timeout = 700;
 const partial = { over: 'nodes', partial: true, timeout } as const;

@@ -1,7 +1,7 @@
 import type { ClusterError } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from './row-stream.ts';
 
 /** Reads to the end, with a pause after each row. Returns the rows and how the stream ended. */
 async function slowly(

@@ -2,11 +2,11 @@ import type { ClusterError } from '@muster/rexi';
 import type { Trace } from '@muster/rexi';
 import type { Range } from '../cover/filling.ts';
 import type { MissingPart } from './exit-error.ts';
-import type { JobTimes } from '../operations/hedging.ts';
+import type { JobTimes } from '../limits/hedging.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark } from './position.ts';
 import type { RetryPolicy } from './attempt-plan.ts';
-import type { NoticeSource } from '../api/request.ts';
+import type { NoticeSource } from '../contract/options.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { RowOrder } from './row-order.ts';
 

@@ -12,7 +12,7 @@ import type { RequestPlan } from '../explain/request-plan.ts';
 import { printable } from '../explain/request-plan.ts';
 import { runningPart } from '../explain/running-plan.ts';
 import type { RequestSpec, GatherStats, PartSpec } from './request-spec.ts';
-import type { Incarnation, OpenRequest } from '../members/incarnation.ts';
+import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
 import { Intake } from './intake.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';

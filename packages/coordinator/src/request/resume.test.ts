@@ -6,7 +6,7 @@ import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
 import type { Bookmark } from './position.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from './row-stream.ts';
 
 const shards = [
   { id: 'a', nodes: ['w1', 'w2'] },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
 import type { MergeBy } from './row-order.ts';
-import type { RowStream } from '../api/row-stream.ts';
+import type { RowStream } from './row-stream.ts';
 
 interface Row {
   readonly n?: unknown;

@@ -1,4 +1,4 @@
-import type { OpenRequest } from '../members/incarnation.ts';
+import type { OpenRequest } from '../hub/incarnation.ts';
 import type { ClusterNode } from '../session/node.ts';
 
 /** A cast that has left. */

@@ -1,7 +1,7 @@
 import type { Clock, Constants, Entropy, Identity, Link, Timer } from '@muster/rexi';
 import { backoff, chance, ClusterError } from '@muster/rexi';
-import type { Dials } from './dials.ts';
-import { urgency } from './dials.ts';
+import type { Dials } from '../limits/dials.ts';
+import { urgency } from '../limits/dials.ts';
 
 export interface DiallerOptions {
   /** Dialled in turn, at least one. They may change. */

@@ -1,7 +1,7 @@
 import type { Clock, Constants, Entropy, Identity, JobManner, Link, Message } from '@muster/rexi';
-import type { Note } from '../api/connect-options.ts';
+import type { Note } from '../hub/connect-options.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
-import type { Dials } from './dials.ts';
+import type { Dials } from '../limits/dials.ts';
 
 /** What the conversation with a node needs, and whom it tells of what happens. */
 export interface NodeOptions<Node> {

@@ -15,7 +15,7 @@ import {
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it, vi } from 'vitest';
 import type { CastHandler } from './casts.ts';
-import { Dials } from './dials.ts';
+import { Dials } from '../limits/dials.ts';
 import { ClusterNode } from './node.ts';
 import { Guardianship } from '../guardian/guardianship.ts';
 import { SimulatedGuardians } from '../testing/simulated-guardians.ts';

@@ -17,12 +17,12 @@ import { Dialler } from './dialler.ts';
 import { Doubt } from './doubt.ts';
 import { Kills } from './kills.ts';
 import type { NodeOptions } from './node-options.ts';
-import { Post } from './post.ts';
+import { Post } from '../guardian/guarded-node.ts';
 import { Rejoin } from './rejoin.ts';
 import { Reported } from './reported.ts';
 import { cutWhenSilent } from './silence.ts';
-import type { CircuitState } from '../placement/circuit.ts';
-import { Circuit } from '../placement/circuit.ts';
+import type { CircuitState } from './circuit.ts';
+import { Circuit } from './circuit.ts';
 import { type LostSession, SurelyDead } from './surely-dead.ts';
 import { versionError, endedProcess, isPermanent, isViolation, lostSession, refusedSession } from './trouble.ts';
 

@@ -1,5 +1,5 @@
 import type { Channel, Clock, Constants, Timer } from '@muster/rexi';
-import { judging } from './judge.ts';
+import { judging } from '../limits/silence.ts';
 
 /** Aborts a link after `bound` ms of silence. By then, the node's lease has ended all jobs of the session. */
 export function cutWhenSilent(

@@ -1,5 +1,5 @@
 import type { Clock, Constants, Timer } from '@muster/rexi';
-import { judging } from './judge.ts';
+import { judging } from '../limits/silence.ts';
 
 export interface StandstillOptions {
   readonly clock: Clock;

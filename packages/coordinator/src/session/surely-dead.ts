@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { judging } from './judge.ts';
+import { judging } from '../limits/silence.ts';
 
 /** A session that was given up while jobs of it may still run. */
 export interface LostSession {

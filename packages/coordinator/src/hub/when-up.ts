@@ -1,8 +1,8 @@
 import { ClusterError } from '@muster/rexi';
 import type { Incarnation } from './incarnation.ts';
 import { tooFewUp } from '../session/trouble.ts';
-import { AcceptedNodes } from './accepted-nodes.ts';
-import type { Discovery } from './discovery.ts';
+import { AcceptedNodes } from '../members/accepted-nodes.ts';
+import type { Discovery } from '../members/discovery.ts';
 
 /**
  * Resolves when this number of nodes is up, and the source of lists, if any, has returned its first one.

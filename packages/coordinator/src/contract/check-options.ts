@@ -17,7 +17,7 @@ import {
   valueLimits,
 } from '@muster/rexi';
 import type { ActorCallOptions, ActorStreamOptions } from '../actor/typed-actor.ts';
-import type { MergeBy } from './row-order.ts';
+import type { MergeBy } from '../request/row-order.ts';
 import type {
   AllOptions,
   BroadcastOptions,
@@ -33,7 +33,7 @@ import type {
   ScatterOptions,
   StreamOptions,
   UnorderedOptions,
-} from '../api/request.ts';
+} from './options.ts';
 
 /** Maximum length of a job's or request's name in bytes. */
 const maxNameBytes = 128;

@@ -1,6 +1,6 @@
 import type { RowSource } from '@muster/rexi';
 import { valueExpected } from '@muster/rexi';
-import type { Request } from '../request/request.ts';
+import type { Request } from './request.ts';
 
 /** More causes than any error of ours has. */
 const mostCauses = 4;

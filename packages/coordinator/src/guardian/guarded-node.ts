@@ -1,4 +1,4 @@
-import type { Guardianship } from '../guardian/guardianship.ts';
+import type { Guardianship } from './guardianship.ts';
 
 /** What the guardian knows of a node, under a name of its own. */
 export class Post {

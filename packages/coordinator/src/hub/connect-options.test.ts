@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { connect } from './connect.ts';
+import { connect } from '../api/connect.ts';
 import { checkNodes, secretBytes, shardMap } from './connect-options.ts';
 
 const badOptions = (says: RegExp) =>

@@ -1,5 +1,5 @@
 import type { Trace } from '@muster/rexi';
-import type { PartReply } from '../operations/replies.ts';
+import type { PartReply } from './results.ts';
 import type { QuorumResult } from '../operations/quorum.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark } from '../request/position.ts';

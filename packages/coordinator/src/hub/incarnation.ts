@@ -16,17 +16,17 @@ import type { AdmissionEffect, AdmissionLimits } from '../limits/admission.ts';
 import { Admission } from '../limits/admission.ts';
 import { ReadTime } from '../limits/read-time.ts';
 import { WindowBudget } from '../limits/window-budget.ts';
-import type { Note } from '../api/connect-options.ts';
+import type { Note } from './connect-options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { RequestMetrics } from '../metrics/request-metrics.ts';
 import { NodeSpeeds } from '../placement/node-speeds.ts';
-import { Dials } from '../session/dials.ts';
+import { Dials } from '../limits/dials.ts';
 import { ClusterNode } from '../session/node.ts';
 import { Standstill } from '../session/standstill.ts';
-import type { NodeList } from './member-list.ts';
-import { Idleness } from './idleness.ts';
-import { Members } from './members.ts';
-import { keepsObjects } from './node-info.ts';
+import type { NodeList } from '../members/member-list.ts';
+import { Idleness } from '../members/idleness.ts';
+import { Members } from '../members/members.ts';
+import { keepsObjects } from '../members/node-info.ts';
 
 export interface IncarnationOptions {
   /** The nodes that are known at its start. */

@@ -1,9 +1,9 @@
 import { RowReader } from '@muster/rexi';
-import type { Bookmark } from '../request/position.ts';
-import type { MissingPart } from '../request/exit-error.ts';
+import type { Bookmark } from './position.ts';
+import type { MissingPart } from './exit-error.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { Request } from '../request/request.ts';
-import type { GatherStats } from '../request/request-spec.ts';
+import type { Request } from './request.ts';
+import type { GatherStats } from './request-spec.ts';
 import { RestartableRequest } from './restartable-request.ts';
 
 /**

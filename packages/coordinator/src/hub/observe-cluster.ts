@@ -1,5 +1,5 @@
 import type { Registry } from '@muster/metrics';
-import type { Incarnation } from '../members/incarnation.ts';
+import type { Incarnation } from './incarnation.ts';
 import type { DiscoveryInfo } from '../members/node-info.ts';
 import type { NodeState } from '../session/node.ts';
 

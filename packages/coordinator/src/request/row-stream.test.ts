@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Request } from '../request/request.ts';
+import type { Request } from './request.ts';
 import { RowStream } from './row-stream.ts';
 
 type Numbers = RowStream<number>;
