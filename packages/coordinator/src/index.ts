@@ -1,6 +1,6 @@
 export { connect } from './api/connect.ts';
 export { Cluster } from './api/cluster.ts';
-export type { ClusterLoad } from './api/cluster-load.ts';
+export type { ClusterLoad } from './api/cluster.ts';
 export type { DiscoveryInfo, NodeInfo } from './members/node-info.ts';
 export type { AdmissionLimits } from './limits/admission.ts';
 export type { AcceptOptions, ConnectOptions, Seams } from './hub/connect-options.ts';
@@ -37,32 +37,27 @@ export type { Ring, RingNode, RingOptions, RingShard } from './placement/ring.ts
 export { shardMap as checkedMap } from './hub/connect-options.ts';
 export { moveCopy, splitShard } from './placement/change-ring.ts';
 export type { CircuitState } from './session/circuit.ts';
-export { sharesOf } from './placement/node-shares.ts';
-export type { NodeShare } from './placement/node-shares.ts';
-export type { Bookmark } from './request/position.ts';
-export type { RetryPolicy } from './request/attempt-plan.ts';
-export type { Collation, MergeBy } from './request/row-order.ts';
+export { sharesOf } from './placement/ring.ts';
+export type { NodeShare } from './placement/ring.ts';
+export type { Bookmark } from './contract/results.ts';
+export type { RetryPolicy } from './contract/options.ts';
+export type { Collation, MergeBy } from './contract/options.ts';
 export { progressBar } from './progress/progress-bar.ts';
 export type { ProgressBar, ProgressOptions, ProgressStream } from './progress/progress-bar.ts';
 export { RowStream } from './request/row-stream.ts';
 export type { GatherStats } from './request/request-spec.ts';
 export { QuorumError } from './operations/quorum-error.ts';
-export type { QuorumResult } from './operations/quorum.ts';
-export type { Group, PartialResult } from './operations/group.ts';
+export type { QuorumResult } from './contract/results.ts';
+export type { Group, PartialResult } from './contract/results.ts';
 export type { BroadcastResult, PartOutcome, PartReply } from './contract/results.ts';
 export { ScatterError } from './request/exit-error.ts';
-export type { MissingPart } from './request/exit-error.ts';
-export type { ClusterJobs, Sendable, Wire } from './api/typed.ts';
+export type { MissingPart } from './contract/results.ts';
+export type { ClusterJobs } from './api/typed.ts';
+export type { Sendable, Wire } from './contract/sendable.ts';
 export type { ActorLink, LinkDown } from './actor/link.ts';
 export type { ActorDown, ActorMonitor } from './actor/monitor.ts';
-export type {
-  ActorCallOptions,
-  ActorHandle,
-  ActorOf,
-  ActorStreamOptions,
-  PlainActor,
-  TypedActor,
-} from './actor/typed-actor.ts';
+export type { ActorCallOptions, ActorStreamOptions } from './contract/options.ts';
+export type { ActorHandle, ActorOf, PlainActor, TypedActor } from './actor/typed-actor.ts';
 export type { NodeState } from './session/node.ts';
 
 // For people and their tools.

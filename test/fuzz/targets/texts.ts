@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { positionOf, bookmarkOf } from '../../../packages/coordinator/src/request/bookmark.ts';
-import type { Bookmark } from '../../../packages/coordinator/src/request/position.ts';
+import type { Bookmark } from '../../../packages/coordinator/src/contract/results.ts';
 import { checkStream } from '../../../packages/coordinator/src/contract/check-options.ts';
-import type { PartSpec } from '../../../packages/coordinator/src/request/request-spec.ts';
+import type { PartSpec } from '../../../packages/coordinator/src/placement/placement.ts';
 import { parsePath } from '../../../packages/engine/src/document/paths.ts';
 import { fromXml, toXml } from '../../../packages/engine/src/document/xml.ts';
 import { EngineError } from '../../../packages/engine/src/errors.ts';

@@ -1,6 +1,6 @@
 import type { ValueCodec } from '@muster/rexi';
 import { anything, checkOptions, ClusterError, rendezvous, shown } from '@muster/rexi';
-import type { PartSpec } from '../request/request-spec.ts';
+import type { PartSpec } from '../placement/placement.ts';
 
 /** A node, as far as it matters for the placement of actors. */
 export interface ActorHost {

@@ -1,8 +1,8 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { RequestTarget } from '../operations/operations.ts';
 import { checkActorCall, checkActorStream } from '../contract/check-options.ts';
-import type { CallOptions, RequestOptions } from '../contract/options.ts';
+import type { ActorStreamOptions, CallOptions, RequestOptions } from '../contract/options.ts';
+import type { RequestTarget } from '../operations/operations.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { actorPart, checkActorName, homeOf } from './actor-place.ts';
@@ -12,7 +12,7 @@ import { Homes } from './homes.ts';
 import type { ActorLink, LinkEnd } from './link.ts';
 import { linkOf } from './link.ts';
 import { monitorOf } from './monitor.ts';
-import type { ActorHandle, ActorStreamOptions, PlainActor } from './typed-actor.ts';
+import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
 export interface ClusterActorsOptions {
   readonly nodes: () => ActorHosts;

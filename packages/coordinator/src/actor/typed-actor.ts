@@ -1,14 +1,8 @@
-import type { RequestOptions, CallOptions, StreamOptions } from '../contract/options.ts';
+import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
+import type { FirstOf, Sendable, Wire } from '../contract/sendable.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorLink } from './link.ts';
 import type { ActorMonitor } from './monitor.ts';
-import type { FirstOf, Sendable, Wire } from '../api/typed.ts';
-
-/** Options of a call to an actor: those of any call, except the target. */
-export type ActorCallOptions = RequestOptions & Pick<CallOptions, 'result'>;
-
-/** Options of a stream from an actor. */
-export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;
 
 type Handler = (state: never, args: never, context: never) => unknown;
 

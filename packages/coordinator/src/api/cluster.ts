@@ -1,90 +1,71 @@
+import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Constants, Message } from '@muster/rexi';
-import {
-  CallerContext,
-  ClusterError,
-  constants as tableOf,
-  maxCounter,
-  newIdentity,
-  parseRef,
-  ValueCodec,
-  verbsOf,
-} from '@muster/rexi';
+import { CallerContext, ClusterError, constants as tableOf, maxCounter, newIdentity, parseRef, ValueCodec, verbsOf } from '@muster/rexi';
 import type { KeyLike, Resolver, StoreCodec } from '@muster/store';
 import { handOver, keyOf, lookingHook, ObjectRef, refHook, routed, storeCodec, takeBack } from '@muster/store';
-import { MetricsSnapshot, shared } from '@muster/metrics';
 import { EventEmitter } from 'node:events';
 import { checkActorOptions } from '../actor/actor-place.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
-import { admissionDefaults } from '../limits/admission.ts';
-import { ChildArgs } from '../children/child-args.ts';
 import { Children } from '../children/children.ts';
+import { checkCall, checkCover, checkMerge, checkName, checkScatter, checkStream, checkUnordered } from '../contract/check-options.ts';
+import type { AllOptions, BroadcastOptions, CallOptions, CoverOptions, FoldOptions, GroupsOptions, HedgedOptions, MergeBy, MergeOptions, NodeQuestion, QuorumOptions, RequestOptions, ScatterOptions, StreamOptions, UnorderedOptions } from '../contract/options.ts';
+import { inlineBytes } from '../contract/options.ts';
+import type { BroadcastResult, Group, PartialResult, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import { callFor } from '../operations/call.ts';
-import { Request } from '../request/request.ts';
-import type { RequestSpec } from '../request/request-spec.ts';
-import { valueWith } from '../request/bookmark.ts';
-import type { PartBuffer, PartSpec } from '../request/request-spec.ts';
-import { Incarnation } from '../hub/incarnation.ts';
-import type { ClusterNode } from '../session/node.ts';
-import { NodeRequests } from '../session/node-requests.ts';
-import { ClusterObjects } from '../session/objects.ts';
-import { callbacksOf } from './callbacks.ts';
-import { checkEvent } from './cluster-events.ts';
-import type { ClusterEvents } from './cluster-events.ts';
-import { loadOf } from './cluster-load.ts';
-import type { ClusterLoad } from './cluster-load.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from '../hub/connect-options.ts';
+import { Incarnation } from '../hub/incarnation.ts';
 import { observeCluster } from '../hub/observe-cluster.ts';
-import { RequestMetrics } from '../metrics/request-metrics.ts';
+import { noNodes, whenUp } from '../hub/when-up.ts';
+import { admissionDefaults } from '../limits/admission.ts';
 import { Discovery } from '../members/discovery.ts';
 import type { NodeList } from '../members/member-list.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf, infoOfSource } from '../members/node-info.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import { noNodes, whenUp } from '../hub/when-up.ts';
-import { Placement } from '../placement/placement.ts';
-import {
-  checkCall,
-  checkCover,
-  checkMerge,
-  checkName,
-  checkScatter,
-  checkStream,
-  checkUnordered,
-} from '../contract/check-options.ts';
+import { RequestMetrics } from '../metrics/request-metrics.ts';
+import { callFor } from '../operations/call.ts';
 import type { RequestOverrides } from '../operations/operations.ts';
 import { Operations } from '../operations/operations.ts';
-import type { QuorumResult } from '../operations/quorum.ts';
-import type { Group, PartialResult } from '../operations/group.ts';
 import { reductionOf } from '../operations/reduction.ts';
-import type { BroadcastResult, PartOutcome, PartReply } from '../contract/results.ts';
-import type {
-  AllOptions,
-  BroadcastOptions,
-  CallOptions,
-  CoverOptions,
-  HedgedOptions,
-  MergeOptions,
-  NodeQuestion,
-  QuorumOptions,
-  FoldOptions,
-  GroupsOptions,
-  RequestOptions,
-  ScatterOptions,
-  StreamOptions,
-  UnorderedOptions,
-} from '../contract/options.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import { Placement } from '../placement/placement.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
-import { inlineBytes } from '../contract/options.ts';
-import type { MergeBy } from '../request/row-order.ts';
+import { valueWith } from '../request/bookmark.ts';
+import type { PartBuffer, RequestSpec } from '../request/request-spec.ts';
+import { ChildArgs } from '../request/request-spec.ts';
+import { Request } from '../request/request.ts';
 import { RowOrder } from '../request/row-order.ts';
 import { RowStream } from '../request/row-stream.ts';
+import { Unread } from '../request/unread.ts';
+import { NodeRequests } from '../session/node-requests.ts';
+import type { ClusterNode } from '../session/node.ts';
+import { ClusterObjects } from '../session/objects.ts';
+import { callbacksOf } from './callbacks.ts';
+import type { ClusterEvents } from './cluster-events.ts';
+import { checkEvent } from './cluster-events.ts';
 import { specOf } from './spec-of.ts';
 import type { ClusterJobs } from './typed.ts';
-import { Unread } from '../request/unread.ts';
+
+/** What a coordinator has to do, and holds. */
+export interface ClusterLoad {
+  /** Requests under way, and requests that wait for one of them to end. */
+  readonly running: number;
+  readonly waiting: number;
+  /** Streams under way, of all requests. */
+  readonly streams: number;
+  /** Bytes that nodes may send beyond what was read: the windows of all streams. */
+  readonly granted: number;
+  /** Bytes that have come and were not read, and the most that there ever were. */
+  readonly held: number;
+  readonly peak: number;
+  /** The most bytes that all streams together may hold. */
+  readonly budget: number;
+}
+
+
 
 /**
  * A coordinator's handle on its cluster. The end of its `await using` scope, or `close()`, kills what is left and waits
@@ -649,4 +630,11 @@ function inlineUpTo(result: CallOptions['result']): number | undefined {
   if (result === 'key') return 0;
   if (result === 'auto') return inlineBytes;
   return typeof result === 'object' ? result.inlineUpTo : undefined;
+}
+
+
+function loadOf({ admission, windows }: Incarnation): ClusterLoad {
+  const { running, waiting } = admission;
+  const { streams, granted, held, peak, budget } = windows;
+  return { running, waiting, streams, granted, held, peak, budget };
 }

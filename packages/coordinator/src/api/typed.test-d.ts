@@ -1,17 +1,15 @@
-import type { JobContext } from '@muster/worker';
+import type { ErrorCode } from '@muster/rexi';
 import { count, own, sum, top } from '@muster/rexi/reduction';
-import { job, partials } from '@muster/worker';
 import type { ObjectRef } from '@muster/store';
+import type { JobContext } from '@muster/worker';
+import { job, partials } from '@muster/worker';
 import { expectTypeOf } from 'vitest';
 import { z } from 'zod';
-import type { Cluster } from './cluster.ts';
-import type { ErrorCode } from '@muster/rexi';
-import type { QuorumResult } from '../operations/quorum.ts';
-import type { Group, PartialResult } from '../operations/group.ts';
-import type { BroadcastResult, PartReply } from '../contract/results.ts';
+import type { BroadcastResult, Group, PartialResult, PartReply, QuorumResult } from '../contract/results.ts';
+import type { Wire } from '../contract/sendable.ts';
 import type { Shard } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
-import type { Wire } from './typed.ts';
+import type { Cluster } from './cluster.ts';
 
 class Account {
   readonly owner = 'me';

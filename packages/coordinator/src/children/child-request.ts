@@ -1,10 +1,10 @@
 import type { ChildAnswer, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { childVerbs, ClusterError } from '@muster/rexi';
-import type { RequestPlan } from '../explain/request-plan.ts';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
+import type { RequestPlan } from '../explain/request-plan.ts';
+import { ChildArgs } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterNode } from '../session/node.ts';
-import { ChildArgs } from './child-args.ts';
 import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
 

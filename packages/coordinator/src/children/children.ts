@@ -1,18 +1,9 @@
 import type { Ask, Caller, ChildAsk, ChildBegin, Clock, RefHook } from '@muster/rexi';
-import {
-  childVerbs,
-  CloseCode,
-  ClusterError,
-  errorHook,
-  gatheredCodec,
-  isObject,
-  ProtocolError,
-  ValueCodec,
-} from '@muster/rexi';
+import { childVerbs, CloseCode, ClusterError, errorHook, gatheredCodec, isObject, ProtocolError, ValueCodec } from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
-import type { ClusterNode } from '../session/node.ts';
 import type { RequestOptions } from '../contract/options.ts';
-import type { ChildArgs } from './child-args.ts';
+import type { ChildArgs } from '../request/request-spec.ts';
+import type { ClusterNode } from '../session/node.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles } from './cycles.ts';

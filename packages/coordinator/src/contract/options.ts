@@ -1,10 +1,6 @@
-import type { Trace } from '@muster/rexi';
-import type { PartReply } from './results.ts';
-import type { QuorumResult } from '../operations/quorum.ts';
+import type { ErrorCode, Trace } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { Bookmark } from '../request/position.ts';
-import type { RetryPolicy } from '../request/attempt-plan.ts';
-import type { MergeBy } from '../request/row-order.ts';
+import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 
 /** What a node can be asked about itself. */
 export type NodeQuestion = 'stats' | 'jobs' | 'errors' | 'ping';
@@ -22,6 +18,11 @@ export interface NoticeSource {
    */
   readonly range?: readonly [first: number, last: number];
 }
+
+/** Retries per error code after every replica has been tried. With 0, not even the next replica is tried. */
+export type RetryPolicy = { readonly [Code in ErrorCode]?: number };
+
+
 
 /** Options of every request. */
 export interface RequestOptions {
@@ -205,6 +206,50 @@ export type StreamOptions = RequestOptions &
     /** Continues after the rows of an earlier request: its `rows.bookmark`. The job must be declared `resumable`. */
     readonly startAfter?: Bookmark;
   };
+
+/** Options of a call to an actor: those of any call, except the target. */
+export type ActorCallOptions = RequestOptions & Pick<CallOptions, 'result'>;
+
+/** Options of a stream from an actor. */
+export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;
+
+
+/** Compares two rows, or their keys. Negative: `a` comes first. */
+export type Compare<T> = (a: T, b: T) => number;
+
+
+/** How the keys of a merge are compared. */
+export type Collation = 'codepoint' | 'locale' | 'number';
+
+/** Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. */
+export type MergeBy<T> = {
+  /** Default `asc`. */
+  readonly direction?: 'asc' | 'desc';
+} & (
+  | {
+      /** The field to order by. Absent: the rows themselves are the keys. */
+      readonly by?: keyof T & string;
+      /**
+       * How keys are compared. `codepoint`: strings by Unicode code point, the order of their UTF-8 bytes. `locale`:
+       * strings by the rules of `locale`. `number`: numbers and numeric strings by value. Default: numbers and dates by
+       * value, strings by UTF-16 code unit.
+       */
+      readonly compare?: Collation;
+      /**
+       * A BCP 47 language tag for `compare: 'locale'`. Default `en`. All nodes that sort rows must have the same ICU
+       * version.
+       */
+      readonly locale?: string;
+    }
+  | {
+      /** A comparison function. */
+      readonly compare: Compare<T>;
+      readonly by?: never;
+      readonly locale?: never;
+    }
+);
+
+
 
 /**
  * Options of `scatter`.

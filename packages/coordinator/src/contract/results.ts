@@ -1,4 +1,14 @@
-import type { MissingPart } from '../request/exit-error.ts';
+import type { ClusterError } from '@muster/rexi';
+import type { GroupKey } from '@muster/rexi/reduction';
+
+/** A part of a request without an answer. */
+export interface MissingPart {
+  readonly shard: number | string | undefined;
+  readonly error: ClusterError;
+  readonly value?: undefined;
+}
+
+
 
 /** The reply of one part of a request. */
 export interface PartReply<Value> {
@@ -25,16 +35,48 @@ export interface BroadcastResult<Value> {
   readonly missing: readonly MissingPart[];
 }
 
-/** Separates replies from missing parts. */
-export function separate<Value>(outcomes: readonly PartOutcome<Value>[]): {
-  readonly replies: PartReply<Value>[];
-  readonly missing: MissingPart[];
-} {
-  const replies: PartReply<Value>[] = [];
-  const missing: MissingPart[] = [];
-  for (const outcome of outcomes) {
-    if (outcome.error === undefined) replies.push(outcome);
-    else missing.push(outcome);
-  }
-  return { replies, missing };
+/** The answer that enough replicas agree on. */
+export interface QuorumResult<Value> {
+  readonly value: Value;
+  /** Number of replicas with this answer. Only with `partial` can it be less than `read`. */
+  readonly agreed: number;
+  /** Number of asked replicas. */
+  readonly copies: number;
+  /** Other answers that had arrived by then. */
+  readonly differing: readonly PartReply<Value>[];
+  /** Replicas that had failed by then. */
+  readonly missing: readonly MissingPart[];
+}
+
+
+/** Rows with the same key, combined over all parts. */
+export interface Group<Key = GroupKey, Results = Readonly<Record<string, unknown>>> {
+  readonly key: Key;
+  readonly value: Results;
+}
+
+/** The result of a request with `partial`. */
+export interface PartialResult<Value> {
+  readonly value: Value;
+  /** Parts without an answer, with their errors. */
+  readonly missing: readonly MissingPart[];
+}
+
+
+/** Where one part of a request resumes. */
+export interface Position {
+  readonly shard: number | string | undefined;
+  /** The shard's range. It identifies the part if the shard was split meanwhile. */
+  readonly range?: readonly [unknown, unknown] | undefined;
+  /** The last delivered row. */
+  readonly after: unknown;
+}
+
+/**
+ * Where a request resumes: after the last delivered row of each part. It is plain data and can be stored as JSON. The
+ * new request may reach other replicas, and shards may have been split meanwhile.
+ */
+export interface Bookmark {
+  /** Parts that have delivered a row. All other parts start from the beginning. */
+  readonly parts: readonly Position[];
 }

@@ -1,24 +1,13 @@
 import type { Clock, Constants, Entropy, Rule, Rules, TlsOptions, Transport } from '@muster/rexi';
-import {
-  anObject,
-  anything,
-  aSwitch,
-  aText,
-  authorityOf,
-  checkOptions,
-  ClusterError,
-  isLoopback,
-  isObject,
-  looksLikeRoleKey,
-  shown,
-} from '@muster/rexi';
+import { anObject, anything, aSwitch, aText, authorityOf, checkOptions, ClusterError, isLoopback, isObject, looksLikeRoleKey, shown } from '@muster/rexi';
 import { resolve } from 'node:path';
-import type { AdmissionLimits } from '../limits/admission.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';
-import { checkShard } from '../placement/check-shard.ts';
-import { checkedRing } from '../placement/ring.ts';
+import type { AdmissionLimits } from '../limits/admission.ts';
 import type { NodeSource } from '../members/node-source.ts';
+import { checkedRing } from '../placement/ring.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
+import { checkShard } from '../placement/shard-map.ts';
+import type { Note } from '../session/node-options.ts';
 
 /** Options of `connect`. */
 export interface ConnectOptions {
@@ -95,9 +84,6 @@ export interface Seams {
   /** Called when a handle was closed; `close()` waits for the result. Default: none. */
   readonly closed?: () => Promise<void>;
 }
-
-/** An event with its subjects: `ref` and `refs` are printable references, `node` is a name. */
-export type Note = (event: string, facts: Record<string, unknown>) => void;
 
 const minSecret = 16;
 const minMemory = 2 ** 20;

@@ -1,32 +1,22 @@
-import type {
-  Clock,
-  Constants,
-  Entropy,
-  ErrorCode,
-  Identity,
-  Message,
-  TlsOptions,
-  Transport,
-  ValueCodec,
-} from '@muster/rexi';
+import type { Clock, Constants, Entropy, ErrorCode, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
 import { ClusterError, formatRef, TurnoverMap } from '@muster/rexi';
+import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GuardianshipOptions } from '../guardian/guardianship.ts';
 import { Guardianship } from '../guardian/guardianship.ts';
 import type { AdmissionEffect, AdmissionLimits } from '../limits/admission.ts';
 import { Admission } from '../limits/admission.ts';
+import { Dials } from '../limits/dials.ts';
 import { ReadTime } from '../limits/read-time.ts';
 import { WindowBudget } from '../limits/window-budget.ts';
-import type { Note } from './connect-options.ts';
-import type { RequestPlan } from '../explain/request-plan.ts';
-import type { RequestMetrics } from '../metrics/request-metrics.ts';
-import { NodeSpeeds } from '../placement/node-speeds.ts';
-import { Dials } from '../limits/dials.ts';
-import { ClusterNode } from '../session/node.ts';
-import { Standstill } from '../session/standstill.ts';
-import type { NodeList } from '../members/member-list.ts';
 import { Idleness } from '../members/idleness.ts';
+import type { NodeList } from '../members/member-list.ts';
 import { Members } from '../members/members.ts';
 import { keepsObjects } from '../members/node-info.ts';
+import type { RequestMetrics } from '../metrics/request-metrics.ts';
+import { NodeSpeeds } from '../placement/node-speeds.ts';
+import type { Note } from '../session/node-options.ts';
+import { ClusterNode } from '../session/node.ts';
+import { Standstill } from '../session/standstill.ts';
 
 export interface IncarnationOptions {
   /** The nodes that are known at its start. */

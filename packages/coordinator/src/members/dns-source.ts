@@ -3,7 +3,7 @@ import { aSwitch, checkOptions, ClusterError, systemClock } from '@muster/rexi';
 import { promises } from 'node:dns';
 import { isIPv6 } from 'node:net';
 import type { NodeSource } from './node-source.ts';
-import { anInterval, defaultInterval, pollingSource } from './polled.ts';
+import { anInterval, defaultInterval, pollingSource } from './node-source.ts';
 
 export interface DnsSourceOptions {
   /** Interval between two queries in ms. Default: 5000. */

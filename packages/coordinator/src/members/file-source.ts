@@ -1,8 +1,8 @@
 import type { Rules } from '@muster/rexi';
 import { checkOptions, ClusterError, systemClock } from '@muster/rexi';
 import { readFile } from 'node:fs/promises';
-import type { NodeSource, ListedNodes } from './node-source.ts';
-import { anInterval, defaultInterval, pollingSource } from './polled.ts';
+import type { ListedNodes, NodeSource } from './node-source.ts';
+import { anInterval, defaultInterval, pollingSource } from './node-source.ts';
 
 export interface FileSourceOptions {
   /** Interval between two reads of the file in ms. Default: 5000. */

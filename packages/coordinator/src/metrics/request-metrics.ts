@@ -1,8 +1,8 @@
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
 import type { Clock, ClusterError, Trace } from '@muster/rexi';
+import type { MissingPart } from '../contract/results.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
-import type { MissingPart } from '../request/exit-error.ts';
 
 /** The series to which every request for a job adds. */
 interface RequestSeries {

@@ -2,11 +2,11 @@ import type { ClusterError, ErrorCode, Exit, Rows, Timer } from '@muster/rexi';
 import { onAbort } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
+import type { SentCast } from '../request/attempts.ts';
+import type { RequestSpec } from '../request/request-spec.ts';
+import { Request } from '../request/request.ts';
 import type { CastHandler } from '../session/casts.ts';
 import { mostArgs, staysInOrder } from '../session/casts.ts';
-import { Request } from '../request/request.ts';
-import type { RequestSpec } from '../request/request-spec.ts';
-import type { SentCast } from '../request/takeover.ts';
 
 const settled = Promise.resolve();
 const none: readonly never[] = [];

@@ -1,25 +1,17 @@
 import type { ErrorContext, Trace } from '@muster/rexi';
 import { ClusterError, isObject } from '@muster/rexi';
-import { areLasting, ScatterError } from '../request/exit-error.ts';
-import type { RequestSpec, PartSpec, ReplyFormat } from '../request/request-spec.ts';
-import type { Request } from '../request/request.ts';
-import type { Placement } from '../placement/placement.ts';
 import { checkAll, checkBroadcast, checkHedged, checkQuorum } from '../contract/check-options.ts';
-import type {
-  AllOptions,
-  BroadcastOptions,
-  CallOptions,
-  HedgedOptions,
-  QuorumOptions,
-  RequestOptions,
-} from '../contract/options.ts';
+import type { AllOptions, BroadcastOptions, CallOptions, HedgedOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
+import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 import type { JobTimes } from '../limits/hedging.ts';
 import { Hedging } from '../limits/hedging.ts';
-import type { QuorumResult, QuorumState } from './quorum.ts';
-import { addOutcome, quorumOf, resultOf } from './quorum.ts';
+import type { PartSpec, Placement } from '../placement/placement.ts';
+import { areLasting, ScatterError } from '../request/exit-error.ts';
+import type { ReplyFormat, RequestSpec } from '../request/request-spec.ts';
+import type { Request } from '../request/request.ts';
 import { QuorumError } from './quorum-error.ts';
-import type { BroadcastResult, PartOutcome } from '../contract/results.ts';
-import { separate } from '../contract/results.ts';
+import type { QuorumState } from './quorum.ts';
+import { addOutcome, quorumOf, resultOf } from './quorum.ts';
 
 /** Overrides for one kind of request. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> &
@@ -212,4 +204,19 @@ function callBack(call: () => void, context: ErrorContext): void {
   } catch (cause) {
     throw new ClusterError('cancelled', 'A callback of the caller threw.', { ...context, cause });
   }
+}
+
+
+/** Separates replies from missing parts. */
+function separate<Value>(outcomes: readonly PartOutcome<Value>[]): {
+  readonly replies: PartReply<Value>[];
+  readonly missing: MissingPart[];
+} {
+  const replies: PartReply<Value>[] = [];
+  const missing: MissingPart[] = [];
+  for (const outcome of outcomes) {
+    if (outcome.error === undefined) replies.push(outcome);
+    else missing.push(outcome);
+  }
+  return { replies, missing };
 }

@@ -1,8 +1,7 @@
 import type { Trace } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import type { MissingPart } from '../request/exit-error.ts';
+import type { MissingPart, PartReply } from '../contract/results.ts';
 import { listed } from '../request/exit-error.ts';
-import type { PartReply } from '../contract/results.ts';
 import type { QuorumState } from './quorum.ts';
 import { resultOf } from './quorum.ts';
 

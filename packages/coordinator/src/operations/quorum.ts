@@ -1,20 +1,6 @@
 import { isDeepStrictEqual, types } from 'node:util';
 import { serialize } from 'node:v8';
-import type { MissingPart } from '../request/exit-error.ts';
-import type { PartOutcome, PartReply } from '../contract/results.ts';
-
-/** The answer that enough replicas agree on. */
-export interface QuorumResult<Value> {
-  readonly value: Value;
-  /** Number of replicas with this answer. Only with `partial` can it be less than `read`. */
-  readonly agreed: number;
-  /** Number of asked replicas. */
-  readonly copies: number;
-  /** Other answers that had arrived by then. */
-  readonly differing: readonly PartReply<Value>[];
-  /** Replicas that had failed by then. */
-  readonly missing: readonly MissingPart[];
-}
+import type { MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 
 /** Equal replies, in order of arrival. */
 interface Group<Value> {

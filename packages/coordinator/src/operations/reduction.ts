@@ -1,10 +1,10 @@
 import { ClusterError, isObject } from '@muster/rexi';
 import type { GroupPart } from '@muster/rexi/reduction';
 import { combinerOf, compareOrdered, isMeasure, resultOf, textOf } from '@muster/rexi/reduction';
-import type { PartBuffer } from '../request/request-spec.ts';
 import { checkFold, checkGroups } from '../contract/check-options.ts';
-import type { Group } from './group.ts';
 import type { FoldOptions, GroupsOptions, ScatterOptions } from '../contract/options.ts';
+import type { Group } from '../contract/results.ts';
+import type { PartBuffer } from '../request/request-spec.ts';
 
 /** Combines rows into one value. */
 export interface Reducer<Value> {

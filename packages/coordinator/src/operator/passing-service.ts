@@ -1,7 +1,7 @@
 import type { Clock } from '@muster/rexi';
 import { ClusterError, ReachedNodes } from '@muster/rexi';
 import type { ListedNodes, NodeSource } from '../members/node-source.ts';
-import { defaultInterval, pollingSource } from '../members/polled.ts';
+import { defaultInterval, pollingSource } from '../members/node-source.ts';
 import type { ResolvedOptions } from './options.ts';
 
 /** The nodes that dial services themselves, with those that an operator dials. They are reached through one of these services. */

@@ -1,7 +1,7 @@
 import { ClusterError } from '@muster/rexi';
-import { checkShard } from './check-shard.ts';
 import type { Ring, RingShard } from './ring.ts';
 import { idOf } from './ring.ts';
+import { checkShard } from './shard-map.ts';
 
 /**
  * Splits a shard into pieces of equal size at its current nodes, and returns the next version of the ring. Running

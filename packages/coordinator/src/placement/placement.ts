@@ -1,16 +1,39 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError, placeOf, rendezvous } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
-import type { PartSpec } from '../request/request-spec.ts';
-import type { ClusterNode } from '../session/node.ts';
+import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
+import type { Range } from '../cover/filling.ts';
 import { overlap } from '../cover/filling.ts';
+import type { ClusterNode } from '../session/node.ts';
 import type { KnownNodes } from './candidates.ts';
 import { Candidates, maxCandidates } from './candidates.ts';
 import type { Ring } from './ring.ts';
 import { overlaps, shardAt } from './ring.ts';
-import { Standings } from './standings.ts';
-import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
+import { Standings } from './standings.ts';
+
+/** One part of a request: its replicas, and how the job is told about it. */
+export interface PartSpec {
+  readonly shard: number | string | undefined;
+  /** Packed; empty: none. */
+  readonly value: Uint8Array;
+  /** Names of the nodes with a replica, best first. */
+  readonly nodes: readonly string[];
+  /**
+   * The hashes that the part holds, if parts may overlap. Then each hash is answered for once, instead of each part. Absent: parts do
+   * not overlap.
+   */
+  readonly range?: Range;
+  /** Any node can do the work, and an error of the job would be the same at all of them. */
+  readonly anywhere?: boolean;
+  /**
+   * Finds the actor's node after the previous one has refused the message and released the actor. Undefined: the same node. Absent:
+   * the target does not move.
+   */
+  readonly follow?: (error: ClusterError) => Promise<string | undefined>;
+}
+
+
 
 const none = new Uint8Array();
 

@@ -1,11 +1,10 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
-import type { ShardMap } from './shard-map.ts';
-import { moveCopy, splitShard } from './change-ring.ts';
-import { sharesOf } from './node-shares.ts';
 import { placeOf, rendezvous, ringSize } from '@muster/rexi';
+import { describe, expect, it } from 'vitest';
+import { moveCopy, splitShard } from './change-ring.ts';
 import type { Ring } from './ring.ts';
-import { checkedRing, ring, shardAt, shardOf } from './ring.ts';
+import { checkedRing, ring, shardAt, shardOf, sharesOf } from './ring.ts';
+import type { ShardMap } from './shard-map.ts';
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`);
 const refused = (what: RegExp): unknown =>

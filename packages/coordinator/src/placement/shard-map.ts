@@ -1,3 +1,5 @@
+import { ClusterError, isObject, shown } from '@muster/rexi';
+
 /**
  * A shard and the nodes that have a replica of it.
  * @example
@@ -18,4 +20,25 @@ export interface ShardMap {
   /** Set by `ring`: the ranges are hashes of keys and cover all of them, so requests can name a `key`. */
   readonly hash?: 'sha256-32';
   readonly shards: readonly Shard[];
+}
+
+
+/** @throws ClusterError `bad_options` for a shard without an id, without nodes, or with invalid node names. */
+export function checkShard(shard: Partial<Shard>): void {
+  const { id, nodes, range } = isObject(shard) ? shard : ({} as Partial<Shard>);
+  if (typeof id !== 'string' && typeof id !== 'number')
+    throw bad(`The id of a shard must be a number or a string; got ${shown(id)}.`);
+  if (!Array.isArray(nodes) || nodes.length === 0)
+    throw bad(`Shard ${id} of the shard map has no nodes; list their names, e.g. nodes: ["a"].`);
+  for (const [i, name] of (nodes as unknown[]).entries()) {
+    if (typeof name !== 'string' || !isId(name))
+      throw bad(`Shard ${id} of the shard map has an invalid node name: ${shown(name)}.`);
+    if (nodes.indexOf(name) !== i) throw bad(`Shard ${id} of the shard map lists node ${name} twice.`);
+  }
+  if (range !== undefined && !(Array.isArray(range) && range.length === 2))
+    throw bad(`The range of shard ${id} must be a pair like [0, 9], first and last; got ${shown(range)}.`);
+}
+
+function bad(what: string): ClusterError {
+  return new ClusterError('bad_options', what);
 }

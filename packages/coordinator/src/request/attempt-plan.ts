@@ -1,5 +1,6 @@
 import type { ClusterError, ErrorCode } from '@muster/rexi';
 import { codes } from '@muster/rexi';
+import type { RetryPolicy } from '../contract/options.ts';
 import { retold } from './exit-error.ts';
 
 /** What the shell has to do for one part. `ordinal` numbers the attempts of the part, from 0. */
@@ -26,9 +27,6 @@ const curable: ReadonlySet<ErrorCode> = new Set(['unknown_job', 'timeout', 'prot
 
 /** Errors of nodes that may be back in a moment. */
 const away: ReadonlySet<ErrorCode> = new Set(['down', 'unreachable']);
-
-/** Retries per error code after every replica has been tried. With 0, not even the next replica is tried. */
-export type RetryPolicy = { readonly [Code in ErrorCode]?: number };
 
 export interface AttemptPlanOptions {
   /** Nodes with a replica, best first. */

@@ -1,15 +1,14 @@
 import type { Clock, Constants, ErrorContext, Exit, FrameMemory, Rows, Timer, Trace, ValueCodec } from '@muster/rexi';
 import { CloseCode, ClusterError, ProtocolError, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
-import { listOf } from './list-of.ts';
-import { acking } from './acking.ts';
-import { exitError } from './exit-error.ts';
-import type { CastHandler } from '../session/casts.ts';
+import type { NoticeSource } from '../contract/options.ts';
 import type { Window, WindowBudget } from '../limits/window-budget.ts';
 import { WindowDemand } from '../limits/window-demand.ts';
-import type { PartSpec } from './request-spec.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import type { CastHandler } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
-import type { NoticeSource } from '../contract/options.ts';
+import { acking } from './acking.ts';
+import { exitError } from './exit-error.ts';
 
 /** A batch of rows that waits to be read. */
 interface Batch {
@@ -329,4 +328,14 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #context(): ErrorContext {
     return { job: this.#options.job, shard: this.part.spec.shard, ...this.origin };
   }
+}
+
+
+/**
+ * A list that does not come from a literal. Once V8 has seen what a literal made survive together, as in a wide scatter, it puts all that
+ * follow among the old objects. If those point to their request, every request outlives its end until a full collection, and the
+ * coordinator needs twice the processor time from then on. Instances of classes are safe too.
+ */
+export function listOf<T>(...items: T[]): T[] {
+  return items;
 }

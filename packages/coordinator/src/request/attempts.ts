@@ -1,22 +1,21 @@
 import type { CastTrace, ErrorCode } from '@muster/rexi';
 import { backoff, chance, ClusterError, fitting, traceOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
-import { valueAfter, positionOf, rowAt } from './bookmark.ts';
-import { Reservation } from '../limits/reservation.ts';
-import type { Window } from '../limits/window-budget.ts';
-import { PendingCast, PendingCasts } from './pending-casts.ts';
+import type { NoticeSource } from '../contract/options.ts';
 import type { Asked, PlanRecord } from '../explain/plan-record.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
-import type { RequestSpec, GatherStats } from './request-spec.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
-import type { Part, PartAttempt } from './part.ts';
+import { Reservation } from '../limits/reservation.ts';
+import type { Window } from '../limits/window-budget.ts';
 import { partBytes, roomForParts } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { PlanEffect } from './attempt-plan.ts';
-import type { NoticeSource } from '../contract/options.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
-import type { SentCast } from './takeover.ts';
+import { positionOf, rowAt, valueAfter } from './bookmark.ts';
+import type { Part, PartAttempt } from './part.ts';
+import { PendingCast, PendingCasts } from './pending-casts.ts';
+import type { GatherStats, RequestSpec } from './request-spec.ts';
 
 /** What a request learns about the attempts of its parts. */
 export interface AttemptsEvents {
@@ -50,6 +49,16 @@ export interface AttemptsOptions {
   readonly stats: GatherStats;
   readonly events: AttemptsEvents;
 }
+
+/** A cast that has left. */
+export interface SentCast {
+  readonly node: ClusterNode;
+  readonly counter: number;
+  /** When it left. */
+  readonly at: number;
+}
+
+
 
 const settled = Promise.resolve();
 

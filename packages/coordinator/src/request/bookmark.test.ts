@@ -1,7 +1,7 @@
 import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
+import type { PartSpec } from '../placement/placement.ts';
 import { positionOf } from './bookmark.ts';
-import type { PartSpec } from './request-spec.ts';
 
 const codec = new ValueCodec();
 const part = (shard: string, range: readonly [number, number]): PartSpec => ({

@@ -1,9 +1,9 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
+import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
-import type { Bookmark, Position } from './position.ts';
-import type { PartSpec } from './request-spec.ts';
-import type { Part, Mark } from './part.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import type { Mark, Part } from './part.ts';
 
 /** The part's value for its job, with the row to resume after. */
 export function valueAfter(spec: PartSpec, after: unknown, codec: ValueCodec): Uint8Array {

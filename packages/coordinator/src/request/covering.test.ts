@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Bookmark } from './position.ts';
 import type { Cluster } from '../api/cluster.ts';
-import { idOf } from '../placement/ring.ts';
 import type { NoticeSource } from '../contract/options.ts';
+import type { Bookmark } from '../contract/results.ts';
+import { idOf } from '../placement/ring.ts';
 import type { ShardMap } from '../placement/shard-map.ts';
 
 const part = 2 ** 28;

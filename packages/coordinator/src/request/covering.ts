@@ -1,13 +1,15 @@
-import { ClusterError, type ValueCodec } from '@muster/rexi';
-import { positionOf, valueWith } from './bookmark.ts';
-import type { MissingPart } from './exit-error.ts';
-import type { RequestSpec, PartSpec } from './request-spec.ts';
-import { Part } from './part.ts';
-import { idOf } from '../placement/ring.ts';
+import type { ValueCodec } from '@muster/rexi';
+import { ClusterError } from '@muster/rexi';
+import type { MissingPart } from '../contract/results.ts';
 import type { CoverEffect } from '../cover/cover.ts';
 import { Cover } from '../cover/cover.ts';
 import type { Range } from '../cover/filling.ts';
 import { cut, cutAt, fill, without } from '../cover/filling.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import { idOf } from '../placement/ring.ts';
+import { positionOf, valueWith } from './bookmark.ts';
+import { Part } from './part.ts';
+import type { RequestSpec } from './request-spec.ts';
 
 export interface CoveringOptions {
   readonly spec: Omit<RequestSpec<never>, 'merge' | 'replyFormat' | 'partBuffer'>;

@@ -1,5 +1,6 @@
 import type { ErrorCode, ErrorContext, Exit, Trace, ValueCodec } from '@muster/rexi';
 import { ClusterError, codes, JobError } from '@muster/rexi';
+import type { MissingPart } from '../contract/results.ts';
 
 /**
  * Turns a job's exit into the caller's error. The error that the job threw is rebuilt as `cause`. `known` lists the
@@ -33,13 +34,6 @@ function unknownJob(job: string, jobs: readonly string[]): string {
 
 function rebuild(bytes: Uint8Array, codec: ValueCodec): unknown {
   return bytes.length === 0 ? undefined : codec.unpack(bytes);
-}
-
-/** A part of a request without an answer. */
-export interface MissingPart {
-  readonly shard: number | string | undefined;
-  readonly error: ClusterError;
-  readonly value?: undefined;
 }
 
 /** Whether parts are missing, and a retry cannot fix any of them. */

@@ -1,7 +1,6 @@
 import { ProtocolError } from '@muster/rexi';
-import type { Part, PartAttempt, Mark } from './part.ts';
 import { Heads } from './merge.ts';
-import { PartLine } from './part-line.ts';
+import type { Mark, Part, PartAttempt } from './part.ts';
 import type { PartBuffer, ReplyFormat } from './request-spec.ts';
 import type { RowOrder } from './row-order.ts';
 
@@ -232,5 +231,32 @@ function decode(attempt: PartAttempt): unknown[] | undefined {
   } catch (error) {
     if (error instanceof ProtocolError) attempt.node.violated(error);
     throw error;
+  }
+}
+
+
+/** Parts in the order of their turns, each at most once. The parts hold the links, since a Set would cost more than the value of one. */
+class PartLine {
+  length = 0;
+  #first: Part | undefined;
+  #last: Part | undefined;
+
+  /** A part that is in the line keeps its place. */
+  add(part: Part): void {
+    if (part === this.#last || part.behind !== undefined) return;
+    if (this.#last === undefined) this.#first = part;
+    else this.#last.behind = part;
+    this.#last = part;
+    this.length += 1;
+  }
+
+  shift(): Part | undefined {
+    const part = this.#first;
+    if (part === undefined) return undefined;
+    this.#first = part.behind;
+    part.behind = undefined;
+    if (part === this.#last) this.#last = undefined;
+    this.length -= 1;
+    return part;
   }
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 import { Heads } from './merge.ts';
-import type { MergeBy } from './row-order.ts';
 import { comparator, RowOrder } from './row-order.ts';
 
 const ascending = (a: number, b: number): number => a - b;

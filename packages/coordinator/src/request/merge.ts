@@ -1,5 +1,6 @@
-/** Compares two rows, or their keys. Negative: `a` comes first. */
-export type Compare<T> = (a: T, b: T) => number;
+import type { Compare } from '../contract/options.ts';
+
+
 
 /** An order of keys. Most are decided by numbers, which are compared many times faster than dates, or by a function. */
 export interface KeyOrder<K> {

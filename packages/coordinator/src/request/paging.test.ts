@@ -2,7 +2,7 @@ import { seededEntropy } from '@muster/rexi/testing';
 import type { Script, Step } from '@muster/worker/testing';
 import { expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { Bookmark } from './position.ts';
+import type { Bookmark } from '../contract/results.ts';
 import { splitShard } from '../placement/change-ring.ts';
 import type { Ring, RingShard } from '../placement/ring.ts';
 import { checkedRing, idOf } from '../placement/ring.ts';

@@ -1,9 +1,10 @@
 import type { ClusterError, Timer } from '@muster/rexi';
 import type { Reservation } from '../limits/reservation.ts';
-import type { RequestSpec, PartSpec } from './request-spec.ts';
+import type { PartSpec } from '../placement/placement.ts';
 import { AttemptPlan } from './attempt-plan.ts';
 import type { Attempt } from './attempt.ts';
-import { listOf } from './list-of.ts';
+import { listOf } from './attempt.ts';
+import type { RequestSpec } from './request-spec.ts';
 
 /** How the attempts of a part may run. */
 type PartManner = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry'>;

@@ -1,35 +1,11 @@
-import type { ClusterError } from '@muster/rexi';
 import type { Trace } from '@muster/rexi';
-import type { Range } from '../cover/filling.ts';
-import type { MissingPart } from './exit-error.ts';
-import type { JobTimes } from '../limits/hedging.ts';
+import type { NoticeSource, RetryPolicy } from '../contract/options.ts';
+import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
-import type { Bookmark } from './position.ts';
-import type { RetryPolicy } from './attempt-plan.ts';
-import type { NoticeSource } from '../contract/options.ts';
+import type { JobTimes } from '../limits/hedging.ts';
+import type { PartSpec } from '../placement/placement.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { RowOrder } from './row-order.ts';
-
-/** One part of a request: its replicas, and how the job is told about it. */
-export interface PartSpec {
-  readonly shard: number | string | undefined;
-  /** Packed; empty: none. */
-  readonly value: Uint8Array;
-  /** Names of the nodes with a replica, best first. */
-  readonly nodes: readonly string[];
-  /**
-   * The hashes that the part holds, if parts may overlap. Then each hash is answered for once, instead of each part. Absent: parts do
-   * not overlap.
-   */
-  readonly range?: Range;
-  /** Any node can do the work, and an error of the job would be the same at all of them. */
-  readonly anywhere?: boolean;
-  /**
-   * Finds the actor's node after the previous one has refused the message and released the actor. Undefined: the same node. Absent:
-   * the target does not move.
-   */
-  readonly follow?: (error: ClusterError) => Promise<string | undefined>;
-}
 
 /** Builds what the caller gets per part, instead of bare rows: values and missing parts. */
 export interface ReplyFormat<T> {
@@ -123,4 +99,19 @@ export interface GatherStats {
   replaced: number;
   /** Streams that were ended before they had sent all. */
   cancelled: number;
+}
+
+
+/**
+ * Packed arguments of a request that a job made. They are forwarded unchanged, and their type marks the request as one
+ * of a job.
+ */
+export class ChildArgs {
+  readonly packed: Uint8Array;
+  readonly onCast: RequestSpec<never>['onCast'];
+
+  constructor(packed: Uint8Array, onCast: ChildArgs['onCast']) {
+    this.packed = packed;
+    this.onCast = onCast;
+  }
 }

@@ -1,23 +1,35 @@
 import type { ErrorCode, Timer } from '@muster/rexi';
 import { castTrace, ClusterError, maxCounter, onAbort, rowsName } from '@muster/rexi';
-import type { Bookmark } from './position.ts';
-import { bookmarkOf } from './bookmark.ts';
-import { Reservation } from '../limits/reservation.ts';
-import { Attempts } from './attempts.ts';
-import { canCover, Covering } from './covering.ts';
-import type { MissingPart } from './exit-error.ts';
-import { areLasting, asClusterError, retold, ScatterError } from './exit-error.ts';
-import { PlanRecord } from '../explain/plan-record.ts';
+import type { Bookmark, MissingPart } from '../contract/results.ts';
+import { PlanRecord, runningPart } from '../explain/plan-record.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { printable } from '../explain/request-plan.ts';
-import { runningPart } from '../explain/running-plan.ts';
-import type { RequestSpec, GatherStats, PartSpec } from './request-spec.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
+import { Reservation } from '../limits/reservation.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import type { SentCast } from './attempts.ts';
+import { Attempts } from './attempts.ts';
+import { bookmarkOf } from './bookmark.ts';
+import { canCover, Covering } from './covering.ts';
+import { areLasting, asClusterError, retold, ScatterError } from './exit-error.ts';
 import { Intake } from './intake.ts';
+import { PartTimeouts } from './part-timeouts.ts';
 import type { PartAttempt } from './part.ts';
 import { Part } from './part.ts';
-import { PartTimeouts } from './part-timeouts.ts';
-import type { Takeover } from './takeover.ts';
+import type { GatherStats, RequestSpec } from './request-spec.ts';
+
+/** A call that was admitted, and that a request takes over. */
+export interface Takeover {
+  /** What the incarnation knows it as. */
+  readonly entry: OpenRequest;
+  readonly began: number;
+  /** Whether its node was up and had the job, so that there was nothing to wait for. */
+  readonly hasBegun: boolean;
+  /** Undefined: its cast has not left. */
+  readonly sent: SentCast | undefined;
+}
+
+
 
 /**
  * One running request: asks for its parts and gathers their rows. However it ends, everything that it started has ended or was

@@ -1,11 +1,11 @@
-import type { Script } from '@muster/worker/testing';
-import { isObjectRef, ObjectRef } from '@muster/store';
 import fc from 'fast-check';
+import { isObjectRef, ObjectRef } from '@muster/store';
+import type { Script } from '@muster/worker/testing';
 import { describe, expect, it, vi } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { Bookmark } from './position.ts';
+import type { Bookmark } from '../contract/results.ts';
 import type { RowStream } from './row-stream.ts';
 
 const shards = [

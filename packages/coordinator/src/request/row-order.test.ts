@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
-import type { MergeBy } from './row-order.ts';
+import type { MergeBy } from '../contract/options.ts';
 import type { RowStream } from './row-stream.ts';
 
 interface Row {

@@ -1,37 +1,7 @@
 import { CallerContext, ClusterError, shown } from '@muster/rexi';
 import { types } from 'node:util';
-import type { Compare, KeyOrder } from './merge.ts';
-
-/** How the keys of a merge are compared. */
-export type Collation = 'codepoint' | 'locale' | 'number';
-
-/** Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. */
-export type MergeBy<T> = {
-  /** Default `asc`. */
-  readonly direction?: 'asc' | 'desc';
-} & (
-  | {
-      /** The field to order by. Absent: the rows themselves are the keys. */
-      readonly by?: keyof T & string;
-      /**
-       * How keys are compared. `codepoint`: strings by Unicode code point, the order of their UTF-8 bytes. `locale`:
-       * strings by the rules of `locale`. `number`: numbers and numeric strings by value. Default: numbers and dates by
-       * value, strings by UTF-16 code unit.
-       */
-      readonly compare?: Collation;
-      /**
-       * A BCP 47 language tag for `compare: 'locale'`. Default `en`. All nodes that sort rows must have the same ICU
-       * version.
-       */
-      readonly locale?: string;
-    }
-  | {
-      /** A comparison function. */
-      readonly compare: Compare<T>;
-      readonly by?: never;
-      readonly locale?: never;
-    }
-);
+import type { Collation, Compare, MergeBy } from '../contract/options.ts';
+import type { KeyOrder } from './merge.ts';
 
 /** The order of a merge. Checks that each part keeps it, because the result would be wrong otherwise. */
 export class RowOrder<T> implements KeyOrder<unknown> {

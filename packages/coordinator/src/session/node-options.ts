@@ -1,7 +1,11 @@
 import type { Clock, Constants, Entropy, Identity, JobManner, Link, Message } from '@muster/rexi';
-import type { Note } from '../hub/connect-options.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
 import type { Dials } from '../limits/dials.ts';
+
+/** An event with its subjects: `ref` and `refs` are printable references, `node` is a name. */
+export type Note = (event: string, facts: Record<string, unknown>) => void;
+
+
 
 /** What the conversation with a node needs, and whom it tells of what happens. */
 export interface NodeOptions<Node> {

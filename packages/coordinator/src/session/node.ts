@@ -1,30 +1,21 @@
-import type {
-  Capability,
-  JobManner,
-  Link,
-  LinkEnd,
-  Message,
-  Peer,
-  ProtocolError,
-  ResumeAnswer,
-  Timer,
-} from '@muster/rexi';
+import type { Capability, JobManner, Link, LinkEnd, Message, Peer, ProtocolError, ResumeAnswer, Timer } from '@muster/rexi';
 import { Channel, CloseCode, ClusterError, formatRef, lateAttempts, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
+import { Post } from '../guardian/guarded-node.ts';
+import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
 import { argsFollow, castMessage, Casts, checkKeys } from './casts.ts';
+import type { CircuitState } from './circuit.ts';
+import { Circuit } from './circuit.ts';
 import { Dialler } from './dialler.ts';
 import { Doubt } from './doubt.ts';
 import { Kills } from './kills.ts';
 import type { NodeOptions } from './node-options.ts';
-import { Post } from '../guardian/guarded-node.ts';
 import { Rejoin } from './rejoin.ts';
 import { Reported } from './reported.ts';
-import { cutWhenSilent } from './silence.ts';
-import type { CircuitState } from './circuit.ts';
-import { Circuit } from './circuit.ts';
-import { type LostSession, SurelyDead } from './surely-dead.ts';
-import { versionError, endedProcess, isPermanent, isViolation, lostSession, refusedSession } from './trouble.ts';
+import type { LostSession } from './surely-dead.ts';
+import { SurelyDead } from './surely-dead.ts';
+import { endedProcess, isPermanent, isViolation, lostSession, refusedSession, versionError } from './trouble.ts';
 
 /**
  * The state of a node. Casts go to nodes that are up. A suspect node is silent or has lost its link: it keeps its jobs
