@@ -1,8 +1,8 @@
 import type { CastHandler } from '../src/session/casts.ts';
-import { ClusterNode } from '../src/session/node.ts';
+import { Session } from '../src/session/session.ts';
 
 /** What became of one cast. */
-export interface Entry {
+export interface CastRecord {
   readonly ref: string;
   /** Ends that its handler was told. */
   readonly ends: string[];
@@ -12,16 +12,16 @@ export interface Entry {
 
 /** Writes down every cast of every coordinator in this process, and each of its ends. */
 export class Ledger {
-  readonly entries: Entry[] = [];
+  readonly entries: CastRecord[] = [];
   readonly #restore: () => void;
 
   constructor() {
-    const { cast, kill, cancel } = ClusterNode.prototype;
-    const open: Map<ClusterNode, Map<number, Entry>> = new Map();
-    const entriesOf = (node: ClusterNode): Map<number, Entry> => open.get(node) ?? new Map();
+    const { cast, kill, cancel } = Session.prototype;
+    const open: Map<Session, Map<number, CastRecord>> = new Map();
+    const entriesOf = (session: Session): Map<number, CastRecord> => open.get(session) ?? new Map();
     const { entries } = this;
-    ClusterNode.prototype.cast = function written(order, parts) {
-      const mine: Entry[] = [];
+    Session.prototype.cast = function written(order, parts) {
+      const mine: CastRecord[] = [];
       const watched = parts.map(({ shard, handler }, i) => ({
         shard,
         handler: watch(handler, (end) => mine[i]?.ends.push(end)),
@@ -31,21 +31,21 @@ export class Ledger {
       const known = entriesOf(this);
       open.set(this, known);
       counters.forEach((counter, i) => {
-        const entry = Object.assign(mine[i] as Entry, { ref: `${this.name}-${counter}` });
+        const entry = Object.assign(mine[i] as CastRecord, { ref: `${this.channel?.peer.id}-${counter}` });
         known.set(counter, entry);
         entries.push(entry);
       });
       return counters;
     };
-    ClusterNode.prototype.kill = function written(counters, grace, confirm) {
+    Session.prototype.kill = function written(counters, grace, confirm) {
       for (const counter of counters) giveUp(entriesOf(this).get(counter));
       return kill.call(this, counters, grace, confirm);
     };
-    ClusterNode.prototype.cancel = function written(counter) {
+    Session.prototype.cancel = function written(counter) {
       giveUp(entriesOf(this).get(counter));
       cancel.call(this, counter);
     };
-    this.#restore = () => Object.assign(ClusterNode.prototype, { cast, kill, cancel });
+    this.#restore = () => Object.assign(Session.prototype, { cast, kill, cancel });
   }
 
   close(): void {
@@ -53,12 +53,12 @@ export class Ledger {
   }
 
   /** Casts that have not ended exactly once, nor were given up by who has cast them. */
-  get wrong(): Entry[] {
+  get wrong(): CastRecord[] {
     return this.entries.filter(({ ends, givenUp }) => ends.length > 1 || (ends.length === 0 && !givenUp));
   }
 }
 
-function giveUp(entry: Entry | undefined): void {
+function giveUp(entry: CastRecord | undefined): void {
   if (entry !== undefined) entry.givenUp = true;
 }
 

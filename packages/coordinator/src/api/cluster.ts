@@ -1,6 +1,15 @@
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Constants, Message } from '@muster/rexi';
-import { CallerContext, ClusterError, constants as tableOf, maxCounter, newIdentity, parseRef, ValueCodec, verbsOf } from '@muster/rexi';
+import {
+  CallerContext,
+  ClusterError,
+  constants as tableOf,
+  maxCounter,
+  newIdentity,
+  parseRef,
+  ValueCodec,
+  verbsOf,
+} from '@muster/rexi';
 import type { KeyLike, Resolver, StoreCodec } from '@muster/store';
 import { handOver, keyOf, lookingHook, ObjectRef, refHook, routed, storeCodec, takeBack } from '@muster/store';
 import { EventEmitter } from 'node:events';
@@ -8,10 +17,41 @@ import { checkActorOptions } from '../actor/actor-place.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
 import { Children } from '../children/children.ts';
-import { checkCall, checkCover, checkMerge, checkName, checkScatter, checkStream, checkUnordered } from '../contract/check-options.ts';
-import type { AllOptions, BroadcastOptions, CallOptions, CoverOptions, FoldOptions, GroupsOptions, HedgedOptions, MergeBy, MergeOptions, NodeQuestion, QuorumOptions, RequestOptions, ScatterOptions, StreamOptions, UnorderedOptions } from '../contract/options.ts';
+import {
+  checkCall,
+  checkCover,
+  checkMerge,
+  checkName,
+  checkScatter,
+  checkStream,
+  checkUnordered,
+} from '../contract/check-options.ts';
+import type {
+  AllOptions,
+  BroadcastOptions,
+  CallOptions,
+  CoverOptions,
+  FoldOptions,
+  GroupsOptions,
+  HedgedOptions,
+  MergeBy,
+  MergeOptions,
+  NodeQuestion,
+  QuorumOptions,
+  RequestOptions,
+  ScatterOptions,
+  StreamOptions,
+  UnorderedOptions,
+} from '../contract/options.ts';
 import { inlineBytes } from '../contract/options.ts';
-import type { BroadcastResult, Group, PartialResult, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
+import type {
+  BroadcastResult,
+  Group,
+  PartialResult,
+  PartOutcome,
+  PartReply,
+  QuorumResult,
+} from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from '../hub/connect-options.ts';
@@ -64,8 +104,6 @@ export interface ClusterLoad {
   /** The most bytes that all streams together may hold. */
   readonly budget: number;
 }
-
-
 
 /**
  * A coordinator's handle on its cluster. The end of its `await using` scope, or `close()`, kills what is left and waits
@@ -631,7 +669,6 @@ function inlineUpTo(result: CallOptions['result']): number | undefined {
   if (result === 'auto') return inlineBytes;
   return typeof result === 'object' ? result.inlineUpTo : undefined;
 }
-
 
 function loadOf({ admission, windows }: Incarnation): ClusterLoad {
   const { running, waiting } = admission;

@@ -1,8 +1,29 @@
 import type { ReservedName } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
-import type { AllOptions, BroadcastOptions, CallOptions, CoverOptions, FoldOptions, GroupsOptions, HedgedOptions, InlineUpTo, MergeOptions, QuorumOptions, ScatterOptions, StreamOptions, UnorderedOptions } from '../contract/options.ts';
-import type { BroadcastResult, Group, PartialResult, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
+import type {
+  AllOptions,
+  BroadcastOptions,
+  CallOptions,
+  CoverOptions,
+  FoldOptions,
+  GroupsOptions,
+  HedgedOptions,
+  InlineUpTo,
+  MergeOptions,
+  QuorumOptions,
+  ScatterOptions,
+  StreamOptions,
+  UnorderedOptions,
+} from '../contract/options.ts';
+import type {
+  BroadcastResult,
+  Group,
+  PartialResult,
+  PartOutcome,
+  PartReply,
+  QuorumResult,
+} from '../contract/results.ts';
 import type { FirstOf, Sendable, Wire } from '../contract/sendable.ts';
 import type { RowStream } from '../request/row-stream.ts';
 

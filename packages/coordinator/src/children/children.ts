@@ -1,5 +1,14 @@
 import type { Ask, Caller, ChildAsk, ChildBegin, Clock, RefHook } from '@muster/rexi';
-import { childVerbs, CloseCode, ClusterError, errorHook, gatheredCodec, isObject, ProtocolError, ValueCodec } from '@muster/rexi';
+import {
+  childVerbs,
+  CloseCode,
+  ClusterError,
+  errorHook,
+  gatheredCodec,
+  isObject,
+  ProtocolError,
+  ValueCodec,
+} from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
@@ -54,13 +63,14 @@ export class Children {
   /** Handles a message of a job. @throws ProtocolError for an invalid message */
   handle(node: ClusterNode, { counter, id, head, body }: Ask): void {
     // The job has ended or was cancelled, so nobody waits for an answer.
-    if (!node.isOpen(counter)) return;
+    if (!node.session.casts.has(counter)) return;
     const parent = this.#parents.of(node, counter);
     const sent = checked(this.#single.unpack(head));
     const ask = sent.do === 'begin-pieces' ? checked(this.#gathered.unpack(parent.pieces.take(sent.request))) : sent;
     if (ask.do === 'piece') parent.pieces.add(ask.request, this.#single.unpack(body), this.#gathered.limits.bytes);
     void this.#answer(parent, ask, body).then((reply) => {
-      if (node.isOpen(counter)) node.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
+      if (node.session.casts.has(counter))
+        node.session.send({ type: 'answer', counter, id, ...this.#packed(parent, ask.request, reply) });
     });
   }
 

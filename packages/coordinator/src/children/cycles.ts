@@ -55,7 +55,7 @@ function* stepsOf(parents: Parents, from: Parent, request: ChildRequest): Genera
   const { job, actor } = request.target;
   for (const { node, counters } of request.casts) {
     for (const counter of counters) {
-      if (!node.isOpen(counter)) continue;
+      if (!node.session.casts.has(counter)) continue;
       const running = parents.find(node, counter);
       const holder = actor && parents.holderOf(node, actor);
       if (running !== undefined) yield { from, request, to: running, isQueued: false };

@@ -48,7 +48,7 @@ export class Parents {
     if (known !== undefined) return known;
     const parent = new Parent(node, counter);
     this.#at(node).byCounter.set(counter, parent);
-    void node.whenOver(counter).then(() => this.#ended(parent));
+    void node.session.casts.whenOver(counter).then(() => this.#ended(parent));
     return parent;
   }
 

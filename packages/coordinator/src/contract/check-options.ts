@@ -1,6 +1,40 @@
 import type { Rule, Rules, Trace } from '@muster/rexi';
-import { aFunction, anObject, anything, aSwitch, aText, checkOptions, ClusterError, codes, isCorrelationId, isObject, isTraceparent, isTracestate, oneOf, shown, valueLimits } from '@muster/rexi';
-import type { ActorCallOptions, ActorStreamOptions, AllOptions, BroadcastOptions, CallOptions, CoverOptions, FoldOptions, GroupsOptions, HedgedOptions, InlineUpTo, MergeBy, MergeOptions, QuorumOptions, RequestOptions, ScatterOptions, StreamOptions, UnorderedOptions } from './options.ts';
+import {
+  aFunction,
+  anObject,
+  anything,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  codes,
+  isCorrelationId,
+  isObject,
+  isTraceparent,
+  isTracestate,
+  oneOf,
+  shown,
+  valueLimits,
+} from '@muster/rexi';
+import type {
+  ActorCallOptions,
+  ActorStreamOptions,
+  AllOptions,
+  BroadcastOptions,
+  CallOptions,
+  CoverOptions,
+  FoldOptions,
+  GroupsOptions,
+  HedgedOptions,
+  InlineUpTo,
+  MergeBy,
+  MergeOptions,
+  QuorumOptions,
+  RequestOptions,
+  ScatterOptions,
+  StreamOptions,
+  UnorderedOptions,
+} from './options.ts';
 
 /** Maximum length of a job's or request's name in bytes. */
 const maxNameBytes = 128;

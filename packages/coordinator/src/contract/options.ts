@@ -22,8 +22,6 @@ export interface NoticeSource {
 /** Retries per error code after every replica has been tried. With 0, not even the next replica is tried. */
 export type RetryPolicy = { readonly [Code in ErrorCode]?: number };
 
-
-
 /** Options of every request. */
 export interface RequestOptions {
   /**
@@ -213,10 +211,8 @@ export type ActorCallOptions = RequestOptions & Pick<CallOptions, 'result'>;
 /** Options of a stream from an actor. */
 export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;
 
-
 /** Compares two rows, or their keys. Negative: `a` comes first. */
 export type Compare<T> = (a: T, b: T) => number;
-
 
 /** How the keys of a merge are compared. */
 export type Collation = 'codepoint' | 'locale' | 'number';
@@ -248,8 +244,6 @@ export type MergeBy<T> = {
       readonly locale?: never;
     }
 );
-
-
 
 /**
  * Options of `scatter`.

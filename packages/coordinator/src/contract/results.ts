@@ -8,8 +8,6 @@ export interface MissingPart {
   readonly value?: undefined;
 }
 
-
-
 /** The reply of one part of a request. */
 export interface PartReply<Value> {
   /** The part's shard, or the node's name if the parts are nodes. */
@@ -48,7 +46,6 @@ export interface QuorumResult<Value> {
   readonly missing: readonly MissingPart[];
 }
 
-
 /** Rows with the same key, combined over all parts. */
 export interface Group<Key = GroupKey, Results = Readonly<Record<string, unknown>>> {
   readonly key: Key;
@@ -61,7 +58,6 @@ export interface PartialResult<Value> {
   /** Parts without an answer, with their errors. */
   readonly missing: readonly MissingPart[];
 }
-
 
 /** Where one part of a request resumes. */
 export interface Position {

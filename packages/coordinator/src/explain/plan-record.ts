@@ -117,7 +117,6 @@ function partOf(shard: number | string | undefined, attempts: readonly CopyPlan[
   return { shard, answeredBy: answered?.node, copies: attempts.map((attempt) => ({ ...attempt })) };
 }
 
-
 /** An attempt that has not failed, as its request knows it. */
 interface KnownAttempt {
   readonly ordinal: number;

@@ -1,9 +1,11 @@
 import type { Guardianship } from './guardianship.ts';
 
-/** What the guardian knows of a node, under a name of its own. */
-export class Post {
+/** One node as the guardian knows it, under a name of its own. */
+export class GuardedNode {
   readonly #guardian: Guardianship;
   #name: string;
+  /** The bound of the last session, in ms. */
+  #bound = 0;
 
   constructor(guardian: Guardianship, addresses: readonly string[]) {
     this.#guardian = guardian;
@@ -22,6 +24,7 @@ export class Post {
 
   /** The guardian renews the session from now on. See `Guardianship.vouch`. */
   vouch(session: number, bound: number): void {
+    this.#bound = bound;
     this.#guardian.vouch(this.#name, session, bound);
   }
 
@@ -29,14 +32,14 @@ export class Post {
     return this.#guardian.giveUp(this.#name, session);
   }
 
-  /** The guardian keeps the node for `bound` ms, until no job of ours can run there. */
-  forget(bound: number): void {
-    this.#guardian.forget(this.#name, bound);
+  /** The guardian keeps the node until no job of ours can run there. */
+  forget(): void {
+    this.#guardian.forget(this.#name, this.#bound);
   }
 
   /** Another node has the address now. */
-  replace(address: string, bound: number): void {
-    this.forget(bound);
+  replace(address: string): void {
+    this.forget();
     this.#name = this.#guardian.nameFor(address);
   }
 }

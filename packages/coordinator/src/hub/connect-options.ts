@@ -1,5 +1,17 @@
 import type { Clock, Constants, Entropy, Rule, Rules, TlsOptions, Transport } from '@muster/rexi';
-import { anObject, anything, aSwitch, aText, authorityOf, checkOptions, ClusterError, isLoopback, isObject, looksLikeRoleKey, shown } from '@muster/rexi';
+import {
+  anObject,
+  anything,
+  aSwitch,
+  aText,
+  authorityOf,
+  checkOptions,
+  ClusterError,
+  isLoopback,
+  isObject,
+  looksLikeRoleKey,
+  shown,
+} from '@muster/rexi';
 import { resolve } from 'node:path';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';
 import type { AdmissionLimits } from '../limits/admission.ts';
@@ -7,7 +19,7 @@ import type { NodeSource } from '../members/node-source.ts';
 import { checkedRing } from '../placement/ring.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import { checkShard } from '../placement/shard-map.ts';
-import type { Note } from '../session/node-options.ts';
+import type { Note } from '../session/session.ts';
 
 /** Options of `connect`. */
 export interface ConnectOptions {

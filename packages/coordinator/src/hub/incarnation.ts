@@ -1,4 +1,14 @@
-import type { Clock, Constants, Entropy, ErrorCode, Identity, Message, TlsOptions, Transport, ValueCodec } from '@muster/rexi';
+import type {
+  Clock,
+  Constants,
+  Entropy,
+  ErrorCode,
+  Identity,
+  Message,
+  TlsOptions,
+  Transport,
+  ValueCodec,
+} from '@muster/rexi';
 import { ClusterError, formatRef, TurnoverMap } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GuardianshipOptions } from '../guardian/guardianship.ts';
@@ -14,8 +24,8 @@ import { Members } from '../members/members.ts';
 import { keepsObjects } from '../members/node-info.ts';
 import type { RequestMetrics } from '../metrics/request-metrics.ts';
 import { NodeSpeeds } from '../placement/node-speeds.ts';
-import type { Note } from '../session/node-options.ts';
 import { ClusterNode } from '../session/node.ts';
+import type { Note } from '../session/session.ts';
 import { Standstill } from '../session/standstill.ts';
 
 export interface IncarnationOptions {
@@ -279,7 +289,7 @@ export class Incarnation {
 
   /** Resolves when the job of this counter cannot run any more, wherever it was cast. */
   async whenSurelyDead(counter: number): Promise<void> {
-    await Promise.all(Array.from(this.members.remembered, (node) => node.whenSurelyDead(counter)));
+    await Promise.all(Array.from(this.members.remembered, (node) => node.session.whenSurelyDead(counter)));
   }
 
   /** `replicas`: nodes that could do the same. If none of them exists, a retry will not help. */
@@ -290,8 +300,8 @@ export class Incarnation {
       const context = { job, node: name, retryAfter: node.msUntilGone };
       return new ClusterError('maintenance', 'The node is draining and accepts no new jobs.', context);
     }
-    if (node.isBlocked) {
-      const text = `The node does not read; ${node.queued} bytes are waiting for it, so it gets no more jobs now.`;
+    if (node.session.isBlocked) {
+      const text = `The node does not read; ${node.session.queued} bytes are waiting for it, so it gets no more jobs now.`;
       return new ClusterError('overloaded', text, { job, node: name });
     }
     const why = node.trouble === undefined ? '.' : `: ${node.trouble.text}`;
@@ -416,8 +426,8 @@ export class Incarnation {
     this.members.stop();
     this.#standstill.stop();
     this.#idleness?.stop();
-    const killed = Promise.all(this.nodes.map((node) => node.killAll()));
-    const confirmed = killed.then(() => this.nodes.every(({ isIntact: hasLostNone }) => hasLostNone));
+    const killed = Promise.all(this.nodes.map((node) => node.session.killAll()));
+    const confirmed = killed.then(() => this.nodes.every(isIntact));
     for (const request of [...this.#requests.keys()]) request.fail('closed', 'The cluster handle was closed.');
     const late = new Promise<false>((resolve) => this.clock.after(this.constants.kill, () => resolve(false)));
     const isDone = await Promise.race([confirmed, late]);
@@ -451,4 +461,9 @@ function move(request: OpenRequest, next: IncarnationOptions['next']): void {
     if (!(error instanceof ClusterError)) throw error;
     request.fail(error.code, error.message);
   }
+}
+
+/** Whether the node's session can be reached, so that no job was left in a lost one. */
+function isIntact({ state, session }: ClusterNode): boolean {
+  return state === 'up' || state === 'draining' || state === 'resting' || session.number === 0;
 }

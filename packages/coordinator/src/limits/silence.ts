@@ -23,7 +23,6 @@ export const judging = {
   },
 };
 
-
 /** Aborts a link after `bound` ms of silence. By then, the node's lease has ended all jobs of the session. */
 export function cutWhenSilent(
   channel: Channel,

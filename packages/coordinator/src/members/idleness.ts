@@ -45,16 +45,16 @@ export class Idleness {
   #check(node: ClusterNode): void {
     const now = this.#options.clock.now();
     const before = this.#idle.get(node);
-    if (before === undefined || before.uses !== node.uses || node.load > 0)
-      this.#idle.set(node, { uses: node.uses, since: now });
+    if (before === undefined || before.uses !== node.session.uses || node.load > 0)
+      this.#idle.set(node, { uses: node.session.uses, since: now });
     else if (now - before.since >= this.#options.limit) void this.#end(node);
   }
 
   /** If the node stores objects, it is asked again after the same time. */
   async #end(node: ClusterNode): Promise<void> {
     const answer = this.#options.keepsObjects(node).catch(() => true);
-    const { uses } = node; // The question is a use.
-    const isFree = !(await answer) && node.state === 'up' && node.uses === uses && node.load === 0;
+    const { uses } = node.session; // The question is a use.
+    const isFree = !(await answer) && node.state === 'up' && node.session.uses === uses && node.load === 0;
     if (isFree) node.rest();
   }
 }

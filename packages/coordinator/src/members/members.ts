@@ -1,8 +1,7 @@
 import type { Clock, Constants, Link, Timer } from '@muster/rexi';
 import { surelyDeadAfter } from '@muster/rexi';
-import type { ClusterNode } from '../session/node.ts';
-import type { NodeOptions } from '../session/node-options.ts';
 import type { KnownNodes } from '../placement/candidates.ts';
+import type { ClusterNode, NodeOptions } from '../session/node.ts';
 import { duplicateNode } from '../session/trouble.ts';
 import { JobFacts } from './job-facts.ts';
 import type { Member, MemberEffect, NodeList, Standing } from './member-list.ts';
@@ -10,7 +9,7 @@ import { MemberList } from './member-list.ts';
 
 /** The events of a node for the coordinator's members. */
 export type MemberHooks = Required<
-  Pick<NodeOptions<ClusterNode>, 'admit' | 'jobsChanged' | 'renamed' | 'changed' | 'troubled' | 'progressed'>
+  Pick<NodeOptions, 'admit' | 'jobsChanged' | 'renamed' | 'changed' | 'troubled' | 'progressed'>
 >;
 
 export interface MembersOptions {
@@ -172,7 +171,7 @@ export class Members implements KnownNodes {
   #standingOf(member: Member): Standing {
     const node = this.#nodes.get(member);
     if (node === undefined || node.hasLeft) return 'left';
-    if (!node.hasSession) return 'down';
+    if (!node.session.isOpen) return 'down';
     if (node.load > 0) this.#keeping.delete(node);
     else if (this.#keeping.get(node) === false) return 'idle';
     else this.#askForObjects(node);
@@ -263,11 +262,11 @@ export class Members implements KnownNodes {
     const other = this.#byId.get(peer.id) ?? this.#byIncarnation.get(peer.incarnation);
     if (other !== undefined && other !== node) {
       const isSame = other.id === peer.id;
-      if (isDynamic && isSame && (!other.isListed || !other.isLinked)) {
+      if (isDynamic && isSame && (!other.isListed || !other.session.isLinked)) {
         this.#move(other, node, link);
         return false;
       }
-      if (!isDynamic && isSame && !other.isLinked && other.incarnation !== peer.incarnation) other.vacate();
+      if (!isDynamic && isSame && !other.session.isLinked && other.incarnation !== peer.incarnation) other.vacate();
       else this.#leaveOut(node, link, other);
     }
     if (node.incarnation !== undefined) this.#byIncarnation.delete(node.incarnation);

@@ -40,7 +40,7 @@ export interface DiscoveryInfo {
 }
 
 export function infoOf(node: ClusterNode): NodeInfo {
-  const { id, name, address, state, load, queued, slowness: pace, circuitState: circuit, jobs, labels, trouble } = node;
+  const { id, name, address, state, load, slowness: pace, circuitState: circuit, jobs, labels, trouble } = node;
   const listed = node.isListed;
   return {
     id,
@@ -48,7 +48,7 @@ export function infoOf(node: ClusterNode): NodeInfo {
     address,
     state,
     load,
-    queued,
+    queued: node.session.queued,
     pace,
     circuit,
     jobs: shownJobs(jobs.keys()),

@@ -20,7 +20,6 @@ export function isNodeSource(nodes: unknown): nodes is NodeSource {
   return typeof nodes === 'object' && nodes !== null && Symbol.asyncIterator in nodes;
 }
 
-
 /** Default interval in ms. */
 export const defaultInterval = 5_000;
 

@@ -6,7 +6,7 @@ import type { SentCast } from '../request/attempts.ts';
 import type { RequestSpec } from '../request/request-spec.ts';
 import { Request } from '../request/request.ts';
 import type { CastHandler } from '../session/casts.ts';
-import { mostArgs, staysInOrder } from '../session/casts.ts';
+import { maxArgs, staysInOrder } from '../session/casts.ts';
 
 const settled = Promise.resolve();
 const none: readonly never[] = [];
@@ -22,7 +22,7 @@ function isPlain(spec: RequestSpec<unknown>): boolean {
   const { hedge, retry, trace, explain, after, isOrder, messageTimeout, args } = spec;
   const hasExtras =
     (hedge ?? retry ?? trace ?? explain ?? after ?? isOrder) !== undefined || messageTimeout !== Infinity;
-  return !hasExtras && args.length <= mostArgs && !staysInOrder(spec);
+  return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
 }
 
 async function valueOf(request: Request<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
@@ -98,7 +98,7 @@ class DirectCall implements OpenRequest, CastHandler {
     const order = { job, args, inlineUpTo, trace: undefined, priority, deadline: this.#began + timeout };
     const at = this.#in.clock.now();
     try {
-      const [counter = 0] = node.cast(order, [{ shard: part.value, handler: this }]);
+      const [counter = 0] = node.session.cast(order, [{ shard: part.value, handler: this }]);
       this.#sent = { node, counter, at };
       this.#spec.onCast?.(node, [counter]);
       this.#in.metrics.asked(job, 'first');

@@ -1,7 +1,14 @@
 import type { ErrorContext, Trace } from '@muster/rexi';
 import { ClusterError, isObject } from '@muster/rexi';
 import { checkAll, checkBroadcast, checkHedged, checkQuorum } from '../contract/check-options.ts';
-import type { AllOptions, BroadcastOptions, CallOptions, HedgedOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
+import type {
+  AllOptions,
+  BroadcastOptions,
+  CallOptions,
+  HedgedOptions,
+  QuorumOptions,
+  RequestOptions,
+} from '../contract/options.ts';
 import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 import type { JobTimes } from '../limits/hedging.ts';
 import { Hedging } from '../limits/hedging.ts';
@@ -205,7 +212,6 @@ function callBack(call: () => void, context: ErrorContext): void {
     throw new ClusterError('cancelled', 'A callback of the caller threw.', { ...context, cause });
   }
 }
-
 
 /** Separates replies from missing parts. */
 function separate<Value>(outcomes: readonly PartOutcome<Value>[]): {

@@ -33,8 +33,6 @@ export interface PartSpec {
   readonly follow?: (error: ClusterError) => Promise<string | undefined>;
 }
 
-
-
 const none = new Uint8Array();
 
 /** Maximum number of keys whose nodes are cached. */

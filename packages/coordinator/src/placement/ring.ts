@@ -1,5 +1,15 @@
 import type { Rules } from '@muster/rexi';
-import { anObject, anything, aText, checkOptions, ClusterError, isObject, placeOf, rendezvous, ringSize } from '@muster/rexi';
+import {
+  anObject,
+  anything,
+  aText,
+  checkOptions,
+  ClusterError,
+  isObject,
+  placeOf,
+  rendezvous,
+  ringSize,
+} from '@muster/rexi';
 import { fill, overlap } from '../cover/filling.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
 import { checkShard } from './shard-map.ts';
@@ -239,7 +249,6 @@ function hex(hash: number): string {
 function bad(what: string): ClusterError {
   return new ClusterError('bad_options', what);
 }
-
 
 /** A node's share of a ring. */
 export interface NodeShare {

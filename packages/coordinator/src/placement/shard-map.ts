@@ -1,4 +1,4 @@
-import { ClusterError, isObject, shown } from '@muster/rexi';
+import { ClusterError, isId, isObject, shown } from '@muster/rexi';
 
 /**
  * A shard and the nodes that have a replica of it.
@@ -21,7 +21,6 @@ export interface ShardMap {
   readonly hash?: 'sha256-32';
   readonly shards: readonly Shard[];
 }
-
 
 /** @throws ClusterError `bad_options` for a shard without an id, without nodes, or with invalid node names. */
 export function checkShard(shard: Partial<Shard>): void {

@@ -22,7 +22,10 @@ function bench(): {
   const said: Message[] = [];
   const heard: string[] = [];
   const clock = virtualClock();
-  const node = { name: 'w1', send: (message: Message) => void said.push(message) } as unknown as ClusterNode;
+  const node = {
+    name: 'w1',
+    session: { send: (message: Message) => void said.push(message) },
+  } as unknown as ClusterNode;
   const note = (what: string) => (): void => void heard.push(what);
   const part = { spec: { shard: 's' } } as Part;
   const options = {

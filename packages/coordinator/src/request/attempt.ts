@@ -160,7 +160,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     this.#wider = wider;
     this.heard = this.#ackedAt = this.#options.clock.now(); // It may have been ready for a while.
     this.#demand = new WindowDemand(this.heard);
-    this.node.send({ type: 'stream-start', counter: this.counter, ...window });
+    this.node.session.send({ type: 'stream-start', counter: this.counter, ...window });
     failpoint('after-start');
   }
 
@@ -304,13 +304,13 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     if (wider === undefined || (wider.rows <= rows && wider.bytes <= bytes)) return;
     this.#window = wider;
     this.#isQuick = true;
-    this.node.send({ type: 'stream-start', counter: this.counter, ...wider });
+    this.node.session.send({ type: 'stream-start', counter: this.counter, ...wider });
   }
 
   #ack(totals: { readonly rows: number; readonly bytes: number }): void {
     this.#acked = totals;
     this.#ackedAt = this.#options.clock.now();
-    this.node.send({ type: 'ack', counter: this.counter, ...this.#acked });
+    this.node.session.send({ type: 'ack', counter: this.counter, ...this.#acked });
   }
 
   #checkWindow(count: number, bytes: number): void {
@@ -329,7 +329,6 @@ export class Attempt<P extends TriedPart> implements CastHandler {
     return { job: this.#options.job, shard: this.part.spec.shard, ...this.origin };
   }
 }
-
 
 /**
  * A list that does not come from a literal. Once V8 has seen what a literal made survive together, as in a wide scatter, it puts all that

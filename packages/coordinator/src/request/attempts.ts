@@ -58,8 +58,6 @@ export interface SentCast {
   readonly at: number;
 }
 
-
-
 const settled = Promise.resolve();
 
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
@@ -189,7 +187,7 @@ export class Attempts {
     for (const attempt of part.attempts) {
       if (attempt.state === 'over') continue; // Ended with the one before.
       this.#options.stats.cancelled += 1;
-      if (attempt.state === 'ready') attempt.node.cancel(attempt.counter);
+      if (attempt.state === 'ready') attempt.node.session.cancel(attempt.counter);
       else this.#doomed.push(attempt);
       attempt.down(error);
     }
@@ -210,7 +208,7 @@ export class Attempts {
   /** Waits until nothing of the attempt can still run. */
   async #bury(part: Part, ordinal: number): Promise<void> {
     const { failed } = part;
-    if (failed !== undefined) await failed.node.whenSurelyDead(failed.counter);
+    if (failed !== undefined) await failed.node.session.whenSurelyDead(failed.counter);
     if (!this.#over) this.perform(part, part.plan.buried(ordinal));
   }
 
@@ -275,10 +273,10 @@ export class Attempts {
     const { args, inlineUpTo, priority } = this.#spec;
     const { trace, deadline } = this.#options;
     const spec = { job: this.castAs, args, inlineUpTo, trace, priority, deadline };
-    const room = roomForParts(spec, node, this.#in.constants.message);
+    const room = roomForParts(spec, node.session, this.#in.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
-      const counters = node.cast(spec, some);
+      const counters = node.session.cast(spec, some);
       this.#hasCast = true;
       some.forEach(({ handler }, i) => this.#sent(handler, name, counters[i] ?? 0));
       this.#spec.onCast?.(node, counters);
@@ -399,7 +397,7 @@ export class Attempts {
     this.#record?.ended(attempt, 'cancelled');
     const waits = attempt.state === 'ready';
     attempt.discard();
-    if (waits) attempt.node.cancel(attempt.counter);
+    if (waits) attempt.node.session.cancel(attempt.counter);
     else this.#doomed.push(attempt);
   }
 
@@ -411,7 +409,7 @@ export class Attempts {
       if (counters === undefined) byNode.set(node, [counter]);
       else counters.push(counter);
     }
-    for (const [node, counters] of byNode) void node.kill(counters, this.#in.constants.killGrace, false);
+    for (const [node, counters] of byNode) void node.session.kill(counters, this.#in.constants.killGrace, false);
   }
 
   #arm(part: Part): void {

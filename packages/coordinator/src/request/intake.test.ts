@@ -12,7 +12,7 @@ class Played {
   readonly violations: number[] = [];
   readonly state = 'started';
   complete: boolean;
-  node = { violated: ({ closeCode }: ProtocolError) => this.violations.push(closeCode) };
+  node = { session: { channel: { close: (code: number) => this.violations.push(code) } } };
 
   constructor(batches: unknown[][], complete = false) {
     this.batches = batches;

@@ -229,11 +229,10 @@ function decode(attempt: PartAttempt): unknown[] | undefined {
   try {
     return attempt.read();
   } catch (error) {
-    if (error instanceof ProtocolError) attempt.node.violated(error);
+    if (error instanceof ProtocolError) attempt.node.session.channel?.close(error.closeCode, error.message);
     throw error;
   }
 }
-
 
 /** Parts in the order of their turns, each at most once. The parts hold the links, since a Set would cost more than the value of one. */
 class PartLine {

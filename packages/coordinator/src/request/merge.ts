@@ -1,7 +1,5 @@
 import type { Compare } from '../contract/options.ts';
 
-
-
 /** An order of keys. Most are decided by numbers, which are compared many times faster than dates, or by a function. */
 export interface KeyOrder<K> {
   /** A key with a lower measure comes first. Never NaN. */

@@ -101,7 +101,6 @@ export interface GatherStats {
   cancelled: number;
 }
 
-
 /**
  * Packed arguments of a request that a job made. They are forwarded unchanged, and their type marks the request as one
  * of a job.

@@ -29,8 +29,6 @@ export interface Takeover {
   readonly sent: SentCast | undefined;
 }
 
-
-
 /**
  * One running request: asks for its parts and gathers their rows. However it ends, everything that it started has ended or was
  * killed by then.

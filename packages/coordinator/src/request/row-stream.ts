@@ -1,4 +1,5 @@
-import { RowReader } from '@muster/rexi';
+import type { RowSource } from '@muster/rexi';
+import { RowReader, valueExpected } from '@muster/rexi';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
@@ -42,7 +43,6 @@ export class RowStream<Row> extends RowReader<Row> {
     return this.#source.request.bookmark(this.unread);
   }
 }
-
 
 /** More causes than any error of ours has. */
 const mostCauses = 4;

@@ -1,5 +1,5 @@
-import type { Capability, Cast, CastTrace, ClusterError, Exit, Last, Message, Peer, Reply, Rows } from '@muster/rexi';
-import { CloseCode, hasEscapedKeys, ProtocolError, tooOld, TurnoverMap } from '@muster/rexi';
+import type { Capability, Cast, CastTrace, ClusterError, Exit, Peer, Rows } from '@muster/rexi';
+import { hasEscapedKeys, tooOld, TurnoverMap } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -17,7 +17,7 @@ const nothing = new Uint8Array();
 const maxTimeLeft = 2 ** 32 - 1;
 
 /** Arguments above this size follow their cast, so that they keep no other cast waiting. */
-export const mostArgs = 16_384;
+export const maxArgs = 16_384;
 
 /** Messages to an actor run in the order in which they were sent, so none of them may overtake another. */
 export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
@@ -27,22 +27,22 @@ export function staysInOrder({ job }: Pick<CastSpec, 'job'>): boolean {
 /** Bytes of a cast beside its arguments and parts, at most. */
 const castBytes = 2_048;
 
-/** A node, as far as it decides on the form of a cast. */
+/** A session, as far as it decides on the form of a cast. */
 interface Receiver {
   supports(name: Capability): boolean;
 }
 
 /** Whether the arguments travel in a message of their own. `message`: the bytes of the largest one. */
-export function argsFollow(spec: CastSpec, node: Receiver, message: number): boolean {
+export function argsFollow(spec: CastSpec, session: Receiver, message: number): boolean {
   const { length } = spec.args;
   // What no message can carry is sent whole, which throws before anything was registered.
-  const isLarge = length > mostArgs && length <= message - castBytes;
-  return isLarge && !staysInOrder(spec) && node.supports('late-arguments');
+  const isLarge = length > maxArgs && length <= message - castBytes;
+  return isLarge && !staysInOrder(spec) && session.supports('late-arguments');
 }
 
 /** Bytes that the parts of one cast may have together. */
-export function roomForParts(spec: CastSpec, node: Receiver, message: number): number {
-  return message - castBytes - (argsFollow(spec, node, message) ? 0 : spec.args.length);
+export function roomForParts(spec: CastSpec, session: Receiver, message: number): number {
+  return message - castBytes - (argsFollow(spec, session, message) ? 0 : spec.args.length);
 }
 
 /** Bytes that a part takes in a cast. */
@@ -51,12 +51,12 @@ export function partBytes({ shard }: { readonly shard: Uint8Array }): number {
 }
 
 /** Builds the cast message. `now`: when its first byte is written to the socket. `follow`: without its arguments. */
-export function castMessage(order: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
-  const { job, inlineUpTo, trace, priority, deadline } = order;
+export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, follow = false): Cast {
+  const { job, inlineUpTo, trace, priority, deadline } = spec;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
-  const args = follow ? nothing : order.args;
+  const args = follow ? nothing : spec.args;
   const cast: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
-  return follow ? { ...cast, following: order.args.length } : cast;
+  return follow ? { ...cast, following: spec.args.length } : cast;
 }
 
 /**
@@ -74,23 +74,11 @@ export interface CastHandler {
   exit(exit: Exit): void;
   down(error: ClusterError): void;
 }
-
-/** The final event of a cast. */
-export type CastEnd = 'value' | 'last' | 'exit' | 'down';
-
-/** The running casts of one session. Passes each message to the handler of its cast. */
+/** The running casts of one session, by their counters. */
 export class Casts {
   readonly #handlers: TurnoverMap<number, CastHandler> = new TurnoverMap();
   /** Callers that wait for the end of a cast. */
   readonly #watchers: Map<number, (() => void)[]> = new Map();
-  readonly #ended: (counter: number, how: CastEnd, code?: string) => void;
-  /** Number of dropped messages for casts that had ended or were cancelled. */
-  late = 0;
-
-  /** `ended` is called before the handler, once for each cast that was not cancelled. */
-  constructor(ended: (counter: number, how: CastEnd, code?: string) => void = () => undefined) {
-    this.#ended = ended;
-  }
 
   get size(): number {
     return this.#handlers.size;
@@ -100,19 +88,41 @@ export class Casts {
     return [...this.#handlers.keys()];
   }
 
+  /** Whether the cast has neither ended nor been cancelled. */
   has(counter: number): boolean {
     return this.#handlers.has(counter);
+  }
+
+  get(counter: number): CastHandler | undefined {
+    return this.#handlers.get(counter);
   }
 
   add(counter: number, handler: CastHandler): void {
     this.#handlers.set(counter, handler);
   }
 
-  /** Removes a cast. Returns false if it was not there. */
-  forget(counter: number): boolean {
-    const was = this.#handlers.delete(counter);
+  /** The node has reported the end of the cast. */
+  ended(counter: number): void {
+    this.#handlers.delete(counter);
     this.#notifyWatchers(counter);
+  }
+
+  /** The coordinator gives the cast up. Returns false if it was not there. */
+  forget(counter: number): boolean {
+    const was = this.has(counter);
+    this.ended(counter);
     return was;
+  }
+
+  /** The session was lost: every cast gets `down` once, in the order of submission. `before` is called ahead of each handler. */
+  down(error: ClusterError, before: (counter: number) => void): void {
+    const lost = [...this.#handlers];
+    this.#handlers.clear();
+    for (const [counter, handler] of lost) {
+      before(counter);
+      this.#notifyWatchers(counter);
+      handler.down(error);
+    }
   }
 
   /** Resolves when the cast has ended or was cancelled. If there is none, it resolves at once. */
@@ -125,65 +135,8 @@ export class Casts {
 
   #notifyWatchers(counter: number): void {
     if (this.#watchers.size === 0) return;
-    for (const told of this.#watchers.get(counter) ?? []) told();
+    for (const resolve of this.#watchers.get(counter) ?? []) resolve();
     this.#watchers.delete(counter);
-  }
-
-  /** Passes a worker's message to its cast. @throws ProtocolError for a message that a worker may not send */
-  pass(message: Extract<Message, { counter: number }>): void {
-    const handler = this.#handlers.get(message.counter);
-    if (handler === undefined) {
-      this.late += 1;
-      return;
-    }
-    switch (message.type) {
-      case 'stream-init':
-        handler.init?.();
-        return;
-      case 'rows':
-        handler.rows?.(message);
-        return;
-      case 'ping':
-        handler.ping?.();
-        return;
-      case 'progress':
-        handler.progress?.(message.value);
-        return;
-      case 'log':
-        handler.log?.(message.value);
-        return;
-      case 'reply':
-      case 'last':
-      case 'exit':
-        return this.#end(handler, message);
-      default:
-        throw new ProtocolError(CloseCode.forbidden, `A worker may not send "${message.type}".`);
-    }
-  }
-
-  /** The session was lost: every cast gets `down` once, in the order of submission. */
-  down(error: ClusterError): void {
-    const lost = [...this.#handlers];
-    this.#handlers.clear();
-    for (const [counter, handler] of lost) {
-      this.#ended(counter, 'down', error.code);
-      this.#notifyWatchers(counter);
-      handler.down(error);
-    }
-  }
-
-  /**
-   * The cast is removed after its handler has accepted the end. If the end cannot be decoded, the session fails, and
-   * the cast gets `down` like all others.
-   */
-  #end(handler: CastHandler, message: Reply | Last | Exit): void {
-    const how = message.type === 'reply' ? 'value' : message.type;
-    this.#ended(message.counter, how, message.type === 'exit' ? message.code : undefined);
-    if (message.type === 'reply') handler.value(message.value);
-    else if (message.type === 'last') handler.last(message.rows, message.value);
-    else handler.exit(message);
-    this.#handlers.delete(message.counter);
-    this.#notifyWatchers(message.counter);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Clock, Constants, Entropy, Identity, Link, Timer } from '@muster/rexi';
-import { backoff, chance, ClusterError } from '@muster/rexi';
+import { backoff, chance, ClusterError, lateAttempts } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
 import { urgency } from '../limits/dials.ts';
 
@@ -28,12 +28,18 @@ export interface DiallerOptions {
 /** Longest pause in ms while a session waits for a link. Its jobs die with its lease. */
 const maxResuming = 250;
 
+/** If a session lasted this long, in ms, its end is unrelated to earlier failures. */
+const stableMs = 10_000;
+
 /** Dials the addresses of a node in turn, with increasing pauses, until it is stopped. */
 export class Dialler {
   readonly #options: DiallerOptions;
   readonly #stop = new AbortController();
   #attempt = 0;
   #nextAddress = 0;
+  #succeededAt = 0;
+  /** Consecutive sessions that ended early because one side violated the protocol. */
+  #violations = 0;
   /** How many steps the current dial has come, and the most of all dials. */
   #steps = 0;
   #furthest = 0;
@@ -135,14 +141,21 @@ export class Dialler {
     this.#retry = undefined;
   }
 
-  /** Resets the pause. */
+  /** The node has accepted a session. Resets the pause. */
   succeeded(): void {
     this.#attempt = 0;
+    this.#succeededAt = this.#options.clock.now();
   }
 
-  /** Continues as after this many failed attempts, because the connection did not last. */
-  setAttempts(attempts: number): void {
-    this.#attempt = Math.max(this.#attempt, attempts);
+  /** One side violated the protocol. If that happens again and again, the pauses grow as if the dials had failed. */
+  violated(): void {
+    this.#violations = this.#options.clock.now() - this.#succeededAt > stableMs ? 1 : this.#violations + 1;
+    this.#attempt = Math.max(this.#attempt, this.#violations);
+  }
+
+  /** The next dial will fail too unless somebody upgrades a side, so the pauses are long from now on. */
+  slowDown(): void {
+    this.#attempt = Math.max(this.#attempt, lateAttempts);
   }
 
   get #urgency(): number {

@@ -54,7 +54,7 @@ export class NodeRequests {
     return this.#questionsFor(node).answerTo({
       clock,
       timeout,
-      send: (id) => node.send({ type: 'request', id, name, value: codec.pack(undefined) }),
+      send: (id) => node.session.send({ type: 'request', id, name, value: codec.pack(undefined) }),
       late: () => new ClusterError('timeout', `No answer to "${name}" within ${timeout} ms.`, { node: node.name }),
     });
   }

@@ -100,7 +100,7 @@ class World {
       return { shard: new Uint8Array(), handler };
     });
     const order = { job: 'j', args: codec.pack(1), priority: 128, deadline: Infinity };
-    counters.push(...(this.node?.cast(order, parts) ?? []));
+    counters.push(...(this.node?.session.cast(order, parts) ?? []));
     return counters;
   }
 
@@ -176,7 +176,7 @@ describe('The conversation with a node', () => {
     await world.say({ type: 'heartbeat', stamp: 700 });
     const renewals = world.heard.filter((message) => message.type === 'renew');
     expect(renewals.map(({ stamp }) => stamp)).toEqual(expect.arrayContaining([1, 500, 700]));
-    expect(world.node?.newestTimestamp.stamp).toBe(700);
+    expect(world.node?.session.newestTimestamp.stamp).toBe(700);
   });
 
   it('asks to resume over another link as soon as a heartbeat is missing', async () => {
@@ -264,18 +264,18 @@ describe('The conversation with a node', () => {
   it('rule 1: drops and counts messages for a cancelled reference', async () => {
     const world = await new World().start();
     world.cast(2);
-    void world.node?.kill([1], 0, false);
+    void world.node?.session.kill([1], 0, false);
     await world.say(reply(1), { type: 'stream-init', counter: 1 }, reply(2), reply(2));
     expect(world.ends).toEqual(['2 value']);
-    expect(world.node?.late).toBe(3);
+    expect(world.node?.session.late).toBe(3);
   });
 
   it('rule 3: kills over the link of the session, and does not repeat a kill after the end', async () => {
     const world = await new World().start();
     world.cast(3);
     await world.say(reply(2));
-    void world.node?.kill([1, 2, 99], 250, false);
-    void world.node?.kill([1], 250, false);
+    void world.node?.session.kill([1, 2, 99], 250, false);
+    void world.node?.session.kill([1], 250, false);
     await world.clock.settle();
     expect(world.heard.filter(({ type }) => type === 'kill')).toEqual([
       { type: 'kill', confirm: 0, grace: 250, counters: [1] },
@@ -285,7 +285,7 @@ describe('The conversation with a node', () => {
   it("rule 18: kills all casts that have not left without exceeding the node's tombstones", async () => {
     const world = await new World().start();
     const counters = Array.from({ length: 17 }, () => world.cast(4_096)).flat();
-    void world.node?.kill(counters, 250, false);
+    void world.node?.session.kill(counters, 250, false);
     await world.clock.pass(2_000);
     const tombstones = new Set<number>();
     const killed = new Set<number>();
@@ -326,8 +326,8 @@ describe('The conversation with a node', () => {
     const world = await new World().start();
     world.cast(2);
     const done: string[] = [];
-    void world.node?.kill([1], 0, true).then(() => done.push('first'));
-    void world.node?.kill([2], 0, true).then(() => done.push('second'));
+    void world.node?.session.kill([1], 0, true).then(() => done.push('first'));
+    void world.node?.session.kill([2], 0, true).then(() => done.push('second'));
     await world.say({ type: 'killed', confirm: 1 });
     expect(done).toEqual(['first']);
     world.played.close(CloseCode.goAway, 'gone');
@@ -339,7 +339,7 @@ describe('The conversation with a node', () => {
     const world = await new World().start();
     const counters = Array.from({ length: 2 * mostListed + 1 }, () => world.cast(1)).flat();
     let done = false;
-    const killed = world.node?.kill(counters, 0, true).then(() => (done = true));
+    const killed = world.node?.session.kill(counters, 0, true).then(() => (done = true));
     await world.clock.settle();
     const kills = world.heard.filter((message) => message.type === 'kill');
     expect(kills.map(({ counters: { length } }) => length)).toEqual([mostListed, mostListed, 1]);

@@ -91,7 +91,7 @@ export class ClusterObjects implements Resolver {
     }
     const known = this.#access.get(node);
     if (known !== undefined) return known.client;
-    const port = channelPort(node, () => undefined);
+    const port = channelPort(node.session, () => undefined);
     const client = new ObjectClient(port, { clock: this.#clock, cache: this.#cache });
     this.#access.set(node, { client, port });
     return client;

@@ -2,7 +2,7 @@ import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
 import { swap } from './breaking.ts';
 
-const { ClusterNode, Cover, JobTimes, Operations } = coordinator;
+const { Cover, JobTimes, Operations, Session } = coordinator;
 
 /** Bugs in which replicas are asked, and which one answers for a shard. */
 export const bugsOfShards: readonly Planted[] = [
@@ -37,6 +37,6 @@ export const bugsOfShards: readonly Planted[] = [
   {
     name: 'exclusive-retry-too-early',
     breaks: 'An exclusive job starts again only when its first attempt is surely dead.',
-    plant: () => swap(ClusterNode.prototype, 'whenSurelyDead', () => () => Promise.resolve()),
+    plant: () => swap(Session.prototype, 'whenSurelyDead', () => () => Promise.resolve()),
   },
 ];

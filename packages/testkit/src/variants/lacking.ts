@@ -141,7 +141,7 @@ export function closeDoesNotWait(): () => void {
     'close',
     () =>
       function close(this: InstanceType<typeof Incarnation>) {
-        for (const node of this.nodes) void node.killAll();
+        for (const node of this.nodes) void node.session.killAll();
         this.guardian.release();
         return Promise.resolve();
       },
