@@ -3,7 +3,7 @@ import type { Script } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import type { RequestTarget } from '../operations/operations.ts';
+import type { RequestTarget } from '../request/request-spec.ts';
 import { ClusterActors } from './cluster-actors.ts';
 import { Homes } from './homes.ts';
 import type { PlainActor } from './typed-actor.ts';
@@ -12,7 +12,7 @@ interface Asked {
   readonly job: string;
   readonly args: unknown;
   readonly node: string | undefined;
-  readonly whither: RequestTarget;
+  readonly target: RequestTarget;
   readonly signal: AbortSignal | undefined;
   readonly answer: (value: unknown) => void;
   readonly fail: (error: Error) => void;
@@ -37,9 +37,9 @@ function bench(...names: string[]) {
       find: (name) => nodes.find((node) => node.name === name || node.address === name),
     }),
     codec: () => codec,
-    value: (job, args, { signal }, whither) =>
+    value: (job, args, { signal }, target) =>
       new Promise((answer, fail) => {
-        asked.push({ job, args, node: whither.parts[0]?.nodes[0], whither, signal, answer, fail });
+        asked.push({ job, args, node: target.parts[0]?.nodes[0], target, signal, answer, fail });
         signal?.addEventListener('abort', () => fail(new ClusterError('cancelled', 'The caller cancelled.')));
       }),
     stream: () => {
@@ -63,9 +63,9 @@ function bench(...names: string[]) {
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Whether it may already be sent. */
-async function mayGo({ whither }: Asked): Promise<boolean> {
-  let over = whither.after === undefined;
-  void whither.after?.then(() => (over = true));
+async function mayGo({ target }: Asked): Promise<boolean> {
+  let over = target.after === undefined;
+  void target.after?.then(() => (over = true));
   await settle();
   return over;
 }
@@ -94,7 +94,7 @@ describe('An actor whose node changes', () => {
       expect(words()).toEqual([`index.$move at ${from}`, `index.add at ${to}`]);
       void actor.call('add', 4);
       const [move, first, second] = asked as [Asked, Asked, Asked];
-      expect([await mayGo(first), await mayGo(second), move.whither.isOrder]).toEqual([false, false, true]);
+      expect([await mayGo(first), await mayGo(second), move.target.isOrder]).toEqual([false, false, true]);
       move.answer({ reason: 'moved' });
       expect([await mayGo(first), await mayGo(second)]).toEqual([true, true]);
       void actor.call('add', 5);

@@ -1,15 +1,15 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { checkActorCall, checkActorStream } from '../contract/check-options.ts';
-import type { ActorStreamOptions, CallOptions, RequestOptions } from '../contract/options.ts';
-import type { RequestTarget } from '../operations/operations.ts';
+import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
+import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { actorPart, checkActorName, homeOf } from './actor-place.ts';
 import type { LogAnswer } from './holders.ts';
 import { Holders } from './holders.ts';
 import { Homes } from './homes.ts';
-import type { ActorLink, LinkEnd } from './link.ts';
+import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
 import { monitorOf } from './monitor.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
@@ -17,12 +17,7 @@ import type { ActorHandle, PlainActor } from './typed-actor.ts';
 export interface ClusterActorsOptions {
   readonly nodes: () => ActorHosts;
   readonly codec: () => ValueCodec;
-  readonly value: (
-    job: string,
-    args: unknown,
-    options: RequestOptions & Pick<CallOptions, 'result'>,
-    target: RequestTarget,
-  ) => Promise<unknown>;
+  readonly value: (job: string, args: unknown, options: ActorCallOptions, target: RequestTarget) => Promise<unknown>;
   /** A text that no other coordinator gives, and this one never again. */
   readonly journey?: () => string;
   readonly stream: (
@@ -71,13 +66,13 @@ export class ClusterActors {
     this.#holders = new Holders({
       nodes: () => options.nodes().all,
       ask: async (order, name, node, args) => {
-        const whither = { ...this.#at(name, node), isOrder: true };
+        const target = { ...this.#at(name, node), isOrder: true };
         const { kind } = name;
         return (await options.value(
           `${kind}.$${order}`,
           args,
           { timeout: order === 'give' ? 10_000 : patience },
-          whither,
+          target,
         )) as LogAnswer;
       },
       journey: () => options.journey?.() ?? '',
@@ -129,7 +124,7 @@ export class ClusterActors {
   }
 
   /** Later messages about the link go to the node of the link, even if the actor has moved. */
-  #linkEnd(name: ActorName): LinkEnd {
+  #linkEnd(name: ActorName): LinkedActor {
     const { kind, key } = name;
     const { value } = this.#options;
     const target = { ...this.#target(name), isOrder: true };

@@ -16,7 +16,7 @@ export interface ActorLink extends AsyncDisposable {
 }
 
 /** One of the two linked actors. */
-export interface LinkEnd {
+export interface LinkedActor {
   readonly kind: string;
   readonly key: string;
   /** Links the actor. Resolves when the actor or the link has ended. */
@@ -36,7 +36,7 @@ export interface LinkEnd {
  *        x                           ├── b.$exit crashed: boom ─>│ ends, or traps it
  *                                    │ <──────── unlinked ────── │
  */
-export function linkOf(one: LinkEnd, other: LinkEnd): ActorLink {
+export function linkOf(one: LinkedActor, other: LinkedActor): ActorLink {
   const over = new AbortController();
   const ended = [endOf(one, other, over.signal), endOf(other, one, over.signal)] as const;
   const down = Promise.race(ended);
@@ -57,7 +57,7 @@ export function linkOf(one: LinkEnd, other: LinkEnd): ActorLink {
   return { down, close, [Symbol.asyncDispose]: close };
 }
 
-async function endOf({ kind, key, link }: LinkEnd, other: LinkEnd, signal: AbortSignal): Promise<LinkDown> {
+async function endOf({ kind, key, link }: LinkedActor, other: LinkedActor, signal: AbortSignal): Promise<LinkDown> {
   const asked = link({ kind: other.kind, key: other.key }, signal);
   return { kind, key, ...(await whenDown(asked, signal, 'unlinked')) };
 }

@@ -28,22 +28,22 @@ import type { FirstOf, Sendable, Wire } from '../contract/sendable.ts';
 import type { RowStream } from '../request/row-stream.ts';
 
 /** A job as its module exports it: a function, or what `job()` returns. */
-type Run = (args: never, context: never) => unknown;
-type RunOf<J> = J extends { readonly run: infer R extends Run } ? R : J extends Run ? J : never;
+type JobFunction = (args: never, context: never) => unknown;
+type FunctionOf<J> = J extends { readonly run: infer R extends JobFunction } ? R : J extends JobFunction ? J : never;
 
 /** What callers pass: the input that `job()` or a schema declares, otherwise what the function takes. */
-type ArgsOf<J> = J extends { readonly run: Run; readonly '~types'?: { readonly input: infer Input } }
+type ArgsOf<J> = J extends { readonly run: JobFunction; readonly '~types'?: { readonly input: infer Input } }
   ? Input
   : J extends { readonly args: { readonly '~standard': { readonly types?: infer Types } } }
     ? NonNullable<Types> extends { readonly input: infer Input }
       ? Input
       : unknown
-    : RunOf<J> extends (...all: infer All) => unknown
+    : FunctionOf<J> extends (...all: infer All) => unknown
       ? FirstOf<All>
       : never;
 
 /** TypeScript's ReturnType is `any` for functions whose arguments are `never`, such as those of `job()`. */
-type ReturnOf<J> = RunOf<J> extends (args: never, context: never) => infer Result ? Result : never;
+type ReturnOf<J> = FunctionOf<J> extends (args: never, context: never) => infer Result ? Result : never;
 type RowsOf<J> = ReturnOf<J> extends AsyncGenerator<infer Row, unknown, unknown> ? Row : never;
 type ValueOf<J> = Awaited<ReturnOf<J>>;
 
@@ -213,7 +213,7 @@ export interface GeneratorVerbs<Args, Row> {
 }
 
 /** What you can do with one job. */
-export type JobVerbs<J> = [RunOf<J>] extends [never]
+export type JobVerbs<J> = [FunctionOf<J>] extends [never]
   ? never
   : [RowsOf<J>] extends [never]
     ? One<ArgsOf<J>, Wire<ValueOf<J>>> & FunctionVerbs<ArgsOf<J>, Wire<ValueOf<J>>>

@@ -15,7 +15,7 @@ export interface ChildReply {
 }
 
 /** Runs the request with the coordinator's own methods. */
-export type Run = (begin: ChildBegin, args: ChildArgs, options: RequestOptions) => unknown;
+export type StartRequest = (begin: ChildBegin, args: ChildArgs, options: RequestOptions) => unknown;
 
 /** One request of a job. */
 export class ChildRequest {
@@ -40,7 +40,7 @@ export class ChildRequest {
   }
 
   /** Starts the request, and returns its value or its first rows. */
-  async begin(begin: ChildBegin, packed: Uint8Array, run: Run): Promise<ChildReply> {
+  async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest): Promise<ChildReply> {
     try {
       const args = new ChildArgs(packed, (node, counters) => void this.casts.push({ node, counters }));
       const made = run(begin, args, this.#optionsOf(begin));

@@ -85,7 +85,7 @@ export interface RequestOptions {
  * expected to finish first. A key belongs to its shard of a ring. Without a shard map, equal keys go to the same node (rendezvous hashing),
  * and to the next one while that is down.
  */
-export type Place =
+export type TargetOptions =
   | { readonly shard?: number | string; readonly node?: never; readonly key?: never }
   | { readonly shard?: never; readonly node?: string; readonly key?: never }
   | { readonly shard?: never; readonly node?: never; readonly key?: string | Uint8Array };
@@ -119,7 +119,7 @@ export interface InlineUpTo {
  * await cluster.jobs.resize({ image }, { timeout: 5_000, node: 'a' });
  */
 export type CallOptions = RequestOptions &
-  Place &
+  TargetOptions &
   Preferring & {
     /**
      * `key` leaves the value at its node and returns a reference. `{ inlineUpTo }` does so if the value has more packed bytes than that; `auto`
@@ -140,13 +140,13 @@ export type HedgedOptions = CallOptions & {
 };
 
 /** The replicas of a shard, the nodes for a key, best first, or all nodes. */
-type Copies =
+type ReplicaOptions =
   | { readonly shard?: number | string; readonly key?: never }
   | { readonly shard?: never; readonly key?: string | Uint8Array };
 
 /** Options of `quorum`. */
 export type QuorumOptions<Value> = RequestOptions &
-  Copies &
+  ReplicaOptions &
   Preferring & {
     /** How many answers must be equal. Default: more than half of the replicas. */
     readonly read?: number;
@@ -160,7 +160,7 @@ export type QuorumOptions<Value> = RequestOptions &
     readonly partial?: boolean;
   };
 
-/** What there is one job for each of. */
+/** The parts of a request: one job runs for each. */
 interface Scattered {
   /**
    * One job for each shard (the default with a shard map), for each node (the default without one), or for these shards.
@@ -197,7 +197,7 @@ export interface BroadcastOptions extends RequestOptions {
  * cluster.jobs.lines.stream({ file: 'a.log' }, { node: 'a', limit: 100 });
  */
 export type StreamOptions = RequestOptions &
-  Place &
+  TargetOptions &
   Preferring & {
     /** Stops the job after so many rows. Default: none. */
     readonly limit?: number;

@@ -3,6 +3,7 @@ import type {
   Constants,
   Entropy,
   ErrorCode,
+  ErrorContext,
   Identity,
   Message,
   TlsOptions,
@@ -51,7 +52,7 @@ export interface IncarnationOptions {
   readonly metrics: RequestMetrics;
   /** After how many ms without use a session ends. Infinity: never. */
   readonly rest: number;
-  readonly note?: Note;
+  readonly note: Note | undefined;
   /** Keeps the process alive until the returned function is called. */
   readonly hold: () => () => void;
   readonly changed: (node: ClusterNode) => void;
@@ -72,26 +73,22 @@ const maxNamed = 10;
 /** Memory for batches that nobody has needed for so long is given back, in ms. */
 const trimMs = 5_000;
 
-/** A running request. */
-export interface OpenRequest {
+/** What admission needs to know of a request. See `RequestSpec`. */
+interface AdmissionSpec {
   readonly priority: number;
-  /** It controls an actor and needs no slot, because other requests may wait for it. */
-  readonly isOrder: boolean;
-  /** A job waits for it, so it must never wait itself. */
-  readonly isChild: boolean;
-  /** Whether jobs may have been cast for it. */
-  readonly hasBegun: boolean;
-  /** Begins in another incarnation. Call it only while the request has not begun. */
-  moveTo(incarnation: Incarnation): void;
-  currentPlan(): RequestPlan;
-  fail(code: ErrorCode, message: string): void;
-  /** The admission queue is full. */
-  refuse(retryAfter: number): void;
+  readonly isOrder?: boolean | undefined;
+  readonly isChild?: boolean | undefined;
 }
 
-/** Whether a job or a caller makes a request. */
-interface Asker {
-  readonly isChild?: boolean | undefined;
+/** A running request. */
+export interface OpenRequest {
+  readonly spec: AdmissionSpec;
+  /** Whether jobs may have been cast for it. */
+  readonly hasBegun: boolean;
+  /** Its incarnation was declared dead before it had begun, so it begins in this one. */
+  moveTo(incarnation: Incarnation): void;
+  currentPlan(): RequestPlan;
+  fail(code: ErrorCode, message: string, context?: ErrorContext): void;
 }
 
 /** The state of a running request. */
@@ -102,7 +99,10 @@ interface OpenState {
   decided?: () => void;
 }
 
-/** One incarnation of a coordinator, with its guardian, sessions and requests. */
+/**
+ * One life of a coordinator, and the hub of its work: the guardian, the nodes, the memory for rows, and the running requests. If the
+ * coordinator is declared dead, all of them end together.
+ */
 export class Incarnation {
   readonly clock: Clock;
   readonly entropy: Entropy;
@@ -179,13 +179,13 @@ export class Incarnation {
         tell(node);
         this.wake();
       };
-    const about = { clock, entropy, constants, dials, identity, secret, guardian, other, ask, ...(note && { note }) };
+    const about = { clock, entropy, constants, dials, identity, secret, guardian, other, ask, note };
     return new Members({
       clock,
       constants,
       isDynamic,
       listed: (change) => {
-        // What was known before is no news.
+        // The first list is not a change.
         if (isDynamic && this.#isSetUp) this.metrics.listed.of(change).add();
       },
       keepsObjects: async (node) => keepsObjects(await ask(node, 'stats')),
@@ -227,8 +227,8 @@ export class Incarnation {
   }
 
   /** Whether such a request would be admitted at once. */
-  hasRoomFor(request: Asker): boolean {
-    return this.#admissionFor(request).hasRoom;
+  hasRoomFor(spec: AdmissionSpec): boolean {
+    return this.#admissionFor(spec).hasRoom;
   }
 
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
@@ -236,8 +236,8 @@ export class Incarnation {
     const now = this.#standstill.look();
     const state: OpenState = { release: this.#hold() };
     this.#requests.set(request, state);
-    if (request.isOrder) return undefined;
-    const effects = this.#admissionFor(request).add(request, request.priority, now);
+    if (request.spec.isOrder === true) return undefined;
+    const effects = this.#admissionFor(request.spec).add(request, request.spec.priority, now);
     const isDecided = effects.some((effect) => effect.request === request);
     const room = isDecided ? undefined : new Promise<void>((resolve) => (state.decided = resolve));
     this.#perform(effects);
@@ -248,7 +248,7 @@ export class Incarnation {
     const state = this.#requests.get(request);
     if (state === undefined) return;
     this.#requests.delete(request);
-    this.#perform(this.#admissionFor(request).remove(request, this.clock.now()));
+    this.#perform(this.#admissionFor(request.spec).remove(request, this.clock.now()));
     state.decided?.();
     state.release();
     this.#trimLater();
@@ -271,18 +271,18 @@ export class Incarnation {
     const plans: RequestPlan[] = [];
     for (const request of this.#requests.keys()) {
       if (plans.length >= limit) break;
-      if (!request.isOrder) plans.push(request.currentPlan());
+      if (request.spec.isOrder !== true) plans.push(request.currentPlan());
     }
     return plans;
   }
 
-  #admissionFor({ isChild }: Asker): Admission<OpenRequest> {
+  #admissionFor({ isChild }: AdmissionSpec): Admission<OpenRequest> {
     return isChild === true ? this.#children : this.admission;
   }
 
   #perform(effects: readonly AdmissionEffect<OpenRequest>[]): void {
     for (const effect of effects) {
-      if (effect.do === 'refuse') effect.request.refuse(effect.retryAfter);
+      if (effect.do === 'refuse') refuse(effect.request, effect.retryAfter);
       else this.#requests.get(effect.request)?.decided?.();
     }
   }
@@ -401,18 +401,6 @@ export class Incarnation {
     return this.members.hasUnnamed && this.nodes.some(({ id, mayBeUp }) => id === undefined && mayBeUp);
   }
 
-  /**
-   * Whether the job is a generator. Undefined if no node has reported it or the nodes differ. Then the node decides.
-   */
-  isStream(job: string): boolean | undefined {
-    return this.members.jobs.isStream(job);
-  }
-
-  /** Whether the job exists and every node that has it declares this property. */
-  declares(job: string, what: 'idempotent' | 'resumable' | 'ranged'): boolean {
-    return this.members.jobs.declares(job, what);
-  }
-
   /** Checks all awaited conditions again. */
   wake(): void {
     for (const look of this.#waiting) look();
@@ -451,6 +439,11 @@ export class Incarnation {
     for (const request of waiting) move(request, next);
     for (const release of releases) release?.();
   }
+}
+
+function refuse(request: OpenRequest, retryAfter: number): void {
+  const text = `The coordinator has as many requests under way and waiting as it may; try again in ${retryAfter} ms.`;
+  request.fail('overloaded', text, { retryAfter });
 }
 
 /** If there is no next incarnation, the request fails. */

@@ -1,3 +1,6 @@
+/** Default share of second attempts. */
+export const defaultShare = 0.05;
+
 /** Number of durations that are kept per job, newest first. */
 const maxTimes = 512;
 /** Minimum number of durations to estimate what is slow. */

@@ -31,7 +31,7 @@ export const maxAbsenceMs = 60_000;
 /** How long more than half of the nodes must be missing before the list is accepted, in ms. */
 export const doubtMs = 300_000;
 
-interface Entry {
+interface MemberState {
   addresses: readonly string[];
   isListed: boolean;
   /** Since when it has been missing from all lists, and since when it has had no session. */
@@ -46,12 +46,12 @@ interface Entry {
  * a session gets no new jobs after a minute, and is forgotten when nothing is left there.
  */
 export class MemberList {
-  readonly #members: Set<Entry> = new Set();
+  readonly #members: Set<MemberState> = new Set();
   /** Members by each of their addresses in a normalised form. */
-  readonly #byAuthority: Map<string, Entry> = new Map();
+  readonly #byAuthority: Map<string, MemberState> = new Map();
   #listed = 0;
   /** Set while lists lack more than half of these members, which the last accepted list contained. */
-  #doubt: { readonly since: number; readonly listed: readonly Entry[] } | undefined;
+  #doubt: { readonly since: number; readonly listed: readonly MemberState[] } | undefined;
   /** Whether the last list was accepted. */
   #isSure = true;
 
@@ -69,7 +69,7 @@ export class MemberList {
     if (list.length === 0) return this.failed();
     const before = this.#doubt?.listed ?? [...this.#members].filter(({ isListed }) => isListed);
     const effects: MemberEffect[] = [];
-    const named = new Set<Entry>();
+    const named = new Set<MemberState>();
     for (const addresses of list) {
       const known = this.#find(addresses, named);
       const entry = known ?? this.#add(addresses);
@@ -98,7 +98,7 @@ export class MemberList {
 
   /** The member is the same node as another one. */
   drop(member: Member): void {
-    const entry = member as Entry;
+    const entry = member as MemberState;
     if (!this.#members.delete(entry)) return;
     if (entry.isListed) this.#listed -= 1;
     this.#unindex(entry);
@@ -106,13 +106,13 @@ export class MemberList {
 
   /** The node of `member` was found at the addresses of `found`, which is then no separate member. */
   merge(member: Member, found: Member): void {
-    const entry = member as Entry;
+    const entry = member as MemberState;
     this.drop(found);
     this.#list(entry);
     this.#readdress(entry, found.addresses);
   }
 
-  #find(addresses: readonly string[], named: ReadonlySet<Entry>): Entry | undefined {
+  #find(addresses: readonly string[], named: ReadonlySet<MemberState>): MemberState | undefined {
     for (const address of addresses) {
       const entry = this.#byAuthority.get(authorityOf(address));
       if (entry !== undefined && !named.has(entry)) return entry;
@@ -120,7 +120,7 @@ export class MemberList {
     return undefined;
   }
 
-  #add(addresses: readonly string[]): Entry {
+  #add(addresses: readonly string[]): MemberState {
     const entry = { addresses: [], isListed: true, absentSince: 0, downSince: undefined, isRetired: false };
     this.#members.add(entry);
     this.#listed += 1;
@@ -128,7 +128,7 @@ export class MemberList {
     return entry;
   }
 
-  #listAgain(entry: Entry, addresses: readonly string[]): MemberEffect[] {
+  #listAgain(entry: MemberState, addresses: readonly string[]): MemberEffect[] {
     const effects: MemberEffect[] = [];
     if (entry.isRetired) effects.push({ do: 'restore', member: entry });
     this.#list(entry);
@@ -138,20 +138,20 @@ export class MemberList {
     return [...effects, { do: 'readdress', member: entry }];
   }
 
-  #list(entry: Entry): void {
+  #list(entry: MemberState): void {
     if (!entry.isListed) this.#listed += 1;
     entry.isListed = true;
     entry.isRetired = false;
     entry.downSince = undefined;
   }
 
-  #readdress(entry: Entry, addresses: readonly string[]): void {
+  #readdress(entry: MemberState, addresses: readonly string[]): void {
     this.#unindex(entry);
     entry.addresses = addresses;
     for (const address of addresses) this.#byAuthority.set(authorityOf(address), entry);
   }
 
-  #unindex(entry: Entry): void {
+  #unindex(entry: MemberState): void {
     for (const address of entry.addresses) {
       const authority = authorityOf(address);
       if (this.#byAuthority.get(authority) === entry) this.#byAuthority.delete(authority);
@@ -159,7 +159,7 @@ export class MemberList {
   }
 
   /** A source that loses most nodes at once probably has an error, so its list is only accepted after five minutes. */
-  #isBelievable(before: readonly Entry[], named: ReadonlySet<Entry>, now: number): boolean {
+  #isBelievable(before: readonly MemberState[], named: ReadonlySet<MemberState>, now: number): boolean {
     const missing = before.filter((entry) => !named.has(entry)).length;
     const isMost = missing > before.length / 2;
     const since = this.#doubt?.since ?? now;
@@ -168,7 +168,7 @@ export class MemberList {
     return !isDoubtful;
   }
 
-  #markAbsent(named: ReadonlySet<Entry>, now: number): void {
+  #markAbsent(named: ReadonlySet<MemberState>, now: number): void {
     for (const entry of this.#members) {
       if (!entry.isListed || named.has(entry)) continue;
       entry.isListed = false;
@@ -177,7 +177,7 @@ export class MemberList {
     }
   }
 
-  #checkAbsent(entry: Entry, now: number, standing: Standing): MemberEffect[] {
+  #checkAbsent(entry: MemberState, now: number, standing: Standing): MemberEffect[] {
     const hasSession = standing === 'busy' || standing === 'idle';
     entry.downSince = hasSession ? undefined : (entry.downSince ?? now);
     const since = Math.max(entry.absentSince, entry.downSince ?? 0);

@@ -1,88 +1,95 @@
-import type { ClusterError, ErrorCode, Exit, Rows, Timer } from '@muster/rexi';
+import type { ClusterError, ErrorCode, ErrorContext, Exit, Rows, Timer } from '@muster/rexi';
 import { onAbort } from '@muster/rexi';
+import { checkCall, checkHedged } from '../contract/check-options.ts';
+import type { ActorCallOptions, CallOptions, HedgedOptions } from '../contract/options.ts';
+import { inlineBytes } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation, OpenRequest } from '../hub/incarnation.ts';
-import type { SentCast } from '../request/attempts.ts';
-import type { RequestSpec } from '../request/request-spec.ts';
+import { defaultShare } from '../limits/hedging.ts';
+import type { Hedge, RequestSpec, RequestTarget } from '../request/request-spec.ts';
+import { specOf } from '../request/request-spec.ts';
+import type { CallProgress } from '../request/request.ts';
 import { Request } from '../request/request.ts';
 import type { CastHandler } from '../session/casts.ts';
 import { maxArgs, staysInOrder } from '../session/casts.ts';
 
+// A call from top to bottom:
+//
+//   call          checks the options and places the call
+//   callAt        packs the arguments
+//   Call.begin    takes a place among the running requests
+//   Call.#cast    casts the job in the node's session
+//   Call.value    gets the reply from the session, and resolves
+//
+// If anything else happens, the call hands over to a `Request`, so that failures, replicas and plans have one implementation.
+
+/** Runs a job and returns its value. @throws ClusterError at once if the call cannot be made */
+export function call(coordinator: Coordinator, job: string, args: unknown, options: CallOptions): Promise<unknown> {
+  checkCall(job, options);
+  const part = coordinator.placement.single(options);
+  return callAt(coordinator, job, args, options, { parts: [part] });
+}
+
+/** A call that asks a second replica if the first one is slow. */
+export function hedged(coordinator: Coordinator, job: string, args: unknown, options: HedgedOptions): Promise<unknown> {
+  checkHedged(job, options);
+  const times = coordinator.hedging.of(job);
+  times.earn(options.share ?? defaultShare);
+  const hedge = { after: options.after ?? times.p95 ?? Infinity, spend: () => times.spend() };
+  return callAt(coordinator, job, args, options, { parts: [coordinator.placement.single(options)], hedge });
+}
+
+/** A call whose options were checked and whose target is known. */
+export function callAt(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: ActorCallOptions,
+  { parts, after, isOrder, hedge }: RequestTarget & { readonly hedge?: Hedge },
+): Promise<unknown> {
+  const inlineUpTo = inlineUpToOf(options.result);
+  const times = coordinator.hedging.of(job);
+  const overrides = { parts, after, isOrder, hedge, inlineUpTo, times, stream: false, single: true, limit: 1 };
+  const spec = specOf<unknown>(coordinator, job, args, options, overrides);
+  const incarnation = coordinator.current();
+  if (!isPlain(spec) || !incarnation.hasRoomFor(spec)) return valueOf(new Request(incarnation, spec));
+  return new Promise((resolve) => new Call(incarnation, spec, resolve).begin());
+}
+
+type CallState = CallProgress | { readonly is: 'handed-over'; readonly request: Request<unknown> };
+
+const admitted: CallState = { is: 'admitted' };
+const ready: CallState = { is: 'ready' };
 const settled = Promise.resolve();
 const none: readonly never[] = [];
 
-/** Runs a request for the value of one part. */
-export function callFor(incarnation: Incarnation, spec: RequestSpec<unknown>, signal?: AbortSignal): Promise<unknown> {
-  if (!isPlain(spec) || !incarnation.hasRoomFor(spec)) return valueOf(new Request(incarnation, spec), signal);
-  return new Promise((resolve) => new DirectCall(incarnation, spec, signal, resolve).begin());
-}
-
-/** Whether the request needs nothing but one small cast, as long as all goes well. */
-function isPlain(spec: RequestSpec<unknown>): boolean {
-  const { hedge, retry, trace, explain, after, isOrder, messageTimeout, args } = spec;
-  const hasExtras =
-    (hedge ?? retry ?? trace ?? explain ?? after ?? isOrder) !== undefined || messageTimeout !== Infinity;
-  return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
-}
-
-async function valueOf(request: Request<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
-  if (signal !== undefined) request.endWith(signal);
-  const values = await request.pull();
-  request.end();
-  return values?.[0];
-}
-
-/**
- * The usual course of a call: one cast to a node that is up, and its value. Whatever else happens, a `Request` takes over from there,
- * so no failure is handled here. Making one for each call would take a fifth of the coordinator's time.
- */
-class DirectCall implements OpenRequest, CastHandler {
-  readonly isOrder = false;
-  readonly #in: Incarnation;
-  readonly #spec: RequestSpec<unknown>;
-  readonly #signal: AbortSignal | undefined;
+/** One cast to a node that is up, and its value. A `Request` for each call would take a fifth of the coordinator's time. */
+class Call implements OpenRequest, CastHandler {
+  readonly spec: RequestSpec<unknown>;
+  readonly #incarnation: Incarnation;
   readonly #resolve: (value: unknown) => void;
   readonly #began: number;
-  #hasBegun = false;
+  #state: CallState = admitted;
   #timer: Timer | undefined;
   #unlisten: (() => void) | undefined;
-  /** Undefined: its cast has not left. */
-  #sent: SentCast | undefined;
-  #successor: Request<unknown> | undefined;
 
-  constructor(
-    incarnation: Incarnation,
-    spec: RequestSpec<unknown>,
-    signal: AbortSignal | undefined,
-    resolve: (value: unknown) => void,
-  ) {
-    this.#in = incarnation;
-    this.#spec = spec;
-    this.#signal = signal;
+  constructor(incarnation: Incarnation, spec: RequestSpec<unknown>, resolve: (value: unknown) => void) {
+    this.spec = spec;
+    this.#incarnation = incarnation;
     this.#resolve = resolve;
     this.#began = incarnation.clock.now();
   }
 
-  get priority(): number {
-    return this.#spec.priority;
-  }
-
-  get isChild(): boolean {
-    return this.#spec.isChild === true;
-  }
-
-  get hasBegun(): boolean {
-    return this.#successor?.hasBegun ?? this.#hasBegun;
-  }
-
   /** The incarnation must have room for it. */
   begin(): void {
-    const { job, parts, timeout } = this.#spec;
-    void this.#in.admit(this);
-    this.#hasBegun = this.#in.areUp(parts) && this.#in.isStream(job) === false;
-    if (!this.#hasBegun) return void this.#handOver();
-    if (timeout !== Infinity) this.#timer = this.#in.clock.after(timeout, () => this.#handOver().expire());
-    const signal = this.#signal;
+    const { job, parts, timeout, signal } = this.spec;
+    const incarnation = this.#incarnation;
+    void incarnation.admit(this);
+    const isReady = incarnation.areUp(parts) && incarnation.members.jobs.isStream(job) === false;
+    if (!isReady || this.#state.is === 'handed-over') return void this.#handOver();
+    this.#state = ready;
+    if (timeout !== Infinity) this.#timer = incarnation.clock.after(timeout, () => this.#handOver().expire());
     // A request that finds its signal aborted ends at once.
     if (signal !== undefined) this.#unlisten = onAbort(signal, () => this.#handOver());
     // As in any request, the caller's code ends first. It may be running inside an event of the node.
@@ -90,67 +97,93 @@ class DirectCall implements OpenRequest, CastHandler {
   }
 
   #cast(): void {
-    if (this.#successor !== undefined) return;
-    const { job, args, inlineUpTo, priority, timeout, parts } = this.#spec;
+    if (this.#state.is !== 'ready') return;
+    const { job, args, inlineUpTo, priority, timeout, parts, onCast } = this.spec;
+    const { guardian, clock, metrics } = this.#incarnation;
     const [part] = parts;
-    const node = this.#in.node(part?.nodes[0] ?? '');
-    if (part === undefined || node?.takesJobs !== true || !this.#in.guardian.has(1)) return void this.#handOver();
-    const order = { job, args, inlineUpTo, trace: undefined, priority, deadline: this.#began + timeout };
-    const at = this.#in.clock.now();
+    const node = this.#incarnation.node(part?.nodes[0] ?? '');
+    if (part === undefined || node?.takesJobs !== true || !guardian.has(1)) return void this.#handOver();
+    const cast = { job, args, inlineUpTo, trace: undefined, priority, deadline: this.#began + timeout };
+    const at = clock.now();
     try {
-      const [counter = 0] = node.session.cast(order, [{ shard: part.value, handler: this }]);
-      this.#sent = { node, counter, at };
-      this.#spec.onCast?.(node, [counter]);
-      this.#in.metrics.asked(job, 'first');
+      const [counter = 0] = node.session.cast(cast, [{ shard: part.value, handler: this }]);
+      if (this.#state.is === 'ready') this.#state = { is: 'sent', node, counter, at };
+      onCast?.(node, [counter]);
+      metrics.asked(job, 'first');
     } catch {
       this.#handOver(); // Nothing has left. The request meets the same error, and reports it.
     }
   }
 
+  /** The node has replied. */
   value(bytes: Uint8Array): void {
-    const sent = this.#sent;
-    if (sent === undefined || this.#successor !== undefined) return this.#attempt()?.value(bytes);
+    const state = this.#state;
+    if (state.is !== 'sent') return this.#handOver().inherited?.value(bytes);
+    const { codec, clock, speeds, metrics } = this.#incarnation;
     try {
-      this.#resolve(this.#in.codec.unpack(bytes));
+      this.#resolve(codec.unpack(bytes));
     } catch {
-      return this.#attempt()?.value(bytes); // The request meets the same error, and ends the session for it.
+      return this.#handOver().inherited?.value(bytes); // The request meets the same error, and ends the session for it.
     }
-    const { job, times } = this.#spec;
-    const now = this.#in.clock.now();
-    sent.node.circuit.worked();
-    this.#in.speeds.answered(sent.node.name, job, now - sent.at, now);
-    times?.add(now - sent.at);
-    this.#in.metrics.over({ job, began: this.#began, rows: 1, missing: none, trace: undefined, error: undefined });
+    const { job, times } = this.spec;
+    const now = clock.now();
+    state.node.circuit.worked();
+    speeds.answered(state.node.name, job, now - state.at, now);
+    times?.add(now - state.at);
+    metrics.over({ job, began: this.#began, rows: 1, missing: none, trace: undefined, error: undefined });
     this.#stopWatching();
-    this.#in.finish(this);
+    this.#incarnation.finish(this);
   }
 
+  /** Returns the request that has taken over, now or earlier. */
+  #handOver(): Request<unknown> {
+    const progress = this.#state;
+    if (progress.is === 'handed-over') return progress.request;
+    this.#stopWatching();
+    const request = new Request(this.#incarnation, this.spec, { call: this, began: this.#began, progress });
+    this.#state = { is: 'handed-over', request };
+    this.#resolve(valueOf(request));
+    return request;
+  }
+
+  #stopWatching(): void {
+    this.#timer?.cancel();
+    this.#unlisten?.();
+  }
+
+  get hasBegun(): boolean {
+    const state = this.#state;
+    return state.is === 'handed-over' ? state.request.hasBegun : state.is !== 'admitted';
+  }
+
+  // Every other event, of the session or of the incarnation, hands over.
+
   init(): void {
-    this.#attempt()?.init?.();
+    this.#handOver().inherited?.init();
   }
 
   rows(message: Rows): void {
-    this.#attempt()?.rows?.(message);
+    this.#handOver().inherited?.rows(message);
   }
 
   progress(value: Uint8Array): void {
-    this.#attempt()?.progress?.(value);
+    this.#handOver().inherited?.progress(value);
   }
 
   log(value: Uint8Array): void {
-    this.#attempt()?.log?.(value);
+    this.#handOver().inherited?.log(value);
   }
 
   last(rows: number, value: Uint8Array): void {
-    this.#attempt()?.last(rows, value);
+    this.#handOver().inherited?.last(rows, value);
   }
 
   exit(exit: Exit): void {
-    this.#attempt()?.exit(exit);
+    this.#handOver().inherited?.exit(exit);
   }
 
   down(error: ClusterError): void {
-    this.#attempt()?.down(error);
+    this.#handOver().inherited?.down(error);
   }
 
   moveTo(incarnation: Incarnation): void {
@@ -161,31 +194,28 @@ class DirectCall implements OpenRequest, CastHandler {
     return this.#handOver().currentPlan();
   }
 
-  fail(code: ErrorCode, message: string): void {
-    this.#handOver().fail(code, message);
+  fail(code: ErrorCode, message: string, context?: ErrorContext): void {
+    this.#handOver().fail(code, message, context);
   }
+}
 
-  refuse(retryAfter: number): void {
-    this.#handOver().refuse(retryAfter);
-  }
+/** Whether the request needs nothing but one small cast, as long as all goes well. */
+function isPlain(spec: RequestSpec<unknown>): boolean {
+  const { hedge, retry, trace, explain, after, isOrder, messageTimeout, args } = spec;
+  const hasExtras =
+    (hedge ?? retry ?? trace ?? explain ?? after ?? isOrder) !== undefined || messageTimeout !== Infinity;
+  return !hasExtras && args.length <= maxArgs && !staysInOrder(spec);
+}
 
-  /** Hands over, and returns the attempt that the cast has become. */
-  #attempt(): CastHandler | undefined {
-    return this.#handOver().inherited;
-  }
+async function valueOf(request: Request<unknown>): Promise<unknown> {
+  const values = await request.pull();
+  request.end();
+  return values?.[0];
+}
 
-  /** Returns the request that has taken over, now or earlier. */
-  #handOver(): Request<unknown> {
-    if (this.#successor !== undefined) return this.#successor;
-    this.#stopWatching();
-    const takeover = { entry: this, began: this.#began, hasBegun: this.#hasBegun, sent: this.#sent };
-    this.#successor = new Request(this.#in, this.#spec, takeover);
-    this.#resolve(valueOf(this.#successor, this.#signal));
-    return this.#successor;
-  }
-
-  #stopWatching(): void {
-    this.#timer?.cancel();
-    this.#unlisten?.();
-  }
+/** The largest packed value that comes as it is; undefined: any. */
+function inlineUpToOf(result: CallOptions['result']): number | undefined {
+  if (result === 'key') return 0;
+  if (result === 'auto') return inlineBytes;
+  return typeof result === 'object' ? result.inlineUpTo : undefined;
 }

@@ -43,6 +43,7 @@ type Target = Pick<CallOptions, 'shard' | 'node' | 'key' | 'prefer'>;
 
 /** Decides which nodes a request goes to: by shard, by name, by key or by load. */
 export class Placement {
+  readonly map: ShardMap;
   /** The nodes of each shard, and the packed value that jobs get for it. */
   readonly #shards: ReadonlyMap<number | string, Pick<PartSpec, 'nodes' | 'value'>>;
   readonly #nodes: () => KnownNodes;
@@ -58,6 +59,7 @@ export class Placement {
 
   /** @throws ClusterError `not_serializable` for a range that cannot be sent. */
   constructor(map: ShardMap, codec: ValueCodec, nodes: () => KnownNodes) {
+    this.map = map;
     this.#ring = map.hash === undefined ? undefined : (map as Ring);
     this.#overlap = this.#ring !== undefined && overlaps(this.#ring);
     const pack = ({ id, range }: Shard): Uint8Array => codec.pack({ id, range }, `shard ${id}`);

@@ -23,7 +23,7 @@ interface Batch {
 }
 
 /** A reader keeps up as long as fewer batches wait for it. So many arrive at once. */
-const mostAtOnce = 5;
+const maxAtOnce = 5;
 
 /** Returns a wider window if there is room. `needed`: the one without which the node would wait for acks. */
 type Wider = (needed: Window | undefined) => Window | undefined;
@@ -256,7 +256,7 @@ export class Attempt<P extends TriedPart> implements CastHandler {
   #own(borrowed: Uint8Array, count: number): Batch {
     const { codec, batches, constants } = this.#options;
     const size = borrowed.length;
-    const isReadSoon = !this.keeps && (this.#isQuick || this.#batches.length < mostAtOnce);
+    const isReadSoon = !this.keeps && (this.#isQuick || this.#batches.length < maxAtOnce);
     const rows = isReadSoon && 2 * size >= constants.frame ? codec.unpackFewRows(borrowed, count) : undefined;
     return { bytes: rows === undefined ? batches.copy([borrowed], size) : noBytes, rows, size, count, single: false };
   }

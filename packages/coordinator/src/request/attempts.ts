@@ -1,5 +1,5 @@
-import type { CastTrace, ErrorCode } from '@muster/rexi';
-import { backoff, chance, ClusterError, fitting, traceOf } from '@muster/rexi';
+import type { CastTrace, ErrorCode, ErrorContext } from '@muster/rexi';
+import { backoff, castTrace, chance, ClusterError, fitting, traceOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { Asked, PlanRecord } from '../explain/plan-record.ts';
@@ -13,11 +13,12 @@ import type { PlanEffect } from './attempt-plan.ts';
 import type { AttemptOptions } from './attempt.ts';
 import { Attempt } from './attempt.ts';
 import { positionOf, rowAt, valueAfter } from './bookmark.ts';
+import { asClusterError } from './exit-error.ts';
 import type { Part, PartAttempt } from './part.ts';
 import { PendingCast, PendingCasts } from './pending-casts.ts';
 import type { GatherStats, RequestSpec } from './request-spec.ts';
 
-/** What a request learns about the attempts of its parts. */
+/** What the parts of a request learn about their attempts. */
 export interface AttemptsEvents {
   /** An attempt of the part waits for its start. */
   ready(part: Part): void;
@@ -29,25 +30,28 @@ export interface AttemptsEvents {
   lost(part: Part, attempt: PartAttempt): void;
   /** No replica of the part is left to try. */
   partFailed(part: Part, error: ClusterError, isFinal: boolean): void;
-  /** The request is over. */
-  failed(error: unknown): void;
-  fail(code: ErrorCode, message: string): void;
-  /** Runs a callback of the caller. */
-  callBack(call: () => void): void;
 }
 
 /** The request's specification, without what concerns only its rows. */
 type AttemptsSpec = Omit<RequestSpec<never>, 'merge' | 'replyFormat' | 'partBuffer'>;
 
-export interface AttemptsOptions {
-  readonly in: Incarnation;
+/** A request, as its attempts see it. */
+export interface AttemptsOwner {
   readonly spec: AttemptsSpec;
-  readonly trace: CastTrace | undefined;
+  readonly stats: GatherStats;
+  /** Ends the request with a new error. */
+  fail(code: ErrorCode, message: string, context?: ErrorContext): void;
+  /** Ends the request with this error. */
+  failWith(error: ClusterError): void;
+}
+
+export interface AttemptsOptions {
+  readonly incarnation: Incarnation;
+  readonly request: AttemptsOwner;
+  readonly events: AttemptsEvents;
   /** When the request times out. */
   readonly deadline: number;
   readonly record: PlanRecord<PartAttempt> | undefined;
-  readonly stats: GatherStats;
-  readonly events: AttemptsEvents;
 }
 
 /** A cast that has left. */
@@ -62,10 +66,8 @@ const settled = Promise.resolve();
 
 /** Carries out the attempt plans of a request: casts attempts, starts the chosen ones, kills the others. */
 export class Attempts {
-  /** Whether a node may have got the arguments. */
-  #hasCast = false;
-  readonly #options: AttemptsOptions;
-  readonly #in: Incarnation;
+  readonly options: AttemptsOptions;
+  readonly #incarnation: Incarnation;
   readonly #spec: AttemptsSpec;
   readonly #record: PlanRecord<PartAttempt> | undefined;
   readonly #pendingCasts: PendingCasts;
@@ -73,16 +75,20 @@ export class Attempts {
   /** The name under which the nodes run the job. */
   castAs: string;
   /** Attempts to kill at the end of this step, in one message per node. */
-  readonly #doomed: PartAttempt[] = [];
+  readonly #toKill: PartAttempt[] = [];
+  readonly #trace: CastTrace | undefined;
+  /** Whether a node may have got the arguments. */
+  #hasCast = false;
   #over = false;
 
   constructor(options: AttemptsOptions) {
-    this.#options = options;
-    this.#in = options.in;
-    this.#spec = options.spec;
-    this.castAs = options.spec.job;
+    this.options = options;
+    this.#incarnation = options.incarnation;
+    this.#spec = options.request.spec;
+    this.#trace = castTrace(this.#spec.trace, options.incarnation.entropy);
+    this.castAs = this.#spec.job;
     this.#record = options.record;
-    this.#pendingCasts = new PendingCasts(options.in.guardian, (node, casts) => this.#castAt(node, casts));
+    this.#pendingCasts = new PendingCasts(options.incarnation.guardian, (node, casts) => this.#castAt(node, casts));
     this.#common = this.#commonOf(options);
   }
 
@@ -93,7 +99,7 @@ export class Attempts {
       for (const packed of [this.#spec.args, ...this.#spec.parts.map(({ value }) => value)]) takeBack(packed);
     this.#over = true;
     for (const part of parts) this.drop(part);
-    this.#killDoomed();
+    this.#sendKills();
   }
 
   /** Releases the timers and the reservation of a part that is over. */
@@ -106,16 +112,16 @@ export class Attempts {
   perform(part: Part, effects: readonly PlanEffect[]): void {
     for (const effect of effects) {
       if (effect.do === 'cast') this.#want(part, effect);
-      else if (effect.do === 'start') this.#options.events.ready(part);
+      else if (effect.do === 'start') this.options.events.ready(part);
       else if (effect.do === 'cancel') this.#cancel(part, effect.ordinal);
       else if (effect.do === 'arm') this.#arm(part);
-      else if (effect.do === 'bury') void this.#bury(part, effect.ordinal);
+      else if (effect.do === 'bury') void this.#awaitDeath(part, effect.ordinal);
       else if (effect.do === 'rest') this.#rest(part, effect.retry);
       else if (effect.do === 'await') void this.#await(part, effect);
       else if (effect.do === 'follow') void this.#follow(part, effect.error);
-      else this.#options.events.partFailed(part, effect.error, effect.isFinal);
+      else this.options.events.partFailed(part, effect.error, effect.isFinal);
     }
-    if (!this.#over) this.#killDoomed();
+    if (!this.#over) this.#sendKills();
   }
 
   /** Begins the part of a function whose first cast has left already. */
@@ -136,10 +142,10 @@ export class Attempts {
     if (attempt.state !== 'ready') return this.#changed(part, attempt);
     if (!attempt.node.holds(attempt.counter)) {
       this.#kill(attempt);
-      return this.#copyFailed(part, attempt, this.#in.unreachable(attempt.node.name, this.#spec.job));
+      return this.#attemptFailed(part, attempt, this.#incarnation.unreachable(attempt.node.name, this.#spec.job));
     }
     part.attempt = attempt;
-    const reservation = (part.reservation ??= new Reservation(this.#in.windows));
+    const reservation = (part.reservation ??= new Reservation(this.#incarnation.windows));
     attempt.keeps = part.resumable;
     attempt.start(this.#cut(reservation.window()), (needed) => {
       const wider = reservation.wider(needed);
@@ -169,7 +175,7 @@ export class Attempts {
   /** All rows that arrived before the failure were read. */
   failed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     attempt.discard();
-    this.#copyFailed(part, attempt, error);
+    this.#attemptFailed(part, attempt, error);
   }
 
   /** The message that `detail` names did not arrive in time. */
@@ -179,34 +185,34 @@ export class Attempts {
     this.#kill(attempt);
     const { ref, node, trace } = attempt.origin;
     const error = new ClusterError('timeout', text, { job, node, shard: part.spec.shard, ref, trace, detail });
-    this.#copyFailed(part, attempt, error);
+    this.#attemptFailed(part, attempt, error);
   }
 
   /** The request timed out. Only rows that have arrived still count. */
   expire(part: Part, error: ClusterError): void {
     for (const attempt of part.attempts) {
       if (attempt.state === 'over') continue; // Ended with the one before.
-      this.#options.stats.cancelled += 1;
+      this.options.request.stats.cancelled += 1;
       if (attempt.state === 'ready') attempt.node.session.cancel(attempt.counter);
-      else this.#doomed.push(attempt);
+      else this.#toKill.push(attempt);
       attempt.down(error);
     }
     // No other replica is asked. Rows that have arrived are read before the part ends.
     if (!part.over && part.attempts.every(({ state }) => state !== 'failed')) {
       this.drop(part);
-      this.#options.events.partFailed(part, error, true);
+      this.options.events.partFailed(part, error, true);
     }
-    this.#killDoomed();
+    this.#sendKills();
   }
 
   /** The job is a generator where a function was expected, or the reverse. */
   refuse(isStream: boolean): void {
     const what = isStream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
-    this.#options.events.fail('bad_options', `The job "${this.#spec.job}" is ${what}.`);
+    this.options.request.fail('bad_options', `The job "${this.#spec.job}" is ${what}.`);
   }
 
   /** Waits until nothing of the attempt can still run. */
-  async #bury(part: Part, ordinal: number): Promise<void> {
+  async #awaitDeath(part: Part, ordinal: number): Promise<void> {
     const { failed } = part;
     if (failed !== undefined) await failed.node.session.whenSurelyDead(failed.counter);
     if (!this.#over) this.perform(part, part.plan.buried(ordinal));
@@ -224,29 +230,29 @@ export class Attempts {
   /** Every phase of a request gives a lost replica the same time to return. */
   async #await(part: Part, { nodes, error, again }: Extract<PlanEffect, { do: 'await' }>): Promise<void> {
     part.hedge?.cancel();
-    const { clock, constants } = this.#in;
+    const { clock, constants } = this.#incarnation;
     if (again) part.waitsUntil = clock.now() + constants.connect;
-    await this.#in.whenReachable([nodes], Math.max(0, part.waitsUntil - clock.now()));
+    await this.#incarnation.whenReachable([nodes], Math.max(0, part.waitsUntil - clock.now()));
     if (this.#over || part.over) return;
-    const up = nodes.filter((node) => this.#in.hasUp([node]));
+    const up = nodes.filter((node) => this.#incarnation.hasUp([node]));
     this.perform(part, part.plan.reached(up, error));
   }
 
   #rest(part: Part, retry: number): void {
     part.hedge?.cancel();
-    const { clock, entropy } = this.#in;
+    const { clock, entropy } = this.#incarnation;
     part.hedge = clock.after(backoff(retry, entropy), () => this.perform(part, part.plan.rested()));
   }
 
   /** Casts of one turn share a message per node, as far as they fit. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
-    if (ordinal > 0) this.#options.stats.replaced += 1;
+    if (ordinal > 0) this.options.request.stats.replaced += 1;
     if (!this.#pendingCasts.want(new PendingCast(part, ordinal, node))) return;
     void settled.then(() => this.#flush());
   }
 
   #flush(): void {
-    const { failed } = this.#options.events;
+    const failed = (error: unknown): void => this.options.request.failWith(asClusterError(error, this.#spec.job));
     try {
       this.#pendingCasts.flush()?.catch(failed);
     } catch (error) {
@@ -256,24 +262,24 @@ export class Attempts {
 
   #castAt(name: string, casts: readonly PendingCast[]): void {
     if (this.#over) return;
-    const node = this.#in.node(name);
+    const node = this.#incarnation.node(name);
     if (node === undefined || !this.#takes(node)) {
       for (const { part, ordinal } of casts) {
-        const error = this.#in.unreachable(name, this.#spec.job, part.spec.nodes);
+        const error = this.#incarnation.unreachable(name, this.#spec.job, part.spec.nodes);
         this.#record?.notAsked(this.#asked(part, name), error.code);
         this.perform(part, part.plan.notCast(ordinal, error));
       }
       return;
     }
-    const now = this.#in.clock.now();
+    const now = this.#incarnation.clock.now();
     const parts = casts.map(({ part, ordinal }) => ({
-      shard: this.#told(part),
+      shard: this.#valueOf(part),
       handler: new Attempt(this.#common, { part, node, ordinal }, now),
     }));
     const { args, inlineUpTo, priority } = this.#spec;
-    const { trace, deadline } = this.#options;
-    const spec = { job: this.castAs, args, inlineUpTo, trace, priority, deadline };
-    const room = roomForParts(spec, node.session, this.#in.constants.message);
+    const { deadline } = this.options;
+    const spec = { job: this.castAs, args, inlineUpTo, trace: this.#trace, priority, deadline };
+    const room = roomForParts(spec, node.session, this.#incarnation.constants.message);
     for (let at = 0; at < parts.length;) {
       const some = parts.slice(at, (at += fitting(parts, room, partBytes, at)));
       const counters = node.session.cast(spec, some);
@@ -286,7 +292,7 @@ export class Attempts {
   #sent(attempt: PartAttempt, node: string, counter: number): void {
     attempt.counter = counter;
     this.#record?.asked(attempt, this.#asked(attempt.part, node, counter));
-    if (this.#spec.isOrder !== true) this.#in.metrics.asked(this.#spec.job, this.#reasonFor(attempt));
+    if (this.#spec.isOrder !== true) this.#incarnation.metrics.asked(this.#spec.job, this.#reasonFor(attempt));
     attempt.part.add(attempt);
   }
 
@@ -297,21 +303,22 @@ export class Attempts {
   }
 
   #asked({ rank, attempts }: Part, node: string, counter?: number): Asked {
-    const ref = counter === undefined ? undefined : this.#in.ref(counter);
+    const ref = counter === undefined ? undefined : this.#incarnation.ref(counter);
     return { part: rank, node, ref, race: this.#spec.race, beside: attempts.length > 0 };
   }
 
   /** The job's description of its part, with the row to resume after, if any. */
-  #told(part: Part): Uint8Array {
-    const { readingCodec: codec } = this.#in;
+  #valueOf(part: Part): Uint8Array {
+    const { readingCodec: codec } = this.#incarnation;
     const { mark, spec } = part;
     const place = mark === undefined ? positionOf(spec, this.#spec.startAfter, codec) : { after: rowAt(mark, codec) };
     return place === undefined ? spec.value : valueAfter(spec, place.after, codec);
   }
 
-  #commonOf({ in: incarnation, spec, trace, events }: AttemptsOptions): AttemptOptions<Part> {
+  #commonOf({ incarnation, request, events }: AttemptsOptions): AttemptOptions<Part> {
     const { codec, constants, clock, windows } = incarnation;
-    const { job, onProgress, onLog } = spec;
+    const { job, onProgress, onLog } = request.spec;
+    const trace = this.#trace;
     return {
       job,
       codec,
@@ -325,10 +332,11 @@ export class Attempts {
         ready: (attempt) => this.#ready(attempt.part, attempt),
         changed: (attempt) => this.#changed(attempt.part, attempt),
         outlasts: (attempt, error) => events.outlasts(attempt.part, attempt, error),
-        failed: (attempt, error) => this.#copyFailed(attempt.part, attempt, error),
+        failed: (attempt, error) => this.#attemptFailed(attempt.part, attempt, error),
         progress: (attempt, value) =>
-          events.callBack(() => onProgress?.(value, attempt.part.spec.shard, noticeSource(attempt))),
-        log: (attempt, value) => events.callBack(() => onLog?.(value, attempt.part.spec.shard, noticeSource(attempt))),
+          callBack(request, () => onProgress?.(value, attempt.part.spec.shard, noticeSource(attempt))),
+        log: (attempt, value) =>
+          callBack(request, () => onLog?.(value, attempt.part.spec.shard, noticeSource(attempt))),
       },
     };
   }
@@ -349,28 +357,28 @@ export class Attempts {
   /** The attempt has answered. */
   #took({ castAt, heard: now, node }: PartAttempt, isStream: boolean): void {
     if (this.#spec.isOrder === true) return;
-    this.#in.speeds.answered(node.name, this.#spec.job, now - castAt, now);
+    this.#incarnation.speeds.answered(node.name, this.#spec.job, now - castAt, now);
     if (!isStream) this.#spec.times?.add(now - castAt);
   }
 
   /** Another attempt was faster. */
   #outlasted({ castAt, node }: PartAttempt): void {
-    const now = this.#in.clock.now();
-    this.#in.speeds.cancelled(node.name, this.#spec.job, now - castAt, now);
+    const now = this.#incarnation.clock.now();
+    this.#incarnation.speeds.cancelled(node.name, this.#spec.job, now - castAt, now);
     this.#spec.times?.add(now - castAt);
   }
 
   #changed(part: Part, attempt: PartAttempt): void {
-    if (part.plan.chosen === attempt.ordinal) this.#options.events.changed(part, attempt);
+    if (part.plan.chosen === attempt.ordinal) this.options.events.changed(part, attempt);
   }
 
-  #copyFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
+  #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
     part.failed = attempt;
     part.remove(attempt);
-    attempt.node.circuit.failed(error.code, this.#in.clock.now());
+    attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
-    this.#options.events.lost(part, attempt);
+    this.options.events.lost(part, attempt);
     // The next attempt gets its own time.
     if (this.#spec.hedge !== undefined) part.hedge?.cancel();
     this.perform(part, part.plan.failed(attempt.ordinal, error));
@@ -393,28 +401,29 @@ export class Attempts {
 
   /** Does not wait for the end: if the session is lost meanwhile, the job ends with it. */
   #kill(attempt: PartAttempt): void {
-    this.#options.stats.cancelled += 1;
+    this.options.request.stats.cancelled += 1;
     this.#record?.ended(attempt, 'cancelled');
     const waits = attempt.state === 'ready';
     attempt.discard();
     if (waits) attempt.node.session.cancel(attempt.counter);
-    else this.#doomed.push(attempt);
+    else this.#toKill.push(attempt);
   }
 
-  #killDoomed(): void {
-    if (this.#doomed.length === 0) return;
+  #sendKills(): void {
+    if (this.#toKill.length === 0) return;
     const byNode = new Map<ClusterNode, number[]>();
-    for (const { node, counter } of this.#doomed.splice(0)) {
+    for (const { node, counter } of this.#toKill.splice(0)) {
       const counters = byNode.get(node);
       if (counters === undefined) byNode.set(node, [counter]);
       else counters.push(counter);
     }
-    for (const [node, counters] of byNode) void node.session.kill(counters, this.#in.constants.killGrace, false);
+    for (const [node, counters] of byNode)
+      void node.session.kill(counters, this.#incarnation.constants.killGrace, false);
   }
 
   #arm(part: Part): void {
     part.hedge?.cancel();
-    const { clock, constants } = this.#in;
+    const { clock, constants } = this.#incarnation;
     const { hedge } = this.#spec;
     if (hedge?.after === Infinity) return;
     const init = chance(clock, 'hedge-at-once', 0.1) ? 0 : constants.hedgeInit;
@@ -423,18 +432,27 @@ export class Attempts {
 
   #armFor(part: Part, wait: number): void {
     const { hedge } = this.#spec;
-    part.hedge = this.#in.clock.after(wait, () => {
+    part.hedge = this.#incarnation.clock.after(wait, () => {
       if (part.plan.chosen !== undefined) return;
       if (hedge === undefined || hedge.spend()) this.perform(part, part.plan.late());
-      // Others have spent what there was. Most of them answer soon; who is still slow by then needs it more. Where all are slow,
-      // to ask as often as at first would leave no time for anything else.
+      // Other requests have spent the budget. Most of them answer soon, and a part that is still slow then needs it more. The wait doubles,
+      // because checking at the first rate would take all the time if every part is slow.
       else this.#armFor(part, 2 * wait);
     });
   }
 }
 
-/** Whose words its notices are, and what its part holds where parts may overlap. */
+/** The job that sent a notice, with the range of its part if parts may overlap. */
 function noticeSource({ origin, part }: PartAttempt): NoticeSource {
   const { range } = part.spec;
   return range === undefined ? origin : { ...origin, range };
+}
+
+/** If a callback of the caller throws, only its own request ends. */
+export function callBack(request: AttemptsOwner, callback: () => void): void {
+  try {
+    callback();
+  } catch (cause) {
+    request.fail('cancelled', 'A callback of the caller has thrown.', { cause });
+  }
 }

@@ -7,10 +7,8 @@ export interface PartTimeoutsOptions {
   readonly parts: readonly Part[];
   /** The time without a sign of life after which an awaited part fails, in ms. Infinity: no limit. */
   readonly messageTimeout: number;
-  /** The attempt gave no sign of life for `messageTimeout`. */
-  readonly silent: (part: Part, attempt: PartAttempt) => void;
-  /** The attempt is not ready, and ready attempts have waited for it for `ms`. Soon their nodes would give them up. */
-  readonly late: (part: Part, attempt: PartAttempt, ms: number) => void;
+  /** `message`: the attempt was silent for too long. `ready`: ready attempts wait for it, and soon their nodes would give them up. */
+  readonly timedOut: (part: Part, attempt: PartAttempt, detail: 'message' | 'ready', text: string) => void;
 }
 
 /** Share of the start timeout that ready attempts wait. The rest is left for another attempt of the late part. */
@@ -76,7 +74,7 @@ export class PartTimeouts {
 
   /** Returns the time until the next check, in ms: an attempt may have been silent for too long by then. */
   #check(isAway: boolean): number {
-    const { clock, constants, parts, messageTimeout, silent, late } = this.#options;
+    const { clock, constants, parts, messageTimeout, timedOut } = this.#options;
     const now = clock.now();
     let next = this.#interval;
     const maxWait = constants.startWait * waitShare;
@@ -87,7 +85,7 @@ export class PartTimeouts {
       for (const attempt of part.attempts) {
         attempt.stillWanted();
         if (isHeldUp && attempt.state === 'cast' && now - attempt.castAt >= maxWait) {
-          late(part, attempt, maxWait);
+          timedOut(part, attempt, 'ready', `It was not ready within ${maxWait} ms, while others waited for it.`);
           continue;
         }
         // These attempts wait for us, not we for them.
@@ -96,7 +94,7 @@ export class PartTimeouts {
         if (isAway || !isWaitedFor) continue;
         const remaining = attempt.heard + messageTimeout - now;
         if (remaining > 0) next = Math.min(next, remaining);
-        else silent(part, attempt);
+        else timedOut(part, attempt, 'message', `Nothing was heard for ${messageTimeout} ms.`);
       }
     }
     return Math.max(1, next);

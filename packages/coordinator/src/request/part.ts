@@ -7,7 +7,7 @@ import { listOf } from './attempt.ts';
 import type { RequestSpec } from './request-spec.ts';
 
 /** How the attempts of a part may run. */
-type PartManner = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry'>;
+type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry'>;
 
 /** The part's strand of a cover, and the row of another part after which it resumes. */
 interface Strand {
@@ -76,7 +76,7 @@ export class Part {
   /** The last row that was delivered before the last step. */
   #before: Mark | undefined;
 
-  constructor(part: PartSpec, rank: number, spec: PartManner, cover?: Strand) {
+  constructor(part: PartSpec, rank: number, spec: AttemptRules, cover?: Strand) {
     this.spec = part;
     this.rank = rank;
     this.strand = cover?.strand ?? rank;

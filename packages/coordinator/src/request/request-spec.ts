@@ -1,7 +1,11 @@
 import type { Trace } from '@muster/rexi';
-import type { NoticeSource, RetryPolicy } from '../contract/options.ts';
+import { CallerContext, ClusterError, maxCounter } from '@muster/rexi';
+import { handOver, takeBack } from '@muster/store';
+import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import { noNodes } from '../hub/when-up.ts';
 import type { JobTimes } from '../limits/hedging.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { ClusterNode } from '../session/node.ts';
@@ -36,6 +40,8 @@ export interface RequestSpec<T> {
   readonly args: Uint8Array;
   /** A packed value of more bytes than this stays at its node. Absent: every value travels. */
   readonly inlineUpTo?: number | undefined;
+  /** Aborting it ends the request. */
+  readonly signal?: AbortSignal | undefined;
   /** The caller's trace. */
   readonly trace?: Trace | undefined;
   readonly priority: number;
@@ -113,4 +119,97 @@ export class ChildArgs {
     this.packed = packed;
     this.onCast = onCast;
   }
+}
+
+/** What an operation decides, as opposed to its caller. */
+export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> & {
+  readonly [Name in Exclude<keyof RequestSpec<T>, 'job' | 'args' | 'isChild' | 'onCast' | keyof RequestOptions>]?:
+    RequestSpec<T>[Name] | undefined;
+};
+
+/** The target of a request, if its options do not name it. */
+export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder'>;
+
+/** No field can be forgotten. */
+type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
+
+/**
+ * Packs the arguments and applies the defaults. Listing the fields takes a fraction of the time of copying them.
+ * @throws ClusterError if the request cannot be made. The caller then owns the objects in its parts again.
+ */
+export function specOf<T>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: RequestOptions,
+  overrides: RequestOverrides<T>,
+): Complete<RequestSpec<T>> {
+  try {
+    const { signal, trace, retry, exclusive = false, priority = 128, messageTimeout = Infinity } = options;
+    const { onProgress, onLog, explain } = callbacksOf(options);
+    if (explain === true && overrides.stream === false) throw explainNeedsStream(job);
+    const incarnation = coordinator.current();
+    if (incarnation.nodes.length === 0) throw noNodes(coordinator.discovery);
+    if (signal?.aborted === true) {
+      const ref = overrides.single ? incarnation.ref(maxCounter) : undefined; // No job has it.
+      throw new ClusterError('cancelled', 'The caller cancelled.', { job, trace, ref, cause: signal.reason });
+    }
+    const isChild = args instanceof ChildArgs;
+    // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
+    const defaultTimeout = isChild || overrides.isOrder === true ? undefined : coordinator.options.timeout;
+    return {
+      job,
+      args: isChild ? args.packed : handOver(() => coordinator.codec.pack(args, 'args')),
+      isChild,
+      onCast: isChild ? args.onCast : undefined,
+      onProgress,
+      onLog,
+      explain: coordinator.explainer(explain),
+      signal,
+      trace,
+      retry,
+      exclusive,
+      priority,
+      timeout: options.timeout ?? defaultTimeout ?? Infinity,
+      messageTimeout,
+      race: overrides.race ?? false,
+      partial: overrides.partial ?? false,
+      parts: overrides.parts,
+      stream: overrides.stream,
+      single: overrides.single,
+      limit: overrides.limit,
+      skip: overrides.skip,
+      startAfter: overrides.startAfter,
+      after: overrides.after,
+      isOrder: overrides.isOrder,
+      inlineUpTo: overrides.inlineUpTo,
+      merge: overrides.merge,
+      replyFormat: overrides.replyFormat,
+      partBuffer: overrides.partBuffer,
+      settles: overrides.settles,
+      hedge: overrides.hedge,
+      times: overrides.times,
+    };
+  } catch (error) {
+    for (const { value } of overrides.parts) takeBack(value);
+    throw error;
+  }
+}
+
+type Callbacks = Pick<RequestOptions, 'onProgress' | 'onLog' | 'explain'>;
+
+/** The caller's own functions, which run in the context in which the request is made. */
+function callbacksOf({ onProgress, onLog, explain }: Callbacks): Callbacks {
+  if (onProgress === undefined && onLog === undefined && explain === undefined) return {};
+  const context = new CallerContext();
+  return {
+    ...(onProgress && { onProgress: context.bind(onProgress) }),
+    ...(onLog && { onLog: context.bind(onLog) }),
+    ...(explain && { explain: explain === true ? explain : context.bind(explain) }),
+  };
+}
+
+export function explainNeedsStream(job: string): ClusterError {
+  const text = 'explain is a function that takes the plan, where a request has no stream to keep it.';
+  return new ClusterError('bad_options', text, { job });
 }

@@ -45,7 +45,7 @@ export class RowStream<Row> extends RowReader<Row> {
 }
 
 /** More causes than any error of ours has. */
-const mostCauses = 4;
+const maxCauses = 4;
 
 /**
  * A scattered request for a job whose function shows neither that it gives rows nor that it does not. It is called for its value, and
@@ -61,7 +61,7 @@ class RestartableRequest<Row> implements RowSource<Row> {
   }
 
   get job(): string {
-    return this.request.job;
+    return this.request.spec.job;
   }
 
   async pull(): Promise<readonly Row[] | undefined> {
@@ -84,7 +84,7 @@ class RestartableRequest<Row> implements RowSource<Row> {
 
 function givesRows(error: unknown): boolean {
   let cause = error as { readonly code?: unknown; readonly cause?: unknown } | undefined;
-  for (let step = 0; typeof cause === 'object' && cause !== null && step < mostCauses; step += 1) {
+  for (let step = 0; typeof cause === 'object' && cause !== null && step < maxCauses; step += 1) {
     if (cause.code === valueExpected) return true;
     cause = cause.cause as typeof cause;
   }

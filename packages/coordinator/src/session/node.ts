@@ -1,6 +1,5 @@
-import type { Channel, Entropy, JobManner, Link, Message, Peer } from '@muster/rexi';
+import type { Channel, Entropy, JobManner, Link, LinkEnd, Message, Peer } from '@muster/rexi';
 import { CloseCode, ClusterError } from '@muster/rexi';
-import type { LinkEnd } from '../actor/link.ts';
 import { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Dials } from '../limits/dials.ts';
 import type { CircuitState } from './circuit.ts';

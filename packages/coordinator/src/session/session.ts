@@ -1,7 +1,17 @@
-import type { Capability, Clock, ClusterError, Constants, Identity, Link, Message, Peer, Timer } from '@muster/rexi';
+import type {
+  Capability,
+  Clock,
+  ClusterError,
+  Constants,
+  Identity,
+  Link,
+  LinkEnd,
+  Message,
+  Peer,
+  Timer,
+} from '@muster/rexi';
 import { Channel, CloseCode, formatRef, ProtocolError, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
-import type { LinkEnd } from '../actor/link.ts';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
 import { cutWhenSilent } from '../limits/silence.ts';

@@ -13,7 +13,6 @@ export { judging } from '../limits/silence.ts';
 export { ClusterNode } from '../session/node.ts';
 export { Session } from '../session/session.ts';
 export { JobTimes } from '../limits/hedging.ts';
-export { Operations } from '../operations/operations.ts';
 export { AttemptPlan as Part } from '../request/attempt-plan.ts';
 export { Attempt as Source } from '../request/attempt.ts';
 export { lastRenewal } from '../session/surely-dead.ts';

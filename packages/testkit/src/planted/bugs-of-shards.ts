@@ -1,8 +1,9 @@
+import { Cluster } from '@muster/coordinator';
 import { internals as coordinator } from '@muster/coordinator/testing';
 import type { Planted } from './breaking.ts';
 import { swap } from './breaking.ts';
 
-const { Cover, JobTimes, Operations, Session } = coordinator;
+const { Cover, JobTimes, Session } = coordinator;
 
 /** Bugs in which replicas are asked, and which one answers for a shard. */
 export const bugsOfShards: readonly Planted[] = [
@@ -21,10 +22,10 @@ export const bugsOfShards: readonly Planted[] = [
     breaks: 'All answers of a quorum are equal.',
     plant: () =>
       swap(
-        Operations.prototype,
+        Cluster.prototype,
         'quorum',
         (real) =>
-          function quorum(this: InstanceType<typeof Operations>, job, args, options) {
+          function quorum(this: Cluster, job, args, options) {
             return real.call(this, job, args, { ...options, digest: () => 0 } as never) as never;
           },
       ),

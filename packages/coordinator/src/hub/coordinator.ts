@@ -1,0 +1,254 @@
+import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
+import { CallerContext, ClusterError, constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
+import type { Resolver } from '@muster/store';
+import { holdingHook, isHolding, lookingHook, refHook, routed, storeCodec } from '@muster/store';
+import type { EventEmitter } from 'node:events';
+import type { RequestOptions } from '../contract/options.ts';
+import type { RequestPlan } from '../explain/request-plan.ts';
+import { admissionDefaults } from '../limits/admission.ts';
+import { Hedging } from '../limits/hedging.ts';
+import { Discovery } from '../members/discovery.ts';
+import type { NodeList } from '../members/member-list.ts';
+import type { NodeInfo } from '../members/node-info.ts';
+import { infoOf, infoOfSource } from '../members/node-info.ts';
+import type { NodeSource } from '../members/node-source.ts';
+import { isNodeSource } from '../members/node-source.ts';
+import { RequestMetrics } from '../metrics/request-metrics.ts';
+import { Placement } from '../placement/placement.ts';
+import { NodeRequests } from '../session/node-requests.ts';
+import type { ClusterNode } from '../session/node.ts';
+import { ClusterObjects } from '../session/objects.ts';
+import type { ConnectOptions, Seams } from './connect-options.ts';
+import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
+import { Incarnation } from './incarnation.ts';
+
+/** What a cluster handle emits. */
+export interface ClusterEvents {
+  /** A node's state has changed. */
+  node: [NodeInfo];
+  /**
+   * A node is not up for another reason than before: `trouble` says what to do about it. It is dialled on. Also a source of node lists
+   * that has had none for 30 s, or a node that was refused where nodes dial this service: the `name` is `nodes`, and the `address` is empty.
+   */
+  trouble: [NodeInfo];
+  /** This coordinator was declared dead, for the reason given; what it did is over, and the next request begins anew. */
+  fenced: [string];
+  /** A request is over, for logs: who was asked, who has answered, what was hedged or replaced. Kept only where somebody listens. */
+  request: [RequestPlan];
+}
+
+/** The handle that owns a coordinator. */
+export interface CoordinatorOwner {
+  readonly events: EventEmitter<ClusterEvents>;
+  /** Keeps the process alive until the returned function is called. */
+  readonly hold: () => () => void;
+  draining(node: ClusterNode): void;
+  /** A job at this node makes a request. */
+  asked(node: ClusterNode, message: Ask): void;
+}
+
+/** What lasts from `connect` to `close`: options, codecs, the shard map and the list of nodes. It begins each `Incarnation`. */
+export class Coordinator {
+  readonly options: ConnectOptions;
+  readonly constants: Constants;
+  readonly codec: ValueCodec;
+  /** Decodes rows a second time. It does not take over objects from them. */
+  readonly readingCodec: ValueCodec;
+  readonly unread: UnreadRows;
+  /** Keys of stores that this process has registered are theirs; others are of the cluster. */
+  readonly resolver: Resolver;
+  readonly nodeRequests: NodeRequests;
+  readonly hedging: Hedging = new Hedging();
+  readonly metrics: RequestMetrics;
+  /** Where lists of nodes come from; undefined: the list is fixed. */
+  readonly discovery: Discovery | undefined;
+  placement: Placement;
+  /** Undefined: it was declared dead, and nothing has begun since. */
+  incarnation: Incarnation | undefined;
+  readonly #seams: Seams;
+  readonly #owner: CoordinatorOwner;
+  readonly #secret: Uint8Array;
+  readonly #objects: ClusterObjects;
+  /** Listeners run in the context of the caller of `connect`. */
+  readonly #context: CallerContext = new CallerContext();
+  /** The nodes with which the next incarnation begins. */
+  #list: NodeList;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: ConnectOptions, seams: Seams, owner: CoordinatorOwner) {
+    const { clock } = seams;
+    const source = isNodeSource(options.nodes) ? options.nodes : undefined;
+    this.#list = source === undefined ? checkNodes(options.nodes) : [];
+    this.options = options;
+    this.#seams = seams;
+    this.#owner = owner;
+    this.constants = tableOf({
+      ...options.constants,
+      ...(options.memory !== undefined && { windowBudget: options.memory }),
+    });
+    this.#secret = secretBytes(options.secret);
+    this.metrics = new RequestMetrics(clock, (job) => this.incarnation?.members.jobs.has(job) === true);
+    this.#objects = new ClusterObjects({
+      clock,
+      codec: () => objectCodec,
+      find: (name) => this.incarnation?.node(name),
+      reach: async (name) => this.current().reach(name, 'an object'),
+      keepAlive: (work) => this.keepAlive(work),
+      isClosed: () => this.#closing !== undefined,
+    });
+    this.resolver = routed(this.#objects);
+    const refs = refHook(this.resolver);
+    // Objects arrive in chunks and may be larger than any message.
+    const objectCodec = storeCodec(refs);
+    this.unread = new UnreadRows(refs);
+    this.codec = new ValueCodec({ refs: this.unread.hook });
+    this.readingCodec = new ValueCodec({ refs: lookingHook(refs) });
+    const { connect: timeout, questions: max } = this.constants;
+    this.nodeRequests = new NodeRequests({ clock, codec: this.codec, timeout, max });
+    this.placement = new Placement(shardMap(options.shards), this.codec, () => this.current().members);
+    this.incarnation = this.#begin();
+    this.discovery = source && this.#discover(source);
+  }
+
+  /** The running incarnation. If the last one was declared dead, the next one begins. @throws ClusterError `closed` */
+  current(): Incarnation {
+    if (this.#closing !== undefined) throw new ClusterError('closed', 'The cluster handle was closed.');
+    return (this.incarnation ??= this.#begin());
+  }
+
+  /** Keeps the process alive during the work. */
+  async keepAlive<T>(work: () => Promise<T>): Promise<T> {
+    const release = this.#owner.hold();
+    try {
+      return await work();
+    } finally {
+      release();
+    }
+  }
+
+  /** Passes the plan of a request to its `explain` and to listeners. Undefined: nobody wants it. */
+  explainer(explain: RequestOptions['explain']): ((plan: RequestPlan) => void) | undefined {
+    const { events } = this.#owner;
+    const isHeard = events.listenerCount('request') > 0;
+    if (explain === undefined && !isHeard) return undefined;
+    return (plan) => {
+      if (isHeard) this.#context.run(() => events.emit('request', plan));
+      if (typeof explain === 'function') explain(plan);
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.keepAlive(async () => {
+      this.nodeRequests.close();
+      this.discovery?.stop();
+      try {
+        await this.incarnation?.close();
+      } finally {
+        await this.#seams.closed?.();
+      }
+    });
+    return this.#closing;
+  }
+
+  #begin(): Incarnation {
+    const { options } = this;
+    const { events, hold } = this.#owner;
+    const { clock, entropy, transport, spawn, note } = this.#seams;
+    const incarnation: Incarnation = new Incarnation({
+      list: this.#list,
+      isDynamic: isNodeSource(options.nodes),
+      clock,
+      entropy,
+      constants: this.constants,
+      transport,
+      identity: newIdentity('coordinator', options.id ?? 'coordinator', entropy),
+      secret: this.#secret,
+      tls: options.tls,
+      codec: this.codec,
+      readingCodec: this.readingCodec,
+      release: this.unread.release,
+      spawn,
+      admission: { ...admissionDefaults, ...options.admission },
+      metrics: this.metrics,
+      rest: restAfter(options),
+      note,
+      hold,
+      changed: (node) => this.#changed(node),
+      troubled: (node) => this.#context.run(() => events.emit('trouble', infoOf(node))),
+      fenced: (why) => {
+        this.metrics.fenced.add();
+        if (this.incarnation === incarnation) this.incarnation = undefined;
+        this.#list = incarnation.members.addresses;
+        this.#context.run(() => events.emit('fenced', why));
+      },
+      other: (node, message) => this.#other(node, message),
+      next: () => this.current(),
+      ask: (node, question) => this.nodeRequests.ask(node, question),
+    });
+    // Nodes that the last incarnation knew count as absent if the latest list lacks them.
+    if (this.discovery?.latest !== undefined) incarnation.members.take(this.discovery.latest);
+    return incarnation;
+  }
+
+  #discover(source: NodeSource): Discovery {
+    const { clock, entropy } = this.#seams;
+    return new Discovery({
+      source,
+      clock,
+      entropy,
+      check: (list) => {
+        if (this.options.tls === undefined) checkCertificates(list);
+        return checkNodes(list);
+      },
+      listed: (list) => {
+        this.#list = list;
+        this.incarnation?.members.take(list);
+        this.incarnation?.wake();
+      },
+      failed: () => this.incarnation?.members.failed(),
+      reportTrouble: (trouble) => this.#context.run(() => this.#owner.events.emit('trouble', infoOfSource(trouble))),
+    });
+  }
+
+  #changed(node: ClusterNode): void {
+    if (node.state === 'draining') this.#owner.draining(node);
+    if (node.state === 'dialling' || node.state === 'closed' || node.state === 'resting') {
+      this.#objects.over(node, `the session with ${node.name} is over`);
+      this.nodeRequests.over(node);
+    }
+    this.#context.run(() => this.#owner.events.emit('node', infoOf(node)));
+  }
+
+  #other(node: ClusterNode, message: Message): void {
+    if (message.type === 'response') this.nodeRequests.answered(node, message);
+    else if (message.type === 'ask') this.#owner.asked(node, message);
+    else this.#objects.pass(node, message);
+  }
+}
+
+/**
+ * Releases objects that are owned by decoded rows which nobody has read. Rows that were not decoded need nothing: their
+ * objects expire by themselves.
+ */
+class UnreadRows {
+  /** For the codec that decodes rows. */
+  readonly hook: RefHook;
+  readonly #releasing: ValueCodec;
+  /** Whether any row could own an object. Usually none does, and rows need not be searched. */
+  #mayOwn = false;
+
+  constructor(refs: RefHook) {
+    this.hook = holdingHook(refs, () => (this.#mayOwn = true));
+    const encode: RefHook['encode'] = (value) => {
+      if (!isHolding(value)) return refs.encode(value);
+      value[Symbol.dispose]();
+      return value.key;
+    };
+    this.#releasing = new ValueCodec({ refs: { encode, decode: (text) => refs.decode(text) } });
+  }
+
+  readonly release = (rows: readonly unknown[]): void => {
+    if (!this.#mayOwn) return;
+    for (const row of rows) this.#releasing.snapshot(row);
+  };
+}

@@ -1,0 +1,158 @@
+import type { ErrorContext, Trace } from '@muster/rexi';
+import { ClusterError, isObject } from '@muster/rexi';
+import { checkAll, checkBroadcast, checkQuorum } from '../contract/check-options.ts';
+import type { AllOptions, BroadcastOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
+import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import { areLasting, ScatterError } from '../request/exit-error.ts';
+import type { ReplyFormat, RequestSpec } from '../request/request-spec.ts';
+import type { Request } from '../request/request.ts';
+import { startRequest } from '../request/request.ts';
+import { QuorumError } from './quorum-error.ts';
+import type { QuorumState } from './quorum.ts';
+import { addOutcome, quorumOf, resultOf } from './quorum.ts';
+
+// Operations that get one reply from each of several parts. Each one folds the outcomes of one request.
+
+/** Returns the value on which enough replicas agree. */
+export async function quorum<Value>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: QuorumOptions<Value>,
+): Promise<QuorumResult<Value>> {
+  checkQuorum(job, options);
+  const parts = coordinator.placement.replicas(options, options.copies);
+  const { read = Math.floor(parts.length / 2) + 1, partial = false, trace } = options;
+  // Without any node, the request says why there is none.
+  if (parts.length > 0 && read > parts.length) throw tooFewReplicas(job, read, parts);
+  const digest = digestOf(job, options.digest);
+  const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, settles: partial });
+  let state: QuorumState<Value> = quorumOf(parts.length, read);
+  let decided: ReturnType<typeof addOutcome>[1];
+  // With `partial`, waits for every reply.
+  const isOver = (): boolean => decided === 'agreed' || (decided === 'impossible' && !partial);
+  try {
+    for (let batch = await request.pull(); batch !== undefined; batch = await request.pull()) {
+      for (const outcome of batch) if (!isOver()) [state, decided] = addOutcome(state, outcome, digest);
+      if (isOver()) break;
+    }
+  } finally {
+    request.end();
+  }
+  const result = resultOf(state);
+  const { onDiffering } = options;
+  if (result !== undefined && result.differing.length > 0)
+    callBack(() => onDiffering?.(result.differing, result), { job, trace });
+  if (result !== undefined && (decided === 'agreed' || partial)) return result;
+  throw new QuorumError(job, state, trace);
+}
+
+/** Returns one outcome per part, in the order of the parts. */
+export async function all<Value>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: AllOptions,
+  settles: boolean = options.partial === true,
+): Promise<PartOutcome<Value>[]> {
+  checkAll(job, options);
+  const { partial = false, limit = Infinity, trace } = options;
+  const parts = coordinator.placement.of(options);
+  const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, limit, settles });
+  const outcomes: PartOutcome<Value>[] = [];
+  try {
+    for (let batch = await request.pull(); batch !== undefined; batch = await request.pull()) {
+      outcomes.push(...batch);
+      const { missing } = request;
+      if (!partial && missing.length > 0) throw new ScatterError(job, missing, trace);
+    }
+    assertAnswered(job, outcomes, trace);
+  } finally {
+    request.end();
+  }
+  const order = new Map(parts.map(({ shard }, i) => [shard, i]));
+  return outcomes.sort((a, b) => (order.get(a.shard) ?? 0) - (order.get(b.shard) ?? 0));
+}
+
+/** Asks every node and waits for all of them, even if some fail. */
+export async function broadcast<Value>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: BroadcastOptions,
+): Promise<BroadcastResult<Value>> {
+  checkBroadcast(job, options);
+  const { partial = false, ...rest } = options;
+  const outcomes = await all<Value>(coordinator, job, args, { ...rest, over: 'nodes', partial: true }, partial);
+  const { replies, missing } = separate(outcomes);
+  if (!partial && missing.length > 0) throw new ScatterError(job, missing, options.trace);
+  return { nodes: outcomes.length, replied: replies.length, replies, missing };
+}
+
+function requestOutcomes<Value>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: RequestOptions,
+  { parts, limit = Infinity, settles }: Pick<RequestSpec<unknown>, 'parts' | 'settles'> & { readonly limit?: number },
+): Request<PartOutcome<Value>> {
+  const replyFormat: ReplyFormat<PartOutcome<Value>> = {
+    reply: (value, shard, node) => ({ shard, node, value: value as Value }),
+    missing: (missing) => missing,
+  };
+  const overrides = { parts, stream: false, single: false, limit, replyFormat, partial: true, settles };
+  return startRequest(coordinator, job, args, options, overrides);
+}
+
+/** @throws ScatterError if all outcomes are errors that a retry cannot fix, because that is not a partial answer. */
+function assertAnswered(job: string, outcomes: readonly PartOutcome<unknown>[], trace: Trace | undefined): void {
+  const { replies, missing } = separate(outcomes);
+  if (replies.length === 0 && areLasting(missing)) throw new ScatterError(job, missing, trace);
+}
+
+/** Returns a function that extracts what must be equal in two answers. */
+function digestOf<Value>(job: string, digest: QuorumOptions<Value>['digest']): (value: Value) => unknown {
+  if (typeof digest === 'function') return digest;
+  if (digest === undefined) return (value) => value;
+  return (value) => {
+    // Empty answers may be equal. Without this check, objects that lack the field would all be equal.
+    if (isObject(value) && !(digest in value))
+      throw new ClusterError(
+        'bad_options',
+        `digest must name a field of every answer, but an answer has no "${digest}".`,
+        {
+          job,
+        },
+      );
+    return (value as Partial<Value> | null | undefined)?.[digest];
+  };
+}
+
+function tooFewReplicas(job: string, read: number, parts: readonly PartSpec[]): ClusterError {
+  const text = `read must not exceed the number of replicas (${parts.length}); got ${read}.`;
+  return new ClusterError('bad_options', text, { job, shard: parts[0]?.shard });
+}
+
+function callBack(call: () => void, context: ErrorContext): void {
+  try {
+    call();
+  } catch (cause) {
+    throw new ClusterError('cancelled', 'A callback of the caller threw.', { ...context, cause });
+  }
+}
+
+/** Separates replies from missing parts. */
+function separate<Value>(outcomes: readonly PartOutcome<Value>[]): {
+  readonly replies: PartReply<Value>[];
+  readonly missing: MissingPart[];
+} {
+  const replies: PartReply<Value>[] = [];
+  const missing: MissingPart[] = [];
+  for (const outcome of outcomes) {
+    if (outcome.error === undefined) replies.push(outcome);
+    else missing.push(outcome);
+  }
+  return { replies, missing };
+}

@@ -1,0 +1,104 @@
+import { checkCover, checkScatter, checkStream } from '../contract/check-options.ts';
+import type { CoverOptions, FoldOptions, GroupsOptions, ScatterOptions, StreamOptions } from '../contract/options.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import { valueWith } from '../request/bookmark.ts';
+import type { RequestSpec, RequestTarget } from '../request/request-spec.ts';
+import { explainNeedsStream } from '../request/request-spec.ts';
+import type { Request } from '../request/request.ts';
+import { startRequest } from '../request/request.ts';
+import { RowOrder } from '../request/row-order.ts';
+import { RowStream } from '../request/row-stream.ts';
+import { reductionOf } from './reduction.ts';
+
+// A scatter from top to bottom:
+//
+//   scatter         checks the options and places the parts
+//   startRequest    packs the arguments; the `Request` waits for its place and its nodes
+//   Parts.begin     asks for each part; `Attempts` casts one message per node, and other replicas after a failure
+//   Attempt         gets the rows of one cast from its session, and acks them
+//   Request.pull    takes rows from the parts through `Intake`, in turn or merged, when the `RowStream` is read
+//   Request.end     kills what is left
+
+/** Runs a job for each part, and returns their rows. @throws ClusterError if the request cannot be made */
+export function scatter<Row>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: ScatterOptions<Row>,
+): RowStream<Row> {
+  checkScatter(job, options);
+  const parts = coordinator.placement.of(options);
+  return scatterOver(coordinator, job, args, options, { parts });
+}
+
+function scatterOver<Row>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: ScatterOptions<Row>,
+  { parts, partBuffer }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer'>,
+): RowStream<Row> {
+  const { merge: mergeBy, race, partial, limit = Infinity, skip, startAfter } = options;
+  const { readingCodec } = coordinator;
+  const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
+  const start = (stream?: true): Request<Row> => {
+    const merge = mergeBy && new RowOrder(mergeBy, job, copy);
+    const overrides = { parts, stream, single: false, merge, race, partial, limit, skip, startAfter, partBuffer };
+    return startRequest(coordinator, job, args, options, overrides);
+  };
+  // The nodes say whether the job gives values or rows. If it turns out to give rows after all, it is asked again for those.
+  return new RowStream(start(), () => start(true));
+}
+
+/** A scatter over all shards of a ring, of which some answer, so that each key is covered once. */
+export function cover<Row>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: CoverOptions<Row>,
+): RowStream<Row> {
+  checkCover(job, options);
+  const { exclusive = false, race = !exclusive } = options;
+  const parts = coordinator.placement.overlapping(options.prefer);
+  return scatterOver(coordinator, job, args, { ...options, race }, { parts });
+}
+
+/** A scatter whose rows are combined into one value. */
+export async function reduce(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: FoldOptions<unknown, unknown> | GroupsOptions,
+): Promise<unknown> {
+  const { reducer, partBuffer, partOptions, scatterOptions } = reductionOf(job, options);
+  if (options.explain === true) throw explainNeedsStream(job);
+  const { placement, codec } = coordinator;
+  const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, partOptions, codec) }));
+  const rows = scatterOver(coordinator, job, args, scatterOptions, { parts, partBuffer });
+  for await (const batch of rows.batches()) for (const row of batch) reducer.add(row);
+  return options.partial === true ? { value: reducer.value, missing: rows.missing } : reducer.value;
+}
+
+/** The rows of a single job. */
+export function stream<Row>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: StreamOptions,
+): RowStream<Row> {
+  checkStream(job, options);
+  return streamAt(coordinator, job, args, options, { parts: [coordinator.placement.single(options)] });
+}
+
+/** A stream whose options were checked and whose target is known. */
+export function streamAt<Row>(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: StreamOptions,
+  { parts, after }: RequestTarget,
+): RowStream<Row> {
+  const { limit = Infinity, startAfter } = options;
+  const overrides = { parts, after, stream: true, single: true, limit, startAfter };
+  return new RowStream(startRequest<Row>(coordinator, job, args, options, overrides));
+}
