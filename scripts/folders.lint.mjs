@@ -1,78 +1,167 @@
 // Which folders of a package may import which others: a configuration for oxlint, which `npm run lint` runs after the main one.
-// Types may come from anywhere, since they cost nothing at run time, and the linter rejects cycles between modules.
+// Imports of types count too; `type x` allows only those. Files directly in `src`, tests and `testing` are outside the table.
 
-/** Each folder, and those that it may import besides itself. Lowest first: none may import one that follows. */
+/** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
+  base: {},
+  batch: {
+    catalog: ['columns'], // upward: columns
+    columns: ['catalog'],
+    storage: ['catalog', 'columns'],
+    samplers: ['catalog', 'columns', 'storage'],
+  },
   coordinator: {
     failpoint: [],
-    limits: [],
     cover: [],
     explain: [],
-    metrics: [],
-    children: [],
-    progress: ['cover'],
-    placement: ['cover'],
-    session: ['placement'],
-    guardian: ['session'],
-    members: ['guardian', 'limits', 'placement', 'session'],
-    request: ['cover', 'explain', 'limits', 'placement', 'session'],
-    operations: ['request'],
-    actor: ['placement', 'request'],
+    limits: [],
+    contract: ['explain'],
+    metrics: ['contract', 'explain'],
+    progress: ['contract', 'cover'],
+    guardian: ['limits'],
+    session: ['guardian', 'limits'],
+    placement: ['contract', 'cover', 'session'],
+    members: ['placement', 'session'],
+    hub: ['contract', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
+    request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
+    operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
+    actor: ['contract', 'placement', 'request'],
+    children: ['actor', 'contract', 'explain', 'request', 'session'],
     api: [
       'actor',
       'children',
+      'contract',
+      'explain',
       'guardian',
-      'limits',
+      'hub',
       'members',
-      'metrics',
       'operations',
       'placement',
       'request',
-      'session',
     ],
-    operator: ['api', 'members', 'session'],
+    operator: ['hub', 'limits', 'members', 'session'],
+  },
+  dashboard: {
+    wire: [],
+    service: ['wire'],
+    watch: ['wire'],
+    http: ['service', 'watch', 'wire'],
+    login: ['http'],
+  },
+  engine: {
+    document: [],
+    plan: ['document'],
+    run: ['document', 'plan'],
+  },
+  log: {
+    backend: [],
+    stores: ['backend'],
+  },
+  metrics: {
+    server: [],
+  },
+  muster: {
+    certs: ['type commands'], // upward: commands
+    commands: ['batches', 'certs', 'dev', 'runs'], // upward: batches, dev, runs
+    http: [],
+    reduce: [],
+    bin: ['commands'],
+    local: ['bin'],
+    batches: ['commands'],
+    dev: ['commands'],
+    runs: ['commands'],
+  },
+  rexi: {
+    failpoint: [],
+    handshake: [],
+    reduction: [],
+    value: [],
+    message: ['value'],
+    nested: ['value'],
+    channel: ['message'],
+    build: ['transport'], // upward: transport
+    waiting: ['handshake', 'transport'], // upward: transport
+    transport: ['build', 'handshake', 'waiting'],
+  },
+  store: {
+    backend: ['connectors'], // upward: connectors
+    objects: [],
+    serial: [],
+    lazy: ['serial'],
+    server: ['backend', 'connectors', 'objects'], // upward: connectors
+    owned: ['server'],
+    bin: ['server'],
+    connectors: ['backend', 'objects', 'server'],
+  },
+  stream: {
+    memory: [],
+    nats: [],
+    producer: [],
+    redis: [],
+    server: [],
+    consumer: ['producer'],
+    dispatch: ['consumer'],
+  },
+  testkit: {
+    network: ['type simulation'], // upward: simulation
+    history: [],
+    scenario: ['history', 'type machines', 'type simulation'], // upward: simulation, machines
+    simulation: ['faults', 'history', 'machines', 'network', 'scenario'], // upward: machines, faults
+    machines: ['history', 'network', 'simulation'],
+    faults: ['history', 'machines', 'network', 'simulation'],
+    planted: ['machines'],
+    checker: ['history', 'scenario', 'simulation'],
+    seeds: ['checker', 'faults', 'planted'],
+    variants: ['checker', 'faults', 'machines', 'planted'],
+    chaos: ['checker', 'history', 'simulation'],
+    differ: ['chaos', 'simulation'],
+    bin: ['chaos', 'differ', 'faults', 'planted', 'seeds', 'variants'],
   },
   worker: {
     addon: [],
-    init: [],
     imprint: [],
+    init: [],
     log: [],
-    nested: [],
     reaper: [],
     supervisor: [],
-    wire: [],
     watchdog: ['reaper'],
-    actor: ['log', 'supervisor', 'wire'],
-    job: ['actor'],
+    wire: ['type executor'], // upward: executor
+    actor: ['type executor', 'type job', 'log', 'type node', 'supervisor', 'wire'], // upward: job, executor, node
+    nested: ['type executor'], // upward: executor
+    job: ['actor', 'type executor'], // upward: executor
     executor: ['actor', 'addon', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
     pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
     inline: ['executor', 'job', 'pool', 'wire'],
     node: ['actor', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
-    bin: ['init', 'job', 'log', 'node', 'pool'],
+    bin: ['actor', 'init', 'job', 'log', 'node', 'pool'],
   },
 };
 
-function restriction(files, regex, message) {
-  const patterns = [{ regex, allowTypeImports: true, message }];
-  return { files, rules: { 'eslint/no-restricted-imports': ['error', { patterns }] } };
+function restriction(files, ...patterns) {
+  return { files: [files], rules: { 'eslint/no-restricted-imports': ['error', { patterns }] } };
 }
 
 function restrictionsOf(name, folders) {
-  const src = `**/packages/${name}/src`;
-  const unknown = restriction([`${src}/*/**`], String.raw`^\.\./`, 'Add this folder to scripts/folders.lint.mjs.');
-  const known = Object.entries(folders).map(([folder, allowed]) => {
+  return Object.entries(folders).map(([folder, allowed]) => {
+    const message = `${folder} may import ${allowed.join(', ') || 'no other folder'} (scripts/folders.lint.mjs).`;
     const others = Object.keys(folders).filter((other) => other !== folder && !allowed.includes(other));
-    const text = `${folder} may import ${allowed.join(', ') || 'no other folder'} (scripts/folders.lint.mjs).`;
-    return restriction([`${src}/${folder}/**`], String.raw`^(\.\./)+(${others.join('|')})/`, text);
+    const patterns = others.map((other) => ({
+      regex: String.raw`^(\.\./)+${other}/`,
+      allowTypeImports: allowed.includes(`type ${other}`),
+      message,
+    }));
+    return restriction(`**/packages/${name}/src/${folder}/**`, ...patterns);
   });
-  return [unknown, ...known];
 }
+
+const unlisted = { regex: String.raw`^\.\./`, message: 'Add this folder to scripts/folders.lint.mjs.' };
 
 export default {
   plugins: ['typescript'],
   categories: { correctness: 'off' },
   overrides: [
+    restriction('**/packages/*/src/*/**', unlisted),
     ...Object.entries(mayImport).flatMap(([name, folders]) => restrictionsOf(name, folders)),
-    { files: ['**/*.test.ts', '**/*.test-d.ts', '**/testing/**'], rules: { 'eslint/no-restricted-imports': 'off' } },
+    { files: ['**/*.{test,test-d,long}.ts', '**/testing/**'], rules: { 'eslint/no-restricted-imports': 'off' } },
   ],
 };

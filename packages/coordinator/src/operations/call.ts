@@ -159,19 +159,19 @@ class Call implements OpenRequest, CastHandler {
   // Every other event, of the session or of the incarnation, hands over.
 
   init(): void {
-    this.#handOver().inherited?.init();
+    this.#handOver().inherited?.init?.();
   }
 
   rows(message: Rows): void {
-    this.#handOver().inherited?.rows(message);
+    this.#handOver().inherited?.rows?.(message);
   }
 
   progress(value: Uint8Array): void {
-    this.#handOver().inherited?.progress(value);
+    this.#handOver().inherited?.progress?.(value);
   }
 
   log(value: Uint8Array): void {
-    this.#handOver().inherited?.log(value);
+    this.#handOver().inherited?.log?.(value);
   }
 
   last(rows: number, value: Uint8Array): void {
