@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import type { Rule, Rules, Trace } from '@muster/rexi';
 import {
   aFunction,
@@ -39,17 +40,20 @@ import type {
 /** Maximum length of a job's or request's name in bytes. */
 const maxNameBytes = 128;
 
+/** An integer, with its unit for the message. */
+export function countOf(unit: string, min: number, max?: number): Rule {
+  const { holds, is } = anInteger(min, max);
+  return { holds, is: `${is} (${unit})` };
+}
+
 const isId = (value: unknown): boolean => typeof value === 'string' || typeof value === 'number';
 const isList = (value: unknown): boolean => Array.isArray(value) && value.every(isId);
-const isCount = (value: unknown): boolean => Number.isInteger(value) && (value as number) >= 0;
-const milliseconds: Rule = {
+export const milliseconds: Rule = {
   holds: (value) => typeof value === 'number' && value > 0,
   is: 'a positive number of milliseconds',
 };
-const limit: Rule = {
-  holds: (value) => value === Infinity || (Number.isInteger(value) && (value as number) >= 0),
-  is: 'a non-negative integer (rows)',
-};
+const rows = countOf('rows', 0);
+const limit: Rule = { holds: (value) => value === Infinity || rows.holds(value), is: rows.is };
 const shard: Rule = { holds: isId, is: 'the id of a shard, a number or a string' };
 
 const request: Rules<RequestOptions> = {
@@ -59,10 +63,7 @@ const request: Rules<RequestOptions> = {
   },
   timeout: milliseconds,
   messageTimeout: milliseconds,
-  priority: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= 0 && (value as number) <= 255,
-    is: '0 to 255',
-  },
+  priority: { ...anInteger(0, 255), is: '0 to 255' },
   retry: { holds: isObject, is: 'an object with retries per error code, e.g. { overloaded: 3 }' },
   exclusive: aSwitch,
   trace: anObject,
@@ -73,8 +74,7 @@ const request: Rules<RequestOptions> = {
   onProgress: aFunction,
   onLog: aFunction,
 };
-const retryCount: Rule = { holds: isCount, is: 'a non-negative integer (retries)' };
-const retries = Object.fromEntries(Object.keys(codes).map((code) => [code, retryCount]));
+const retries = Object.fromEntries(Object.keys(codes).map((code) => [code, countOf('retries', 0)]));
 const key: Rule = {
   holds: (value) => typeof value === 'string' || value instanceof Uint8Array,
   is: 'a string or bytes',
@@ -94,12 +94,7 @@ const result: Rule = {
   holds: (value) => value === 'value' || value === 'key' || value === 'auto' || isObject(value),
   is: "'value', 'key', 'auto' or { inlineUpTo: bytes }",
 };
-const inline: Rules<InlineUpTo> = {
-  inlineUpTo: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= 0 && (value as number) <= valueLimits.bytes,
-    is: `an integer from 0 to ${valueLimits.bytes} (bytes)`,
-  },
-};
+const inline: Rules<InlineUpTo> = { inlineUpTo: countOf('bytes', 0, valueLimits.bytes) };
 const isPreference = (value: unknown): boolean =>
   value === 'local' || (isObject(value) && Object.values(value).every((label) => typeof label === 'string'));
 const prefer: Rule = { holds: Array.isArray, is: "a list, e.g. ['local', { zone: 'a' }]" };
@@ -134,12 +129,7 @@ const parts: Rules<Omit<ScatterOptions<unknown>, 'merge' | 'limit' | 'skip' | 's
   race: aSwitch,
   partial: aSwitch,
 };
-const unordered: Rules<UnorderedOptions> = {
-  ...parts,
-  limit,
-  skip: { holds: isCount, is: 'a non-negative integer (rows)' },
-  startAfter,
-};
+const unordered: Rules<UnorderedOptions> = { ...parts, limit, skip: rows, startAfter };
 const scatter: Rules<ScatterOptions<unknown>> = {
   ...unordered,
   merge: { holds: isObject, is: "an object, e.g. { by: 'n' } or { compare: (a, b) => a.n - b.n }" },
@@ -153,10 +143,7 @@ const hedged: Rules<HedgedOptions> = {
   },
   after: milliseconds,
 };
-const copies: Rule = {
-  holds: (value) => Number.isInteger(value) && (value as number) >= 1,
-  is: 'a positive integer (replicas)',
-};
+const copies = countOf('replicas', 1);
 const quorum: Rules<QuorumOptions<unknown>> = {
   ...request,
   prefer,
@@ -176,11 +163,8 @@ const broadcast: Rules<BroadcastOptions> = { ...request, partial: aSwitch };
 const fold: Rules<FoldOptions<unknown, unknown>> = { ...parts, initial: anything, reduce: aFunction };
 const groups: Rules<GroupsOptions> = {
   ...parts,
-  groupLevel: { holds: isCount, is: 'a non-negative integer (elements of the key)' },
-  maxGroups: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= 1,
-    is: 'a positive integer (groups)',
-  },
+  groupLevel: countOf('elements of the key', 0),
+  maxGroups: countOf('groups', 1),
   combine: {
     holds: (value) => isObject(value) && Object.values(value).every((target) => typeof target === 'function'),
     is: 'an object with a function (a, b) per measure',
@@ -202,16 +186,15 @@ const merged: Rules<MergeOptions<unknown>> = { ...unordered, ...merge };
 
 /** All checks throw ClusterError `bad_options` with the option's name. */
 export function checkCall(job: string, options: CallOptions): void {
-  checkOne(job, options, 'call', call);
+  checkRequest(job, options, 'call', call);
 }
 
 export function checkHedged(job: string, options: HedgedOptions): void {
-  checkOne(job, options, 'hedged', hedged);
+  checkRequest(job, options, 'hedged', hedged);
 }
 
 export function checkQuorum<Value>(job: string, options: QuorumOptions<Value>): void {
   checkRequest(job, options, 'quorum', quorum);
-  checkTarget(job, options);
 }
 
 export function checkAll(job: string, options: AllOptions): void {
@@ -222,21 +205,13 @@ export function checkBroadcast(job: string, options: BroadcastOptions): void {
   checkRequest(job, options, 'broadcast', broadcast);
 }
 
-function checkOne(job: string, options: CallOptions, of: string, rules: Readonly<Record<string, Rule>>): void {
-  checkRequest(job, options, of, rules);
-  checkTarget(job, options);
-  checkResult(job, options, of);
-}
-
 export function checkStream(job: string, options: StreamOptions): void {
   checkRequest(job, options, 'stream', stream);
-  checkTarget(job, options);
 }
 
 /** Messages to an actor have no target options. */
 export function checkActorCall(job: string, options: ActorCallOptions): void {
   checkRequest(job, options, 'call', actorCall);
-  checkResult(job, options, 'call');
 }
 
 export function checkActorStream(job: string, options: ActorStreamOptions): void {
@@ -261,15 +236,9 @@ function checkRows<Row>(
   if (options.merge === undefined) return;
   checkOptions(options.merge, merge, { of, within: 'merge.', context: { job } });
   if (options.merge.by !== undefined && typeof options.merge.compare === 'function')
-    throw new ClusterError(
-      'bad_options',
-      'merge.by cannot be combined with a function as merge.compare; remove one of them.',
-      { job },
-    );
+    throw badOptions(job, 'merge.by cannot be combined with a function as merge.compare; remove one of them.');
   if (options.merge.locale !== undefined && options.merge.compare !== 'locale')
-    throw new ClusterError('bad_options', "merge.locale requires merge.compare: 'locale'.", {
-      job,
-    });
+    throw badOptions(job, "merge.locale requires merge.compare: 'locale'.");
 }
 
 /** Only checks the names of the options. `scatter` checks their values. */
@@ -287,16 +256,9 @@ export function checkGroups(job: string, options: GroupsOptions): void {
 
 export function checkFold<Row, Result>(job: string, options: FoldOptions<Row, Result>): void {
   checkRequest(job, options, 'reduce with a function', fold);
-  if (options.reduce === undefined)
-    throw new ClusterError('bad_options', 'reduce must be a function (result, row) => result.', { job });
+  if (options.reduce === undefined) throw badOptions(job, 'reduce must be a function (result, row) => result.');
   if (!('initial' in options))
-    throw new ClusterError(
-      'bad_options',
-      'initial is missing; it is the first result, and the final one if there are no rows.',
-      {
-        job,
-      },
-    );
+    throw badOptions(job, 'initial is missing; it is the first result, and the final one if there are no rows.');
 }
 
 function isLocale(value: unknown): boolean {
@@ -324,27 +286,29 @@ function checkRequest(job: string, options: unknown, of: string, rules: Readonly
   checkPreferences(job, options as Pick<CallOptions, 'prefer'>);
   const { race, exclusive, retry, over: shards, parts: list } = options as { [name: string]: unknown };
   if (shards !== undefined && list !== undefined)
-    throw new ClusterError('bad_options', 'parts cannot be combined with over; remove one of them.', {
-      job,
-    });
+    throw badOptions(job, 'parts cannot be combined with over; remove one of them.');
   const concurrent = race === true ? 'race' : concurrentVerbs.find((verb) => verb === of);
   if (exclusive === true && concurrent !== undefined)
-    throw new ClusterError('bad_options', `exclusive cannot be combined with ${concurrent}.`, { job });
+    throw badOptions(job, `exclusive cannot be combined with ${concurrent}.`);
   if (retry !== undefined) checkOptions(retry, retries, { of, within: 'retry.', context: { job } });
-  const given = (options as RequestOptions).trace;
+  const given = options as CallOptions;
+  checkTrace(job, given, of);
+  checkTarget(job, given);
+  checkResult(job, given, of);
+}
+
+function checkTrace(job: string, { trace: given }: RequestOptions, of: string): void {
   if (given === undefined) return;
   checkOptions(given, trace, { of, within: 'trace.', context: { job } });
   if (given.tracestate !== undefined && given.traceparent === undefined)
-    throw new ClusterError('bad_options', 'trace.tracestate requires trace.traceparent.', {
-      job,
-    });
+    throw badOptions(job, 'trace.tracestate requires trace.traceparent.');
 }
 
 function checkPreferences(job: string, { prefer: all = [] }: Pick<CallOptions, 'prefer'>): void {
   for (const target of all) {
     if (isPreference(target)) continue;
     const text = `Each element of prefer must be 'local' or labels like { zone: 'a' }; got ${shown(target)}.`;
-    throw new ClusterError('bad_options', text, { job });
+    throw badOptions(job, text);
   }
 }
 
@@ -352,18 +316,17 @@ function checkResult(job: string, { result }: Pick<CallOptions, 'result'>, of: s
   if (!isObject(result)) return;
   checkOptions(result, inline, { of, within: 'result.', context: { job } });
   if (result.inlineUpTo === undefined)
-    throw new ClusterError(
-      'bad_options',
+    throw badOptions(
+      job,
       'result.inlineUpTo is missing; it is the size in bytes up to which a value is returned directly.',
-      {
-        job,
-      },
     );
 }
 
 function checkTarget(job: string, { shard, node, key }: { shard?: unknown; node?: unknown; key?: unknown }): void {
   if (Number(shard !== undefined) + Number(node !== undefined) + Number(key !== undefined) > 1)
-    throw new ClusterError('bad_options', 'shard, node and key cannot be combined; use only one of them.', {
-      job,
-    });
+    throw badOptions(job, 'shard, node and key cannot be combined; use only one of them.');
+}
+
+function badOptions(job: string, text: string): ClusterError {
+  return new ClusterError('bad_options', text, { job });
 }

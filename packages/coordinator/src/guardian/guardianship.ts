@@ -1,8 +1,10 @@
+import type { BackoffPolicy } from '@muster/base';
+import { backoffDelay } from '@muster/base';
 import type { Clock, Constants, Identity, OpenWaiting, Timer, TlsOptions } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { failpoint } from '#failpoint';
-import type { FromGuardian, ToGuardian } from './pipe.ts';
 import { judging } from '../limits/silence.ts';
+import type { FromGuardian, ToGuardian } from './pipe.ts';
 
 /** The coordinator's handle of a guardian process. */
 export interface GuardianProcess {
@@ -42,7 +44,7 @@ const maxKilledEarly = 10;
 /** Deaths within a minute after which the next guardian starts later each time. What runs goes on without one, on its lease. */
 const quickRestarts = 2;
 const failureWindow = 60_000;
-const longestRestart = 8_000;
+const restartBackoff: BackoffPolicy = { first: 1_000, max: 8_000 };
 
 /** The functions that settle a promise. */
 interface Deferred<T> {
@@ -345,7 +347,7 @@ export class Guardianship {
     while (now - (this.#failures[0] ?? now) > failureWindow) this.#failures.shift();
     const late = this.#failures.length - quickRestarts;
     if (late <= 0) return this.#start();
-    this.#restart = clock.after(Math.min(longestRestart, 500 * 2 ** late), () => this.#start());
+    this.#restart = clock.after(backoffDelay(restartBackoff, late - 1), () => this.#start());
   }
 
   #over(error: ClusterError, why: string): void {

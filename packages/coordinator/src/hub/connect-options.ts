@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import type { Clock, Constants, Entropy, Rule, Rules, TlsOptions, Transport } from '@muster/rexi';
 import {
   anObject,
@@ -13,6 +14,7 @@ import {
   shown,
 } from '@muster/rexi';
 import { resolve } from 'node:path';
+import { countOf, milliseconds } from '../contract/check-options.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';
 import type { AdmissionLimits } from '../limits/admission.ts';
 import type { NodeSource } from '../members/node-source.ts';
@@ -109,15 +111,12 @@ const connect: Rules<ConnectOptions> = {
   accept: anObject,
   shards: anything,
   id: aText,
-  timeout: { holds: (value) => typeof value === 'number' && value > 0, is: 'a positive number of milliseconds' },
+  timeout: milliseconds,
   admission: anObject,
-  memory: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= minMemory,
-    is: `an integer of at least ${minMemory} (bytes)`,
-  },
+  memory: countOf('bytes', minMemory),
   minNodes: anything,
   rest: {
-    holds: (value) => value === false || (Number.isInteger(value) && (value as number) >= minRest),
+    holds: (value) => value === false || isInteger(value, minRest, Infinity),
     is: `false, or an integer of at least ${minRest} (ms)`,
   },
   constants: anObject,
@@ -135,16 +134,7 @@ const accept: Rules<AcceptOptions> = {
   plaintext: aSwitch,
 };
 
-const admission: Rules<AdmissionLimits> = {
-  running: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= 1,
-    is: 'a positive integer (requests)',
-  },
-  waiting: {
-    holds: (value) => Number.isInteger(value) && (value as number) >= 0,
-    is: 'a non-negative integer (requests)',
-  },
-};
+const admission: Rules<AdmissionLimits> = { running: countOf('requests', 1), waiting: countOf('requests', 0) };
 
 /** @throws ClusterError `bad_options` for unknown options, or values of the wrong type. */
 export function checkConnect(options: ConnectOptions): ConnectOptions {
@@ -255,7 +245,7 @@ export function shardMap(shards: ShardMap | readonly Shard[] | undefined): Shard
   const map = Array.isArray(shards) ? { version: 1, shards: shards as readonly Shard[] } : (shards as ShardMap);
   if (!isObject(map) || !Array.isArray(map.shards))
     throw bad('shards must be a list like [{ id: 1, nodes: ["a"] }], or { version, shards } with such a list.');
-  if (!Number.isInteger(map.version) || map.version < 0)
+  if (!isInteger(map.version, 0, Infinity))
     throw bad(
       `The version of a shard map must be a non-negative integer, higher than that of the previous map; got ${shown(map.version)}.`,
     );

@@ -411,9 +411,7 @@ export class Incarnation {
    * all did, it exits too.
    */
   async close(): Promise<void> {
-    this.members.stop();
-    this.#standstill.stop();
-    this.#idleness?.stop();
+    this.#stopTimers();
     const killed = Promise.all(this.nodes.map((node) => node.session.killAll()));
     const confirmed = killed.then(() => this.nodes.every(isIntact));
     for (const request of [...this.#requests.keys()]) request.fail('closed', 'The cluster handle was closed.');
@@ -424,11 +422,15 @@ export class Incarnation {
     if (isDone) await this.guardian.gone();
   }
 
-  #over(error: ClusterError, tell: () => void, next: IncarnationOptions['next']): void {
-    this.over = error;
+  #stopTimers(): void {
     this.members.stop();
     this.#standstill.stop();
     this.#idleness?.stop();
+  }
+
+  #over(error: ClusterError, tell: () => void, next: IncarnationOptions['next']): void {
+    this.over = error;
+    this.#stopTimers();
     const waiting = error.code === 'fenced' ? [...this.#requests.keys()].filter(({ hasBegun }) => !hasBegun) : [];
     const releases = waiting.map((request) => this.#requests.get(request)?.release);
     for (const request of waiting) this.#requests.delete(request);

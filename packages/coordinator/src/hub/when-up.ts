@@ -1,8 +1,9 @@
+import { anInteger } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
-import type { Incarnation } from './incarnation.ts';
-import { tooFewUp } from '../session/trouble.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import type { Discovery } from '../members/discovery.ts';
+import { tooFewUp } from '../session/trouble.ts';
+import type { Incarnation } from './incarnation.ts';
 
 /**
  * Resolves when this number of nodes is up, and the source of lists, if any, has returned its first one.
@@ -12,7 +13,7 @@ import type { Discovery } from '../members/discovery.ts';
 export async function whenUp(incarnation: Incarnation, discovery: Discovery | undefined, count: number): Promise<void> {
   const { members } = incarnation;
   const max = discovery === undefined ? members.all.length : Infinity;
-  if (!Number.isInteger(count) || count < 0 || count > max) {
+  if (!anInteger(0, max).holds(count)) {
     const range = max === Infinity ? '0 or more' : `between 0 and ${max} (the number of nodes)`;
     throw new ClusterError('bad_options', `minNodes must be ${range}; got ${count}.`);
   }

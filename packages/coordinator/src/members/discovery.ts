@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import type { Clock, Entropy, Timer } from '@muster/rexi';
 import { backoff, ClusterError } from '@muster/rexi';
 import type { NodeList } from './member-list.ts';
@@ -27,16 +28,13 @@ export class Discovery {
   /** Why there is no newer list. */
   trouble: ClusterError | undefined;
   readonly #options: DiscoveryOptions;
-  readonly #stopped: Promise<void>;
-  #stop: () => void = () => undefined;
-  #isStopped = false;
+  readonly #stop = new AbortController();
   #iterator: AsyncIterator<unknown> | undefined;
   #failedSince: number | undefined;
   #reportTimer: Timer | undefined;
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
-    this.#stopped = new Promise((resolve) => (this.#stop = resolve));
     this.#startReportTimer();
     void this.#follow();
   }
@@ -52,21 +50,20 @@ export class Discovery {
 
   /** May be called twice. */
   stop(): void {
-    this.#isStopped = true;
+    this.#stop.abort();
     this.#reportTimer?.cancel();
-    this.#stop();
     // A generator that is waiting ends later; there is no need to wait for it.
     void this.#iterator?.return?.().catch(() => undefined);
   }
 
   async #follow(): Promise<void> {
     const { source, clock, entropy } = this.#options;
-    for (let failures = 0; !this.#isStopped; failures += 1) {
+    for (let failures = 0; !this.#stop.signal.aborted; failures += 1) {
       try {
         const iterator: AsyncIterator<unknown> = source[Symbol.asyncIterator]();
         this.#iterator = iterator;
         for (let next = await iterator.next(); next.done !== true; next = await iterator.next()) {
-          if (this.#isStopped) return;
+          if (this.#stop.signal.aborted) return;
           if (this.#take(next.value)) failures = 0;
         }
         if (this.latest !== undefined) return;
@@ -74,10 +71,7 @@ export class Discovery {
       } catch (error) {
         this.#fail(error);
       }
-      await Promise.race([
-        this.#stopped,
-        new Promise<void>((resolve) => void clock.after(1_000 + backoff(failures, entropy), resolve)),
-      ]);
+      await pause(1_000 + backoff(failures, entropy), { clock, signal: this.#stop.signal });
     }
   }
 
@@ -106,7 +100,7 @@ export class Discovery {
   }
 
   #fail(error: unknown): void {
-    if (this.#isStopped) return;
+    if (this.#stop.signal.aborted) return;
     this.trouble = error instanceof ClusterError ? error : noList(messageOf(error), error);
     if (this.#failedSince === undefined) this.#startReportTimer();
     this.#options.failed();

@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import type { Rules } from '@muster/rexi';
 import { aSwitch, checkOptions, ClusterError, systemClock } from '@muster/rexi';
 import { promises } from 'node:dns';
@@ -19,7 +20,7 @@ export interface DnsSourceOptions {
 const rules: Rules<DnsSourceOptions> = {
   every: anInterval,
   secure: aSwitch,
-  port: { holds: (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 65_536, is: 'a port' },
+  port: { ...anInteger(1, 65_535), is: 'a port' },
   servers: {
     holds: (value) => Array.isArray(value) && value.length > 0 && value.every((server) => typeof server === 'string'),
     is: 'a list like ["127.0.0.1:8600"]',

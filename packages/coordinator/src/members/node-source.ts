@@ -1,3 +1,4 @@
+import { anInteger, pause } from '@muster/base';
 import type { Clock, Rule } from '@muster/rexi';
 
 /** The addresses of nodes. A node with several addresses is a list of them. */
@@ -23,10 +24,7 @@ export function isNodeSource(nodes: unknown): nodes is NodeSource {
 /** Default interval in ms. */
 export const defaultInterval = 5_000;
 
-export const anInterval: Rule = {
-  holds: (value) => Number.isInteger(value) && Number(value) >= 10 && Number(value) < 2 ** 31,
-  is: 'a whole number of milliseconds, 10 or more',
-};
+export const anInterval: Rule = { ...anInteger(10, 2 ** 31 - 1), is: 'a whole number of milliseconds, 10 or more' };
 
 /**
  * A source that requests the list regularly. Its timers do not keep the process alive. An error ends the iteration, and
@@ -37,7 +35,7 @@ export function pollingSource(request: () => Promise<ListedNodes>, intervalMs: n
     async *[Symbol.asyncIterator]() {
       for (;;) {
         yield await request();
-        await new Promise<void>((resolve) => void clock.after(intervalMs, resolve));
+        await pause(intervalMs, { clock });
       }
     },
   };

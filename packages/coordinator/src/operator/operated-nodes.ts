@@ -1,10 +1,11 @@
+import { pause } from '@muster/base';
 import type { Clock, Entropy, Identity, Peer, Transport } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import { checkCertificates } from '../hub/connect-options.ts';
+import { Dials } from '../limits/dials.ts';
 import { Discovery } from '../members/discovery.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import { Dials } from '../limits/dials.ts';
 import { duplicateNode } from '../session/trouble.ts';
 import { OperatedNode } from './operated-node.ts';
 import type { ResolvedOptions } from './options.ts';
@@ -30,7 +31,8 @@ export class OperatedNodes {
   readonly #byIncarnation: Map<string, OperatedNode> = new Map();
   /** Created at the first request. */
   #discovery: Discovery | undefined;
-  readonly #waiting: Set<() => void> = new Set();
+  /** Aborted, and replaced, when the source has answered. */
+  #news = new AbortController();
 
   constructor(options: OperatedNodesOptions) {
     this.#options = options;
@@ -54,15 +56,12 @@ export class OperatedNodes {
 
   close(): void {
     this.#discovery?.stop();
-    for (const resolve of this.#waiting) resolve();
+    this.#wake();
     for (const node of this.#nodes.values()) node.close();
   }
 
   async #firstList(ms: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(ms, resolve);
-      this.#waiting.add(() => (timer.cancel(), resolve()));
-    });
+    await pause(ms, { clock: this.#options.clock, signal: this.#news.signal });
     const trouble = this.#discovery?.trouble;
     if (this.#nodes.size === 0)
       throw trouble ?? new ClusterError('unreachable', `No list of nodes arrived within ${ms} ms.`);
@@ -79,21 +78,21 @@ export class OperatedNodes {
         return firstAddresses(list).map((address) => [address]);
       },
       listed: (list) => this.#take(list.map(([address = '']) => address)),
-      failed: () => this.#resolve(),
+      failed: () => this.#wake(),
       reportTrouble: () => undefined,
     });
   }
 
-  #resolve(): void {
-    for (const resolve of this.#waiting) resolve();
-    this.#waiting.clear();
+  #wake(): void {
+    this.#news.abort();
+    this.#news = new AbortController();
   }
 
   #take(addresses: readonly string[]): void {
     const listed = new Set(addresses);
     for (const [address, node] of this.#nodes) if (!listed.has(address) && !node.isLinked) this.#forget(node);
     for (const address of addresses) if (!this.#nodes.has(address)) this.#nodes.set(address, this.#newNode(address));
-    this.#resolve();
+    this.#wake();
   }
 
   #newNode(address: string): OperatedNode {

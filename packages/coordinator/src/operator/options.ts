@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import type { Clock, Constants, Credential, Entropy, Rules, TlsOptions, Transport } from '@muster/rexi';
 import {
   anObject,
@@ -68,7 +69,7 @@ const rules: Rules<OperateOptions> = {
   roleKey: aText,
   role: oneOf('operator', 'observer'),
   id: aText,
-  timeout: { holds: (value) => Number.isInteger(value) && Number(value) > 0, is: 'a whole number of milliseconds' },
+  timeout: { ...anInteger(1), is: 'a whole number of milliseconds' },
   constants: anObject,
   seams: anObject,
 };

@@ -1,3 +1,4 @@
+import { anInteger } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import type { Ring, RingShard } from './ring.ts';
 import { idOf } from './ring.ts';
@@ -12,7 +13,7 @@ export function splitShard(ring: Ring, id: string, parts = 2): Ring {
   const shard = find(ring, id);
   const [first, last] = shard.range;
   const size = last - first + 1;
-  if (!Number.isInteger(parts) || parts < 2 || parts > size)
+  if (!anInteger(2, size).holds(parts))
     throw bad(`parts must be an integer from 2 to ${size} for shard ${id}; got ${parts}.`);
   const cut = (i: number): number => first + Math.floor((i * size) / parts);
   const pieces = Array.from({ length: parts }, (_, i): RingShard => {

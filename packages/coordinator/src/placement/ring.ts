@@ -1,3 +1,4 @@
+import { anInteger, isInteger } from '@muster/base';
 import type { Rules } from '@muster/rexi';
 import {
   anObject,
@@ -179,7 +180,7 @@ function nameOf(node: Partial<RingNode>): unknown {
 }
 
 function isHash(value: unknown): value is number {
-  return Number.isInteger(value) && (value as number) >= 0 && (value as number) < ringSize;
+  return isInteger(value, 0, ringSize - 1);
 }
 
 interface Choice {
@@ -221,11 +222,11 @@ interface Wanted {
 }
 
 function check({ count, replicas, nodes }: Wanted): void {
-  if (!Number.isInteger(count) || count < 1 || count > maxShards)
+  if (!anInteger(1, maxShards).holds(count))
     throw bad(`shards must be an integer from 1 to ${maxShards}; got ${count}.`);
   const twice = nodes.find(({ name }, i) => nodes.findIndex((other) => other.name === name) !== i);
   if (twice !== undefined) throw bad(`The ring lists node ${twice.name} twice.`);
-  if (!Number.isInteger(replicas) || replicas < 1 || replicas > nodes.length)
+  if (!anInteger(1, nodes.length).holds(replicas))
     throw bad(`replicas must be an integer from 1 to ${nodes.length} (the number of nodes); got ${replicas}.`);
 }
 

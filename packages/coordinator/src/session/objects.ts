@@ -3,8 +3,16 @@ import type { CallOptions, PassedPort, Resolver, StoreCodec } from '@muster/stor
 import { ByteCache, channelPort, ObjectClient, parseObjectKey, StoreError } from '@muster/store';
 import type { ClusterNode } from './node.ts';
 
-/** Keeps the process alive during the work. */
-export type KeepAlive = <T>(work: () => Promise<T>) => Promise<T>;
+export interface ClusterObjectsOptions {
+  readonly clock: Clock;
+  readonly codec: () => StoreCodec;
+  readonly find: (node: string) => ClusterNode | undefined;
+  /** Resolves when the node is up. */
+  readonly reach: (node: string) => Promise<unknown>;
+  /** Keeps the process alive during the work. */
+  readonly keepAlive: <T>(work: () => Promise<T>) => Promise<T>;
+  readonly isClosed: () => boolean;
+}
 
 /** The access to one node's objects, through the session with it. */
 interface Access {
@@ -14,49 +22,29 @@ interface Access {
 
 /** Resolves keys to values. It asks the node that holds the object. */
 export class ClusterObjects implements Resolver {
-  readonly #clock: Clock;
+  readonly #options: ClusterObjectsOptions;
   readonly #cache = new ByteCache();
   readonly #access: Map<ClusterNode, Access> = new Map();
-  readonly #find: (node: string) => ClusterNode | undefined;
-  readonly #reach: (node: string) => Promise<unknown>;
-  readonly #codec: () => StoreCodec;
-  readonly #keepAlive: KeepAlive;
-  readonly #isClosed: () => boolean;
 
-  constructor(options: {
-    clock: Clock;
-    codec: () => StoreCodec;
-    find: (node: string) => ClusterNode | undefined;
-    /** Resolves when the node is up. */
-    reach: (node: string) => Promise<unknown>;
-    keepAlive: KeepAlive;
-    isClosed: () => boolean;
-  }) {
-    this.#isClosed = options.isClosed;
-    this.#keepAlive = options.keepAlive;
-    this.#clock = options.clock;
-    this.#codec = options.codec;
-    this.#find = options.find;
-    this.#reach = options.reach;
+  constructor(options: ClusterObjectsOptions) {
+    this.#options = options;
   }
 
   async get(key: string, options: CallOptions): Promise<unknown> {
-    return this.#codec().decode(
-      await this.#keepAlive(() => this.#at(key, (client) => client.get(key, options))),
-      false,
-    );
+    const bytes = await this.#at(key, (client) => client.get(key, options));
+    return this.#options.codec().decode(bytes, false);
   }
 
   prefetch(key: string, options: CallOptions): void {
-    this.#keepAlive(() => this.#at(key, (client) => client.get(key, options))).catch(() => {}); // The following `get` reports the error.
+    this.#at(key, (client) => client.get(key, options)).catch(() => {}); // The following `get` reports the error.
   }
 
   async exists(key: string, options: CallOptions): Promise<boolean> {
-    return this.#keepAlive(() => this.#at(key, (client) => client.exists(key, options)));
+    return this.#at(key, (client) => client.exists(key, options));
   }
 
   async drop(key: string, options: CallOptions): Promise<void> {
-    await this.#keepAlive(() => this.#at(key, (client) => client.drop(key, options)));
+    await this.#at(key, (client) => client.drop(key, options));
   }
 
   /** Handles a message about objects. Returns false for other messages. */
@@ -71,17 +59,20 @@ export class ClusterObjects implements Resolver {
   }
 
   /** Uses the client of the node that has the object. A node that is resting is dialled first. */
-  async #at<T>(key: string, use: (client: ObjectClient) => Promise<T>): Promise<T> {
-    const { node } = parseObjectKey(key);
-    // If that fails, the state of the node says why.
-    if (this.#find(node)?.state === 'resting') await this.#reach(node).catch(() => undefined);
-    return use(this.#client(key));
+  #at<T>(key: string, use: (client: ObjectClient) => Promise<T>): Promise<T> {
+    const { find, reach, keepAlive } = this.#options;
+    return keepAlive(async () => {
+      const { node } = parseObjectKey(key);
+      // If that fails, the state of the node says why.
+      if (find(node)?.state === 'resting') await reach(node).catch(() => undefined);
+      return use(this.#client(key, node));
+    });
   }
 
-  #client(key: string): ObjectClient {
-    const { node: name } = parseObjectKey(key);
-    if (this.#isClosed()) throw new StoreError('closed', { key, store: name, detail: 'the cluster handle was closed' });
-    const node = this.#find(name);
+  #client(key: string, name: string): ObjectClient {
+    const { isClosed, find, clock } = this.#options;
+    if (isClosed()) throw new StoreError('closed', { key, store: name, detail: 'the cluster handle was closed' });
+    const node = find(name);
     if (node?.state !== 'up' && node?.state !== 'draining') {
       throw new StoreError('lost', {
         key,
@@ -92,7 +83,7 @@ export class ClusterObjects implements Resolver {
     const known = this.#access.get(node);
     if (known !== undefined) return known.client;
     const port = channelPort(node.session, () => undefined);
-    const client = new ObjectClient(port, { clock: this.#clock, cache: this.#cache });
+    const client = new ObjectClient(port, { clock, cache: this.#cache });
     this.#access.set(node, { client, port });
     return client;
   }
