@@ -72,6 +72,7 @@ const mayImport = {
     runs: ['commands'],
   },
   rexi: {
+    deprecated: [],
     failpoint: [],
     handshake: [],
     reduction: [],

@@ -74,6 +74,7 @@ export interface CastHandler {
   exit(exit: Exit): void;
   down(error: ClusterError): void;
 }
+
 /** The running casts of one session, by their counters. */
 export class Casts {
   readonly #handlers: TurnoverMap<number, CastHandler> = new TurnoverMap();

@@ -72,7 +72,12 @@ export const bugsOfRows: readonly Planted[] = [
           function rows(this: InstanceType<typeof Source>, message) {
             real.call(this, message);
             bytes.set(this, (bytes.get(this) ?? 0) + message.batch.length);
-            this.node.session.send({ type: 'ack', counter: this.counter, rows: this.received, bytes: bytes.get(this) ?? 0 });
+            this.node.session.send({
+              type: 'ack',
+              counter: this.counter,
+              rows: this.received,
+              bytes: bytes.get(this) ?? 0,
+            });
           },
       );
     },
