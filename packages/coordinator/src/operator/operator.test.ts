@@ -107,7 +107,9 @@ describe('operate', () => {
     await world.run(observer.nodes());
     const { agent } = world.nodes.get('a') ?? {};
     Object.defineProperty(agent, 'links', { get: () => new Promise(() => undefined) });
-    Object.defineProperty(agent?.jobs, 'failures', { value: { list: { map: () => new Promise(() => undefined) } } });
+    Object.defineProperty(agent?.jobs.exits, 'failures', {
+      value: { list: { map: () => new Promise(() => undefined) } },
+    });
     const { answers, failures } = await world.run(observer.errors());
     expect(answers.map(({ node }) => node)).toEqual(['b']);
     expect(failures).toMatchObject([{ node: 'a', error: { code: 'timeout' } }]);
