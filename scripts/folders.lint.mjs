@@ -76,13 +76,14 @@ const mayImport = {
     failpoint: [],
     handshake: [],
     reduction: [],
-    value: [],
-    message: ['value'],
-    nested: ['value'],
-    channel: ['message'],
     build: ['transport'], // upward: transport
-    waiting: ['handshake', 'transport'], // upward: transport
-    transport: ['build', 'handshake', 'waiting'],
+    message: ['fast'], // upward: fast
+    value: ['fast'], // upward: fast
+    nested: ['value'],
+    fast: ['message', 'value'],
+    channel: ['fast', 'message'],
+    'reverse-dial': ['handshake', 'transport'], // upward: transport
+    transport: ['build', 'fast', 'handshake', 'reverse-dial'],
   },
   store: {
     backend: ['connectors'], // upward: connectors
