@@ -57,7 +57,8 @@ export default defineConfig({
     reporters,
     sequence: { sequencer: ByFolder },
     projects: [
-      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors, sequence: { groupOrder: 0 } }),
+      // One more than processors: some wait for servers.
+      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 1, sequence: { groupOrder: 0 } }),
       // They wait more than they work, so there are more of them than processors.
       ...sideBySide.map((name) => ({
         test: { ...folder(name), maxWorkers: processors + 2, sequence: { groupOrder: 1 } },

@@ -8,7 +8,7 @@ import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { command, jobsFile } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 /** Runs the command to its end. */

@@ -5,7 +5,7 @@ import { quiet } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 it('A node whose data directory is removed fails its shard, and the replica answers', async () => {

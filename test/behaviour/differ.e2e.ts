@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { Differ } from '@muster/testkit/differ';
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -8,8 +9,8 @@ import { expect, it } from 'vitest';
 const time = 12_000;
 
 it.each([
-  ['on a cluster', 100, false],
-  ['on a cluster in one process', 200, true],
+  ['on a cluster', rounds(20), false],
+  ['on a cluster in one process', rounds(40), true],
 ])(
   'Ordinary programs come to the same %s as in plain JavaScript, and leave nothing over',
   { timeout: 120_000 },

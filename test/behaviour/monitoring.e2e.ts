@@ -17,7 +17,7 @@ import { freePort } from '../harness/ports.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const closing: (() => Promise<unknown>)[] = [];
 afterAll(async () => {
   for (const close of closing) await close();

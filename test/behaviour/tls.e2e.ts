@@ -12,7 +12,7 @@ import { failureOf, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const command = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const dir = join(lab.dir, 'certs');
 afterAll(() => lab.close());
 

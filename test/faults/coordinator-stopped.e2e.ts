@@ -6,7 +6,7 @@ import { beating, deathsAfter, quiet, runners, tell } from '../harness/evidence.
 import { Lab } from '../harness/lab.ts';
 import { throughout, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 /** The guardian vouches for 2 s instead of 30: what takes 40 s by default takes 4. */
 const impatient = { vouch: 2_000, lease: 1_500, heartbeat: 300 };
 let patientNodes: string[];

@@ -11,7 +11,7 @@ import { skipsFor } from '../harness/skips.ts';
 import { failureOf, until } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/deployed.mjs', import.meta.url));

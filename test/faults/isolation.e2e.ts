@@ -11,7 +11,7 @@ import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 /** Of one executor, which is used again and again; and with others, which actors keep. */
 let cluster: Cluster;
 let roomy: Cluster;

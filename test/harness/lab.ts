@@ -16,6 +16,11 @@ import { Worker } from './worker.ts';
 /** For programs that start nodes themselves: those keep no executors ready. */
 export const withoutSpares = `--import=${new URL('no-spares.mjs', import.meta.url).href}`;
 
+export interface LabOptions {
+  /** How many executors its nodes keep ready. Each is a process that a short-lived node starts in vain. Default: that of a node. */
+  readonly spares?: number;
+}
+
 export interface NodeOptions {
   readonly args?: readonly string[];
   /** Dialled through this proxy. */
@@ -50,9 +55,11 @@ export class Lab {
   /** Processes that carry no mark of ours, and are ours: reapers. */
   readonly known: Set<number> = new Set();
   readonly #clusters: { readonly cluster: Cluster; readonly ports: readonly number[] }[] = [];
+  readonly #args: readonly string[];
   #handles = 0;
 
-  constructor() {
+  constructor({ spares }: LabOptions = {}) {
+    this.#args = spares === undefined ? [] : ['--spares', String(spares)];
     for (const dir of [this.beats, this.temporary]) mkdirSync(dir);
     writeFileSync(this.secretFile, this.secret, { mode: 0o600 });
   }
@@ -74,7 +81,7 @@ export class Lab {
   ): Worker {
     const settings = Object.entries(set).flatMap(([name, value]) => ['--set', `${name}=${value}`]);
     const advertise = proxy === undefined ? [] : ['--advertise', proxy.authority];
-    const all = [...args, ...settings, ...advertise];
+    const all = [...this.#args, ...args, ...settings, ...advertise];
     const { secretFile, env } = this;
     const worker = new Worker({ id, secretFile, dataDir, env, args: all, ...given });
     this.workers.push(worker);

@@ -14,7 +14,7 @@ import { freePort } from '../harness/ports.ts';
 import { expectPrints } from '../harness/prints.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const printed = new Printed(join(lab.dir, 'pages'));
 let said = '';
 // The compiler has half a minute to do on a small machine, also where that has other things to do.
@@ -233,7 +233,7 @@ describe('The program in', () => {
   it('the guide to nodes that dial has a service that such a node reaches', async () => {
     const port = await freePort();
     const jobs = printed.path('README.md', 'jobs.mjs');
-    await lab.node('edge-1', { jobs, args: ['--spares', '0', '--dial', `127.0.0.1:${port}`] });
+    await lab.node('edge-1', { jobs, args: ['--dial', `127.0.0.1:${port}`] });
     expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.mjs', `127.0.0.1:${port}`)).toEqual([
       "[ 'edge-1' ]",
     ]);
@@ -320,7 +320,7 @@ async function nodes(ids: string, jobs: string, dir = ''): Promise<string[]> {
   const started = await Promise.all(
     ids
       .split(' ')
-      .map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`), args: ['--spares', '0'] })),
+      .map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`) })),
   );
   return started.map(({ address }) => address);
 }

@@ -4,13 +4,14 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
-import { guardiansIn, Lab } from '../harness/lab.ts';
+import { guardiansIn, Lab, withoutSpares } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import { skipsFor } from '../harness/skips.ts';
 import { freePort } from '../harness/ports.ts';
 import { until, within } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
+const common = { ...lab.env, NODE_OPTIONS: withoutSpares };
 const programs: Child[] = [];
 const copies = join(lab.dir, 'examples');
 cpSync(join(root, 'examples'), copies, { recursive: true, verbatimSymlinks: true });
@@ -28,7 +29,7 @@ function start(project: string, env: NodeJS.ProcessEnv = {}, args: readonly stri
   const program = new Child(
     spawn(process.execPath, [...words, ...args], {
       cwd,
-      env: { ...lab.env, SECRET: lab.secretFile, ...env },
+      env: { ...common, SECRET: lab.secretFile, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     }),
   );
@@ -75,7 +76,7 @@ describe('The example log-search', () => {
     const web = async (name: string, samples: string): Promise<string> => {
       const file = join(lab.dir, `${name}.env`);
       writeFileSync(file, `LOGS=${join(copies, 'log-search/logs', samples)}\n`);
-      const { address } = await lab.node(name, { jobs, args: ['--spares', '0', '--env-file', file] });
+      const { address } = await lab.node(name, { jobs, args: ['--env-file', file] });
       return address;
     };
     const addresses = await Promise.all([web('web-1', 'n1'), web('web-2', 'n2')]);
@@ -127,7 +128,7 @@ describe('The example counter', () => {
     const compiled = spawnSync(process.execPath, [compiler], { cwd: join(copies, 'counter'), encoding: 'utf8' });
     expect(compiled.stdout).toBe('');
     const snapshots = join(lab.dir, 'snapshots');
-    const args = ['--spares', '0', '--snapshots', snapshots];
+    const args = ['--snapshots', snapshots];
     const nodes = await lab.nodes(['a', 'b'], { jobs: join(copies, 'counter/dist/jobs.js'), args });
     const { ask, program } = await service('counter', { NODES: nodes.map(({ address }) => address).join(',') });
     const [, id] = /^1 on node (.)\n$/.exec(await ask('/home', 'POST')) ?? [];
@@ -152,7 +153,7 @@ describe('The example release', () => {
   async function command(...words: string[]): Promise<string> {
     const stdio = ['ignore', 'pipe', 'pipe'] as const;
     const program = new Child(
-      spawn(process.execPath, [muster, ...words], { cwd: folder, env: lab.env, stdio: [...stdio] }),
+      spawn(process.execPath, [muster, ...words], { cwd: folder, env: common, stdio: [...stdio] }),
     );
     programs.push(program);
     const { code } = await within(`muster ${words.join(' ')} has ended`, 50_000, program.ended);

@@ -12,7 +12,7 @@ import { assemble, packageOf } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, root, shownIn } from '../harness/pages.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const project = join(lab.dir, 'project');
 const modules = join(project, 'node_modules');
 

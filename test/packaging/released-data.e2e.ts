@@ -42,7 +42,7 @@ interface NodeData {
 
 const releases = join(root, 'test/released');
 const released = readdirSync(releases).filter((name) => existsSync(join(releases, name, 'data')));
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 beforeAll(() => registerSerializer('url', url as never));
 

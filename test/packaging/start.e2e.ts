@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { leavesNothing, nodesOf } from '../harness/demo.ts';
-import { Lab } from '../harness/lab.ts';
+import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { until, within } from '../harness/wait.ts';
@@ -28,7 +28,7 @@ describe('The demo', () => {
       writeFileSync(data, '{"sku":"A","name":"lamp","price":4}\n');
       const all = [...words, '--data', data, '--key', 'sku', '--nodes', '2', '--no-kill', '--keep'];
       // From Node 22 on, npm keeps its code in the temporary directory, which has to be empty at the end.
-      const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1', MUSTER_BUILT: '1' };
+      const env = { ...lab.env, NODE_DISABLE_COMPILE_CACHE: '1', MUSTER_BUILT: '1', NODE_OPTIONS: withoutSpares };
       const script = new Child(spawn(command, all, { cwd: root, env, stdio: ['ignore', 'pipe', 'pipe'] }));
       started.push(script);
       await until('it stays up', () => /Ctrl-C here ends them/.test(script.output), 150_000);

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import type { Failpoint } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { failpointNames, Failpoints } from './faults/failpoints.ts';
@@ -117,7 +118,7 @@ describe('Planted bugs', () => {
     return expect(runSeed({ seed: 1, mode: 'safety', duration: 5_000 })).resolves.toMatchObject({ violations: [] });
   });
 
-  it.each([
+  const caught = [
     ['no-counter', 'startsOnce', 1],
     ['killed-refs-are-kept', 'oneEnd', 1],
     ['ack-before-delivery', 'ackedWasDelivered', 1],
@@ -130,7 +131,9 @@ describe('Planted bugs', () => {
     ['vouching-for-lost-session', 'downEnds', 18],
     ['object-released-with-its-job', 'objectsStay', 36],
     ['range-counts-twice', 'hashesAnsweredOnce', 12],
-  ])('are caught, such as %s by %s', async (planted, rule, from) => {
+  ] as const;
+
+  it.each(caught.slice(0, rounds(5)))('are caught, such as %s by %s', async (planted, rule, from) => {
     const rules = new Set<string>();
     for (let seed = from; seed < from + 60 && !rules.has(rule); seed += 1) {
       const { violations } = await runSeed({ seed, mode: 'safety', duration: 60_000, planted });

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { systemClock } from '@muster/rexi';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
@@ -237,13 +238,15 @@ const servers = {
 
 const isMissing = (command: keyof typeof servers): boolean =>
   lacks(command, `micromamba create -c conda-forge -p DIR ${servers[command].package}, and DIR/bin in PATH`);
-const missing = { minio: isMissing('minio'), weed: isMissing('weed') };
+/** The second one shows the same again. */
+const commands = (['minio', 'weed'] as const).slice(0, rounds(1));
+const missing = new Set(commands.filter(isMissing));
 const started = new Map<string, Promise<BucketServer>>();
 
 // SeaweedFS takes a quarter of a minute to start, so it does that beside the other tests.
 beforeAll(() => {
-  for (const command of ['minio', 'weed'] as const) {
-    if (missing[command]) continue;
+  for (const command of commands) {
+    if (missing.has(command)) continue;
     const starting = servers[command].start();
     starting.catch(() => {}); // Its own tests report it.
     started.set(command, starting);
@@ -251,8 +254,8 @@ beforeAll(() => {
 });
 afterAll(() => Promise.all([...started.values()].map(async (starting) => (await starting).stop())), 60_000);
 
-describe.each(['minio', 'weed'] as const)('On a real S3 server, %s', (command) => {
-  describe.skipIf(missing[command])('that runs', { timeout: 60_000 }, () => {
+describe.each(commands)('On a real S3 server, %s', (command) => {
+  describe.skipIf(missing.has(command))('that runs', { timeout: 60_000 }, () => {
     let server: BucketServer;
     const proxy = new FaultyProxy(() => server.port);
     const options = (): S3ConnectorOptions => ({ endpoint: server.url, bucket, ...access, prefix: newPrefix() });

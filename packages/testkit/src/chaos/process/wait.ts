@@ -4,6 +4,9 @@ const looks = 5;
 /** The pause after a check, as a multiple of its duration, so that the observed process gets the processor. */
 const rests = 4;
 
+/** After `after` ms of waiting, a costly check is followed by a longer pause, of at most `most` ms. */
+const patient = { after: 1_000, rests: 20, most: 200 };
+
 /** Waits for a fixed time. To wait for a condition, use `until`. */
 export function pause(ms: number): Promise<void> {
   return new Promise((done) => setTimeout(done, ms));
@@ -20,10 +23,12 @@ interface Look<T> {
   readonly rest: number;
 }
 
-async function lookOnce<T>(look: () => T | Promise<T>): Promise<Look<T>> {
+async function lookOnce<T>(look: () => T | Promise<T>, since: number): Promise<Look<T>> {
   const began = performance.now();
   const coming = look();
-  const rest = Math.max(looks, rests * (performance.now() - began));
+  const took = performance.now() - began;
+  const longer = began - since > patient.after ? Math.min(patient.rests * took, patient.most) : 0;
+  const rest = Math.max(looks, rests * took, longer);
   return { seen: await coming, rest };
 }
 
@@ -31,22 +36,25 @@ type Found<T> = Exclude<T, false | null | undefined>;
 
 /** Polls until `look` returns something, and returns that. @throws with `what` after `ms` milliseconds. */
 export async function until<T>(what: string, look: () => T | Promise<T>, ms = 10_000): Promise<Found<T>> {
-  const deadline = performance.now() + ms;
+  const since = performance.now();
+  const deadline = since + ms;
   for (;;) {
-    const { seen, rest } = await lookOnce(look);
+    const { seen, rest } = await lookOnce(look, since);
     if (seen !== undefined && seen !== null && seen !== false) return seen as Found<T>;
     if (performance.now() > deadline) throw new LateError(`Timed out after ${ms} ms waiting for this: ${what}.`);
-    await pause(rest);
+    await pause(Math.min(rest, deadline - performance.now() + 1));
   }
 }
 
 /** Checks for `ms` milliseconds that a condition stays true. @throws with `what` when it becomes false. */
 export async function throughout(what: string, ms: number, look: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + ms;
+  const since = performance.now();
+  const end = since + ms;
   while (performance.now() < end) {
-    const { seen, rest } = await lookOnce(look);
+    const { seen, rest } = await lookOnce(look, since);
     if (!seen) throw new Error(`This became false within ${ms} ms: ${what}.`);
-    await pause(rest);
+    // Its last moments are checked as well.
+    await pause(Math.min(rest, Math.max(looks, (end - performance.now()) / 2)));
   }
 }
 
