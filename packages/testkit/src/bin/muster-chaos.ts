@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
+import { badUsage, parseCommandLine } from '@muster/base/cli';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { parseArgs } from 'node:util';
 import { reportPage } from '../chaos/report/page.ts';
 import { chaosTable, soakTable } from '../chaos/report/tables.ts';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
@@ -13,7 +13,7 @@ import { runAll } from '../chaos/runs/run-all.ts';
 import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
 import { lacking, scenarios, skipped } from '../chaos/runs/table.ts';
-import { orRefuse, wholeNumber, WrongUse } from './wrong-use.ts';
+import { orRefuse, wholeNumber } from './wrong-use.ts';
 
 const usage = `muster-chaos [--runs 30] [--seed 1] [--scenario name,name] [--beside 2] [--report file.html]
     runs random faults against real processes on this machine, and checks what is left. A run that fails prints the
@@ -29,7 +29,7 @@ scenarios: ${scenarios.map(({ name }) => name).join(' ')}
 `;
 
 const { values: given } = await orRefuse('muster-chaos', () =>
-  parseArgs({
+  parseCommandLine({
     options: {
       runs: { type: 'string' },
       seed: { type: 'string' },
@@ -56,7 +56,7 @@ function chosen(text: string | undefined): readonly Scenario[] {
   if (text === undefined) return scenarios;
   return text.split(',').map((name) => {
     const found = scenarios.find((scenario) => scenario.name === name);
-    if (found === undefined) throw new WrongUse(`Unknown scenario "${name}" (see --list).`);
+    if (found === undefined) throw badUsage(`Unknown scenario "${name}" (see --list).`);
     return found;
   });
 }
@@ -82,7 +82,7 @@ async function many(): Promise<boolean> {
   const not = impossible(from);
   const possible = from.filter(({ name }) => !not.some((one) => one.name === name));
   const beside = wholeNumber('beside', given.beside ?? String(availableParallelism()));
-  if (beside === 0) throw new WrongUse('--beside must be 1 or more.');
+  if (beside === 0) throw badUsage('--beside must be 1 or more.');
   const began = performance.now();
   let count = 0;
   const putOff = ({ scenario, seed: own, violations }: RunReport): void =>
@@ -118,7 +118,7 @@ async function many(): Promise<boolean> {
 async function planted(): Promise<boolean> {
   const seed = wholeNumber('seed', given.seed ?? '1');
   const from = chosen(given.scenario).filter(({ bug }) => bug !== undefined);
-  if (from.length === 0) throw new WrongUse(`No bug can be planted in "${given.scenario}".`);
+  if (from.length === 0) throw badUsage(`No bug can be planted in "${given.scenario}".`);
   const orders = from.map((scenario) => ({ scenario, seed, isPlanted: true }));
   const reports = await runAll(orders, 1, ({ scenario, verdict, violations }) => {
     const { bug } = from.find(({ name }) => name === scenario) as Scenario;

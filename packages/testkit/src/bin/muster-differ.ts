@@ -1,11 +1,11 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- a command's own process: its output, its exit status and its clock */
-import { parseArgs } from 'node:util';
+import { badUsage, parseCommandLine } from '@muster/base/cli';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { Differ } from '../differ/differ.ts';
 import type { Program } from '../differ/program.ts';
 import { toldDifference, toldFailedSeed } from '../differ/story.ts';
-import { orRefuse, wholeNumber, WrongUse } from './wrong-use.ts';
+import { orRefuse, wholeNumber } from './wrong-use.ts';
 
 const usage = `muster-differ [--seeds 300] [--from 1]
     runs random programs on a cluster and in plain JavaScript, and compares the results
@@ -23,7 +23,7 @@ muster-differ --memory …
 const telling = 10_000;
 
 const { values: given } = await orRefuse('muster-differ', () =>
-  parseArgs({
+  parseCommandLine({
     options: {
       seeds: { type: 'string' },
       from: { type: 'string' },
@@ -46,7 +46,7 @@ function programOf(text: string): Program {
     const program = JSON.parse(text) as Program;
     if (Array.isArray(program.actions)) return program;
   } catch {} // Both errors get the same message.
-  throw new WrongUse('--program must be a program as JSON, as a failure prints it.');
+  throw badUsage('--program must be a program as JSON, as a failure prints it.');
 }
 
 async function many(differ: Differ): Promise<boolean> {

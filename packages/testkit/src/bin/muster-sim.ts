@@ -1,8 +1,8 @@
 #!/usr/bin/env -S node --conditions=@muster/failpoints
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
+import { badUsage, parseCommandLine } from '@muster/base/cli';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { parseArgs } from 'node:util';
 import type { FaultKind } from '../faults/fault.ts';
 import { faultKinds } from '../faults/fault.ts';
 import { plantedBug, plantedBugs } from '../planted/planted.ts';
@@ -14,7 +14,7 @@ import { Tally } from '../seeds/tally.ts';
 import { tryVariant } from '../variants/try-variant.ts';
 import { untold, variants } from '../variants/variants.ts';
 import type { Mode } from '../simulate.ts';
-import { orRefuse, wholeNumber, WrongUse } from './wrong-use.ts';
+import { orRefuse, wholeNumber } from './wrong-use.ts';
 
 const usage = `muster-sim [--seeds 200] [--from 1] [--mode safety|liveness] [--duration 60000] [--faults kind,kind] [--threads n]
     simulates clusters with random faults; without --mode, one in six in liveness mode
@@ -30,7 +30,7 @@ bugs: ${plantedBugs.map(({ name }) => name).join(' ')}
 `;
 
 const { values: given, positionals } = await orRefuse('muster-sim', () =>
-  parseArgs({
+  parseCommandLine({
     allowPositionals: true,
     options: {
       seeds: { type: 'string' },
@@ -57,13 +57,13 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 function kindsOf(text: string | undefined): readonly FaultKind[] | undefined {
   const kinds = text?.split(',').filter(Boolean);
   const wrong = kinds?.find((kind) => !(faultKinds as readonly string[]).includes(kind));
-  if (wrong !== undefined) throw new WrongUse(`Unknown fault "${wrong}"; known: ${faultKinds.join(', ')}.`);
+  if (wrong !== undefined) throw badUsage(`Unknown fault "${wrong}"; known: ${faultKinds.join(', ')}.`);
   return kinds as readonly FaultKind[] | undefined;
 }
 
 function modeOf(text: string | undefined): Mode | undefined {
   if (text === undefined || text === 'safety' || text === 'liveness') return text;
-  throw new WrongUse(`--mode must be safety or liveness, not "${text}".`);
+  throw badUsage(`--mode must be safety or liveness, not "${text}".`);
 }
 
 const { mode, kinds, duration, threads, from } = await orRefuse('muster-sim', () => ({
@@ -202,8 +202,8 @@ async function tryVariants(count: number): Promise<boolean> {
 async function main(): Promise<boolean> {
   if (given.help) return (say(usage), true);
   const unknown = asked.find((name) => !plantedBugs.some((bug) => bug.name === name));
-  if (unknown !== undefined) throw new WrongUse(`Unknown bug "${unknown}" (see --help).`);
-  if (positionals.length > 0 && !given.planted) throw new WrongUse(`Unexpected argument "${positionals[0]}".`);
+  if (unknown !== undefined) throw badUsage(`Unknown bug "${unknown}".`);
+  if (positionals.length > 0 && !given.planted) throw badUsage(`Unexpected argument "${positionals[0]}".`);
   if (given.variants) return tryVariants(wholeNumber('seeds', given.seeds ?? '200'));
   if (given.planted) return planted(wholeNumber('seeds', given.seeds ?? '2000'));
   if (given.seed !== undefined) return one(wholeNumber('seed', given.seed));

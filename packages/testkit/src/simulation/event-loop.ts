@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- only this module connects virtual time with the event loop of the process */
+import { Heap } from '@muster/base';
 
 /** An event that can be cancelled. */
 export interface Pending {
@@ -27,7 +28,7 @@ export class EventLoop {
   now = 0;
   /** Number of past events. */
   events = 0;
-  readonly #heap: Alarm[] = [];
+  readonly #heap: Heap<Alarm> = new Heap(before);
   #ready: (() => void)[] = [];
   #head = 0;
   #seq = 0;
@@ -49,7 +50,7 @@ export class EventLoop {
         this.run = undefined;
       },
     };
-    push(this.#heap, alarm);
+    this.#heap.push(alarm);
     return alarm;
   }
 
@@ -107,9 +108,9 @@ export class EventLoop {
       }
       return run;
     }
-    for (let top = this.#heap[0]; top !== undefined; top = this.#heap[0]) {
+    for (let top = this.#heap.first; top !== undefined; top = this.#heap.first) {
       if (top.run !== undefined && top.at > until) return undefined;
-      pop(this.#heap);
+      this.#heap.remove();
       if (top.run === undefined) continue;
       if (top.at > this.now) this.#still = 0;
       this.now = top.at;
@@ -121,33 +122,4 @@ export class EventLoop {
 
 function before(a: Alarm, b: Alarm): boolean {
   return a.at < b.at || (a.at === b.at && a.seq < b.seq);
-}
-
-function push(heap: Alarm[], alarm: Alarm): void {
-  let at = heap.length;
-  heap.push(alarm);
-  while (at > 0) {
-    const parent = (at - 1) >>> 1;
-    const above = heap[parent] as Alarm;
-    if (!before(alarm, above)) break;
-    heap[at] = above;
-    at = parent;
-  }
-  heap[at] = alarm;
-}
-
-function pop(heap: Alarm[]): void {
-  const last = heap.pop() as Alarm;
-  const size = heap.length;
-  if (size === 0) return;
-  let at = 0;
-  for (;;) {
-    let child = 2 * at + 1;
-    if (child >= size) break;
-    if (child + 1 < size && before(heap[child + 1] as Alarm, heap[child] as Alarm)) child += 1;
-    if (!before(heap[child] as Alarm, last)) break;
-    heap[at] = heap[child] as Alarm;
-    at = child;
-  }
-  heap[at] = last;
 }

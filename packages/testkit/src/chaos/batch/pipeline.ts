@@ -1,10 +1,11 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../simulation/random.ts';
 import { ChaosError } from '../chaos-error.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import type { NodeProcess } from '../lab/node-process.ts';
-import { pause, until } from '../process/wait.ts';
+import { until } from '../process/wait.ts';
 import type { Strike } from '../runs/scenario.ts';
 import { readNotes, type Note } from './notes.ts';
 import { Service, type ServiceOrder } from './service.ts';

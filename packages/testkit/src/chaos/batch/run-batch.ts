@@ -1,9 +1,10 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { chaosLab, type ChaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import { Others } from '../process/foreign.ts';
 import { variableOf } from '../process/machine.ts';
-import { LateError, pause } from '../process/wait.ts';
+import { LateError } from '../process/wait.ts';
 import { broken, type Broken } from '../runs/judge.ts';
 import { sentence, verdictOf, type RunOrder, type RunReport } from '../runs/run.ts';
 import type { Story } from '../runs/story.ts';

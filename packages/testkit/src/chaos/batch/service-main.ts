@@ -4,7 +4,7 @@ import { connect } from '@muster/coordinator';
 import { once } from 'node:events';
 import { openSync, writeSync } from 'node:fs';
 import { Random } from '../../simulation/random.ts';
-import { pause } from '../process/wait.ts';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Note } from './notes.ts';
 import type { ServiceOrder } from './service.ts';
 

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { running } from './machine.ts';
-import { pause } from './wait.ts';
+import { setTimeout as pause } from 'node:timers/promises';
 
 /** Interval between two samples in ms. */
 const every = 200;

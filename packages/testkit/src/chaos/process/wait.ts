@@ -1,3 +1,5 @@
+import { setTimeout as pause } from 'node:timers/promises';
+
 /** Interval between two checks in ms. */
 const looks = 5;
 
@@ -6,11 +8,6 @@ const rests = 4;
 
 /** After `after` ms of waiting, a costly check is followed by a longer pause, of at most `most` ms. */
 const patient = { after: 1_000, rests: 20, most: 200 };
-
-/** Waits for a fixed time. To wait for a condition, use `until`. */
-export function pause(ms: number): Promise<void> {
-  return new Promise((done) => setTimeout(done, ms));
-}
 
 /** A timeout. On a busy machine, the condition might still have become true. */
 export class LateError extends Error {

@@ -1,3 +1,4 @@
+import { table } from '@muster/base/text';
 import type { RunReport } from '../runs/run.ts';
 import type { Course } from '../soak/flat.ts';
 import type { Scenario } from '../runs/scenario.ts';
@@ -8,7 +9,7 @@ export function chaosTable(reports: readonly RunReport[], scenarios: readonly Sc
     const own = reports.filter(({ scenario }) => scenario === name);
     return own.length === 0 ? [] : [rowOf(name, own)];
   });
-  return lined([['scenario', 'runs', 'passed', 'fired', 'clean-up p50', 'max', 'bound', ''], ...rows]);
+  return lined(['scenario', 'runs', 'passed', 'fired', 'clean-up p50', 'max', 'bound', ''], rows);
 }
 
 /** The usage of each process in a soak, after warming up and at the end. */
@@ -16,7 +17,7 @@ export function soakTable(courses: readonly Course[]): string {
   const rows = courses.map(({ name, samples, memory, descriptors, verdict }) => {
     return [name, String(samples), ...memory.map(mib), ...descriptors.map(String), verdict];
   });
-  return lined([['process', 'samples', 'MiB then', 'at the end', 'files then', 'at the end', ''], ...rows]);
+  return lined(['process', 'samples', 'MiB then', 'at the end', 'files then', 'at the end', ''], rows);
 }
 
 function mib(bytes: number): string {
@@ -51,14 +52,7 @@ function ms(time: number | undefined): string {
   return time === undefined ? '' : `${Math.round(time)} ms`;
 }
 
-function lined(rows: readonly (readonly string[])[]): string {
-  const widths = rows.reduce<number[]>((most, row) => row.map((cell, i) => Math.max(most[i] ?? 0, cell.length)), []);
-  return rows
-    .map((row) =>
-      row
-        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n');
+function lined(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  const columns = heads.map((head, at) => ({ head, of: (row: readonly string[]) => row[at] ?? '' }));
+  return table(columns, rows).join('\n');
 }

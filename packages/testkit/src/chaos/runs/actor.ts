@@ -1,8 +1,9 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { descriptorsOf } from '../process/machine.ts';
 import { now } from '../process/child.ts';
 import type { LinkFault } from '../proxy/link-fault.ts';
 import { drawFault } from '../proxy/link-fault.ts';
-import { pause, until } from '../process/wait.ts';
+import { until } from '../process/wait.ts';
 import type { FaultEvidence } from './history.ts';
 import { comeAsOldPeer } from './old-peer.ts';
 import type { Run } from './run-state.ts';

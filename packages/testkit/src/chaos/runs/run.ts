@@ -1,13 +1,14 @@
 import { ClusterError, constants } from '@muster/rexi';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import { ChaosError } from '../chaos-error.ts';
 import type { Begun } from '../lab/chaos-lab.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import type { NodeProcess } from '../lab/node-process.ts';
-import { LateError, pause, until } from '../process/wait.ts';
+import { LateError, until } from '../process/wait.ts';
 import { Others } from '../process/foreign.ts';
 import { variableOf } from '../process/machine.ts';
 import { Actor } from './actor.ts';

@@ -1,7 +1,7 @@
 import { now } from '../process/child.ts';
 import { changedAt, filesBelow, isAlive } from '../process/machine.ts';
 import type { Orphan } from '../lab/orphans.ts';
-import { pause } from '../process/wait.ts';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { GuardianEvidence } from './history.ts';
 import type { Run } from './run-state.ts';
 

@@ -1,11 +1,12 @@
 import { availableParallelism } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Random } from '../../simulation/random.ts';
 import type { LoadState } from '../coordinator/words.ts';
 import type { ChaosLab } from '../lab/chaos-lab.ts';
 import { chaosLab } from '../lab/chaos-lab.ts';
 import { now } from '../process/child.ts';
 import { descriptorsOf, isAlive, residentOf } from '../process/machine.ts';
-import { pause, until } from '../process/wait.ts';
+import { until } from '../process/wait.ts';
 import type { Course, Sample } from './flat.ts';
 import { courseOf } from './flat.ts';
 
