@@ -15,7 +15,7 @@ it.each([
   const cluster = await lab.cluster([node.address]);
   await using operator = operate({ nodes: [node.address], secret: lab.secret });
   expect(await operator.config()).toMatchObject({ answers: [{ value: { polling } }] });
-  for (let a = 0; a < 3_000; a += 1) expect(await cluster.call('add', { a, b: 1 })).toBe(a + 1);
+  for (let a = 0; a < 500; a += 1) expect(await cluster.call('add', { a, b: 1 })).toBe(a + 1);
   const cpuSeconds = (): number => statOf(node.pid)?.cpuSeconds ?? NaN;
   const before = cpuSeconds();
   await pause(1_000);

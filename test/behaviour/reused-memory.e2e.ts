@@ -17,7 +17,10 @@ it.each(['inline', 'no inline'])(
     onTestFinished(() => rm(dir, { recursive: true, force: true }));
     // Executors inherit the option.
     const env = { ...process.env, NODE_OPTIONS: '--conditions=@muster/failpoints' };
-    const { stdout } = await promisify(execFile)(process.execPath, [program, dir, kind, String(rounds(6))], { env, timeout: 100_000 });
+    const { stdout } = await promisify(execFile)(process.execPath, [program, dir, kind, String(rounds(6))], {
+      env,
+      timeout: 100_000,
+    });
     const { overwrites, rows, resumed } = JSON.parse(stdout) as { overwrites: boolean; rows: number; resumed: number };
     expect(overwrites).toBe(true);
     expect(rows).toBeGreaterThan(1_000);

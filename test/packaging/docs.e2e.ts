@@ -318,9 +318,7 @@ function optionsIn(text: string): string[] {
 /** Starts nodes as the pages do, on free ports, with nothing kept warm; resolves with their addresses. */
 async function nodes(ids: string, jobs: string, dir = ''): Promise<string[]> {
   const started = await Promise.all(
-    ids
-      .split(' ')
-      .map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`) })),
+    ids.split(' ').map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`) })),
   );
   return started.map(({ address }) => address);
 }
