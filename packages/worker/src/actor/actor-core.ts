@@ -79,7 +79,7 @@ export class ActorCore<M extends Letter> {
 
   /** Whether its state is secured, and it is about to start in another process. */
   get isMoving(): boolean {
-    return this.#move === 'ready';
+    return this.#move === 'ready' && this.#ending === 'reloaded';
   }
 
   get waiting(): number {
@@ -177,7 +177,7 @@ export class ActorCore<M extends Letter> {
 
   /** The actor and its supervisor have ended. `cause`: the error, if that was not intended. */
   over(cause: string | undefined, now: number): ActorEffect<M>[] {
-    const hasMoved = this.#move === 'ready' && this.#ending === 'reloaded';
+    const hasMoved = this.isMoving;
     this.#phase = 'terminated';
     this.#ending = undefined;
     this.#move = 'none';

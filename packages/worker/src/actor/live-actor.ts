@@ -411,7 +411,7 @@ export class LiveActor {
     const failed = end.why === 'gave-up' || end.why === 'start-failed';
     const cause = failed ? errorOf(end).text : undefined;
     if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
-    else this.#watchers.tell({ reason: this.#why }, this.#core.isMoving && this.#why === 'reloaded');
+    else this.#watchers.tell({ reason: this.#why }, this.#core.isMoving);
     this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
     this.#notifyExit();
     this.#perform(this.#core.over(cause, this.#now));

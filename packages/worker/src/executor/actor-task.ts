@@ -40,7 +40,8 @@ export class ActorTask extends RunningTask {
   #made = false;
   /** Its timers are code, which no snapshot holds. Such an actor does not move. */
   #usesTimers = false;
-  #move: 'none' | 'offered' | 'ready' = 'none';
+  /** Whether it has offered to move to another process, and was not told to stay. */
+  #isOffered = false;
   #why: ActorEnd = 'closing';
   /** Timeout for an `init` whose actor was already ended. */
   #initTimeout: Timer | undefined;
@@ -228,8 +229,8 @@ export class ActorTask extends RunningTask {
   offerMove(): void {
     const { host } = this;
     if (!this.isUp || this.#usesTimers) return;
-    if (this.#move !== 'none' || (this.#durable ?? this.#options.snapshot) === undefined) return;
-    this.#move = 'offered';
+    if (this.#isOffered || (this.#durable ?? this.#options.snapshot) === undefined) return;
+    this.#isOffered = true;
     // An earlier agent refuses.
     host.ask(this, 'move', empty).then(
       () => this.#prepareMove(),
@@ -242,7 +243,7 @@ export class ActorTask extends RunningTask {
     const tell = async (isSafe: boolean): Promise<void> => {
       if (this.state !== 'open') return;
       const answer = await this.host.ask(this, 'prepared', isSafe && !this.#usesTimers ? one : empty);
-      this.#move = answer.length > 0 ? 'ready' : 'none';
+      this.#isOffered = answer.length > 0;
     };
     if (this.#gate.isOccupied) void tell(false).then(() => this.#after(0, () => this.offerMove()));
     else this.#runBetweenMessages({}, async () => tell(this.#durable !== undefined || (await this.#snapshotInTime())));
@@ -290,7 +291,7 @@ export class ActorTask extends RunningTask {
       const value = await this.host.inside(this, () => snapshot?.(this.#state));
       if (number < this.#sentSnapshot || this.state === 'ended') return false;
       this.#sentSnapshot = number;
-      isAnnounced = this.state === 'aborting' || this.#move === 'offered';
+      isAnnounced = this.state === 'aborting' || this.#isOffered;
       if (isAnnounced) this.#reportPacking(true);
       const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
       if (payload.length > maxObjectBytes) throw tooLarge(payload.length);

@@ -172,6 +172,8 @@ export class Runtime implements Host, Tenants, Crowd {
    */
   blame(error: unknown): boolean {
     const owner = this.contexts.ownerOf(error);
+    // No other job waits for what the signal of an ended one has aborted.
+    if (owner instanceof RunningTask && [owner, owner.actor].some((task) => wasAborted(task, error))) return true;
     const holder = typeof owner === 'object' ? owner.holder : undefined;
     const blame = holder instanceof ActorTask && holder.isEnding ? { job: holder } : this.#blameOf(owner);
     if (typeof blame === 'object') this.blameOn(blame.job, error);
@@ -402,4 +404,8 @@ export class Runtime implements Host, Tenants, Crowd {
     if (task === undefined) return Promise.reject(new Error('No job is running here any more.'));
     return this.ask(task, operation, payload);
   }
+}
+
+function wasAborted(task: unknown, error: unknown): boolean {
+  return task instanceof RunningTask && task.isOver && task.context.isAbortError(error);
 }

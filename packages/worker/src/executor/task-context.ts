@@ -147,6 +147,12 @@ export class TaskContext implements MessageContext<unknown> {
     if (controller !== undefined) this.#task.host.inside(this.#task, () => controller.abort(this.#aborted));
   }
 
+  /** Whether aborted work has thrown this: the signal's reason, or an `AbortError` of Node that has it as its cause. */
+  isAbortError(error: unknown): boolean {
+    const reason = this.#aborted;
+    return reason !== undefined && (error === reason || (error instanceof Error && error.cause === reason));
+  }
+
   /** The job has ended. Its later output is ignored. */
   close(): void {
     this.#store = undefined;
