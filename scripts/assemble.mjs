@@ -47,8 +47,17 @@ const inLib = (name, file) => file.replace('./dist/', `./lib/${name}/`);
 /** What a CommonJS module is told of the types: the same declarations, below a package.json that calls them CommonJS. */
 const forRequire = (file) => file.replace('./lib/', './lib/types/');
 
-/** How an entry is called from outside: `muster/http`, `muster/store/file`. */
-const entryOf = (name, path) => (name === 'muster' ? path : `./${name}${path.slice(1)}`);
+/**
+ * How users import an entry: `./http`, `./store/file`. Undefined: they cannot. If a package has an entry `public`, they get that in place
+ * of its main entry.
+ */
+function entryOf(name, path) {
+  if (name === 'muster') return path;
+  if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
+    return path === '.' ? undefined : `./${name}`;
+  const entry = `./${name}${path.slice(1)}`;
+  return internal.has(entry) ? undefined : entry;
+}
 
 function* entries() {
   for (const [name, { exports }] of descriptions)
@@ -61,7 +70,7 @@ function* entries() {
 
 /** What the workspace's package.json has to say of the package. */
 export function packageOf() {
-  const shown = [...entries()].filter(({ entry }) => !internal.has(entry));
+  const shown = [...entries()].filter(({ entry }) => entry !== undefined);
   const typed = shown.filter(({ types }) => types !== undefined);
   const { version, dependencies } = descriptions.get('muster');
   const all = [...descriptions.values()];
@@ -178,10 +187,10 @@ function keepNames(folder) {
     const { exports, license, engines, description } = descriptions.get(name);
     const to = join(folder, name);
     mkdirSync(to, { recursive: true });
-    const files = Object.keys(exports).filter((path) => !internal.has(entryOf(name, path)));
+    const files = Object.keys(exports).flatMap((path) => entryOf(name, path)?.replace(`/${name}`, '') ?? []);
     const fileOf = (path) => (path === '.' ? './index' : path);
     for (const path of files) {
-      const text = `export * from 'muster/${entryOf(name, path).slice(2)}';\n`;
+      const text = `export * from 'muster/${name}${path.slice(1)}';\n`;
       for (const ending of ['.js', '.d.ts']) writeFileSync(join(to, `${fileOf(path)}${ending}`), text);
     }
     const own = {
