@@ -90,6 +90,17 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
+  it.each([
+    ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'a directory beside a load'],
+    ['a timer that refreshes itself beside a connection', 'fs.watch beside a load', 'fs.watchFile beside a load'],
+  ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (...all) => {
+    const { cluster } = await start();
+    for (const way of all) {
+      const pid = await cluster.call('leaves', { way, ports });
+      await until(`the process with ${way} has ended`, () => hasEnded(pid));
+    }
+  });
+
   it('ends although other jobs keep coming to that process', async () => {
     const { cluster } = await start();
     for (const way of [
@@ -199,6 +210,9 @@ describe.concurrent('A process is used again', () => {
     'load a library that sets a variable',
     'load a library that keeps a program',
     'load a library that runs a program now and then',
+    'load a library that sets a variable late, and read another one meanwhile',
+    'load a library that watches files',
+    'load a library whose thread keeps a program',
     'load a library that starts a daemon',
   ];
 

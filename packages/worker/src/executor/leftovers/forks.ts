@@ -16,13 +16,14 @@ export class Forks {
   }
 
   /** Whether the process has had children since the last look. One that has ended may have left others. */
-  happened(isKept: (pid: number) => boolean): boolean {
+  happened(isKept: (pid: number) => boolean, keepsThreads: boolean): boolean {
     // Read first, because processes that start meanwhile have a higher number.
     const newest = lastPid.read();
     if (newest !== undefined && newest === this.#newest) return false;
     const { reaped: before, threads: fewest } = this.#base;
     const { reaped, threads } = readStat();
-    const isForked = reaped === '' || reaped !== before || hasChildren(threads !== fewest, this.#own, isKept);
+    const isForked =
+      reaped === '' || reaped !== before || hasChildren(threads !== fewest && !keepsThreads, this.#own, isKept);
     // Threads that stay, such as Node's own for files, were checked once. If their number is the same, they are not
     // checked again.
     if (isForked) this.#base.reaped = reaped;
@@ -75,13 +76,19 @@ function readStat(): { readonly reaped: string; readonly threads: string } {
 function hasChildren(ofAll: boolean, own: ReadonlySet<string>, isKept: (pid: number) => boolean): boolean {
   const ofMain = children.read();
   if (ofMain === undefined || ofMain.split(' ').some((pid) => pid !== '' && !isKept(Number(pid)))) return true;
-  if (!ofAll) return false;
   try {
-    const others = readdirSync('/proc/self/task').filter((thread) => !own.has(thread));
-    return others.some((thread) => readFileSync(`/proc/self/task/${thread}/children`, 'latin1') !== '');
+    return ofAll && childrenOfThreads(own).length > 0;
   } catch {
     return true; // Unknown, so the agent checks it.
   }
+}
+
+/** The children of all threads but these. @throws if a thread ends meanwhile */
+export function childrenOfThreads(except: ReadonlySet<string>): number[] {
+  return readdirSync('/proc/self/task')
+    .filter((thread) => !except.has(thread))
+    .flatMap((thread) => readFileSync(`/proc/self/task/${thread}/children`, 'latin1').match(/\d+/g) ?? [])
+    .map(Number);
 }
 
 /** Empty: unknown. Then all threads are checked. */

@@ -16,6 +16,7 @@ import { OpenResources } from './open-resources.ts';
 import { Programs } from './programs.ts';
 import type { Surroundings } from './surroundings.ts';
 import { followTimers } from './timers.ts';
+import { Watchers } from './watchers.ts';
 
 /** Sockets and files take a moment to close, so the executor is checked again after these delays in ms. */
 const retryDelaysMs = [1, 10, 50];
@@ -73,6 +74,7 @@ export class LeftoverCheck {
   readonly #resources: OpenResources = new OpenResources();
   readonly #belongings: Belongings = new Belongings();
   readonly #forks: Forks = new Forks();
+  readonly #watchers: Watchers = new Watchers(this.#belongings);
   readonly #programs: Programs;
   readonly #connections: Connections;
   readonly #follower: Follower;
@@ -136,7 +138,7 @@ export class LeftoverCheck {
     // The handles of its predecessor are counted until the event loop has turned, and would hide its own.
     if (this.#resources.hasClosedValues) await new Promise<void>((go) => void this.#options.clock.after(releaseMs, go));
     const before = this.#open();
-    const value = await this.#options.surroundings.keeping(load);
+    const value = await this.#watchers.during(() => this.#options.surroundings.keeping(load));
     this.#resources.adopt(before, this.#open(), holder);
     return value;
   }
@@ -182,7 +184,8 @@ export class LeftoverCheck {
   /** The agent also knows the executor's cgroup, but not which programs may stay. */
   #checkPrograms(tell: Report, hasOpened: boolean): void {
     const programs = this.#programs;
-    if (!this.#forks.happened((pid) => programs.isKept(pid))) return tell('clean', '', hasOpened);
+    const isKept = (pid: number): boolean => programs.isKept(pid);
+    if (!this.#forks.happened(isKept, programs.hasKeptThreads)) return tell('clean', '', hasOpened);
     if (!programs.hasKept) return tell('forked', '', hasOpened);
     const why = programs.left(true);
     tell(why === undefined ? 'clean' : 'spoiled', why ?? '', hasOpened);
@@ -237,6 +240,7 @@ export class LeftoverCheck {
     if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
     const threads = isNoJob() ? this.#keptWorkers : this.#workers;
     threads.add(worker);
+    if (isNoJob()) this.#programs.followThread(worker, holder ?? jobsModule);
     worker.once('exit', () => threads.delete(worker));
   }
 
@@ -244,6 +248,7 @@ export class LeftoverCheck {
     const { turn, isWriting } = this.#options;
     const counts = new Map<string, number>();
     for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    for (const kind of this.#watchers.open) counts.set(kind, (counts.get(kind) ?? 1) - 1);
     if (this.#workers.size > 0) counts.set('Worker', this.#workers.size);
     else if (this.#keptWorkers.size > 0) counts.delete('MessagePort');
     if (this.#programs.areAllKept) counts.delete('ProcessWrap');

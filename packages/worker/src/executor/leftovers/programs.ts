@@ -1,14 +1,18 @@
 import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
+import type { Worker } from 'node:worker_threads';
 import { markerName } from '../../reaper/markers.ts';
 import { descendantsOf, environmentOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
+import { childrenOfThreads } from './forks.ts';
 
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
 const starterIn = new RegExp(`\0${starterName}=(\\d+)\0`);
+
+const mainThread: ReadonlySet<string> = new Set([String(process.pid)]);
 
 /** The method of Node that starts a child. Its types do not contain it. */
 type Spawning = ChildProcess & { spawn(options: { envPairs?: string[] }): unknown };
@@ -21,6 +25,8 @@ export class Programs {
   /** Holders that have started a program, by their number. They are forgotten after a search finds nothing of them. */
   readonly #starters: Map<number, Holder> = new Map();
   readonly #numbers: WeakMap<Holder, number> = new WeakMap();
+  /** Threads of the jobs module and of loaded values. Node does not report what they start. */
+  readonly #threads: Map<Worker, Holder> = new Map();
   #lastNumber = 0;
 
   /** `descendants` finds all processes that this one has started, however indirectly, and may throw. */
@@ -30,7 +36,20 @@ export class Programs {
 
   /** Whether programs may be running that are no leftovers. */
   get hasKept(): boolean {
-    return [...this.#starters.values()].some(mayStay);
+    return this.hasKeptThreads || [...this.#starters.values()].some(mayStay);
+  }
+
+  get hasKeptThreads(): boolean {
+    return this.#threadHolder !== undefined;
+  }
+
+  get #threadHolder(): Holder | undefined {
+    return [...this.#threads.values()].find(mayStay);
+  }
+
+  followThread(worker: Worker, holder: Holder): void {
+    this.#threads.set(worker, holder);
+    worker.once('exit', () => this.#threads.delete(worker));
   }
 
   /** Whether children are running, and all of them may stay. */
@@ -85,8 +104,11 @@ export class Programs {
   /** The holder of each running descendant. Servers overwrite their environment, so their parent counts first. */
   #holders(): (Holder | undefined)[] {
     const known = new Map<number, Holder>();
-    for (const [child, holder] of this.#children)
-      for (const pid of [child, ...descendantsOf(child)]) known.set(pid, holder);
+    const children = new Map(this.#children);
+    // A thread of an ended job is a leftover itself.
+    const ofThreads = this.#threadHolder;
+    if (ofThreads !== undefined) for (const pid of childrenOfThreads(mainThread)) children.set(pid, ofThreads);
+    for (const [child, holder] of children) for (const pid of [child, ...descendantsOf(child)]) known.set(pid, holder);
     return this.#descendants().map(
       (pid) => known.get(pid) ?? this.#starters.get(Number(starterIn.exec(environmentOf(pid))?.[1])),
     );

@@ -1,11 +1,16 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
+import { currentHolder } from '../job-contexts.ts';
 
 /** Options by which Node loads code of users before ours. */
 const preloads = /(?:^|\s)(?:-r|--require|--import|--loader|--experimental-loader)(?=[\s=]|$)/;
 
 /** Functions of `process` that change its user. Only root may call them. */
 const userSetters = ['setuid', 'seteuid', 'setgid', 'setegid', 'setgroups', 'initgroups'] as const;
+
+/** The variables, and the rest under names that no variable can have. */
+type State = Readonly<NodeJS.ProcessEnv>;
+const [directoryKey, maskKey] = ['=directory', '=mask'];
 
 /**
  * The working directory, the environment, the user and the mode of new files, which a job may change for the next one.
@@ -27,6 +32,10 @@ export class Surroundings {
   #isMaskWritten = false;
   #mask: number = process.umask();
   #isOtherUser = false;
+  readonly #umask: () => number = process.umask.bind(process);
+  /** For each running load, what jobs have changed beside it. */
+  readonly #loads: Set<Set<string>> = new Set();
+  #beforeStep: State | undefined;
 
   /** Has to be made before the jobs module is loaded, which may keep what it finds in `process.env`. */
   constructor() {
@@ -35,15 +44,18 @@ export class Surroundings {
       configurable: true,
       enumerable: true,
       get: () => {
+        this.#touch();
         this.#isExposed ||= this.#isLoaded;
         return this.#isLoaded ? this.#env : this.#watched;
       },
       set: (env: NodeJS.ProcessEnv) => {
+        this.#touch();
         this.#env = this.#watched = env;
         this.#isExposed = true;
       },
     });
     this.#watchFiles();
+    this.#watchDirectory();
     this.#watchMask();
     this.#watchUser();
     // A thread may share the environment.
@@ -62,17 +74,50 @@ export class Surroundings {
     this.#isMaskWritten = this.#isOtherUser = false;
   }
 
-  /** Loads a value that stays. What changes meanwhile belongs there too; what a job has changed before does not. */
+  /** Loads a value that stays. What changes meanwhile belongs there too, unless a job has changed it. */
   async keeping<T>(load: () => Promise<T>): Promise<T> {
-    const [variables, start, mask] = [{ ...this.#env }, directory(), process.umask()];
-    const value = await load();
+    this.#endStepOfJob();
+    const ofJobs = new Set<string>();
+    const before = this.#now();
+    this.#loads.add(ofJobs);
+    try {
+      const value = await load();
+      this.#endStepOfJob();
+      this.#adopt(differences(before, this.#now()).filter((name) => !ofJobs.has(name)));
+      return value;
+    } finally {
+      this.#loads.delete(ofJobs);
+    }
+  }
+
+  #adopt(names: readonly string[]): void {
     const settled = JSON.parse(this.#variables) as NodeJS.ProcessEnv;
-    for (const name of Object.keys({ ...variables, ...this.#env }))
-      if (variables[name] !== this.#env[name]) settled[name] = this.#env[name];
+    for (const name of names) {
+      if (name === directoryKey) this.#directory = directory();
+      else if (name === maskKey) this.#mask = this.#umask();
+      else settled[name] = this.#env[name];
+    }
     this.#variables = JSON.stringify(settled);
-    if (directory() !== start) this.#directory = directory();
-    if (process.umask() !== mask) this.#mask = process.umask();
-    return value;
+  }
+
+  /** Somebody may be about to change something. During a load, all that changes from here to the next microtask is noted as theirs. */
+  #touch(): void {
+    if (this.#loads.size === 0) return;
+    const holder = currentHolder();
+    if (holder === undefined || holder.isKept === true) return this.#endStepOfJob();
+    if (this.#beforeStep !== undefined) return;
+    this.#beforeStep = this.#now();
+    queueMicrotask(() => this.#endStepOfJob());
+  }
+
+  #endStepOfJob(): void {
+    if (this.#beforeStep === undefined) return;
+    for (const name of differences(this.#beforeStep, this.#now())) for (const ofJobs of this.#loads) ofJobs.add(name);
+    this.#beforeStep = undefined;
+  }
+
+  #now(): State {
+    return { ...this.#env, [directoryKey]: directory(), [maskKey]: String(this.#umask()) };
   }
 
   /** Whether anything is not as it was when it settled. */
@@ -88,6 +133,7 @@ export class Surroundings {
    */
   #watch(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
     const writing = <T>(write: () => T): T => {
+      this.#touch();
       this.#isWritten = true;
       return write();
     };
@@ -106,15 +152,22 @@ export class Surroundings {
   #watchFiles(): void {
     const load = process.loadEnvFile.bind(process);
     process.loadEnvFile = (...path) => {
+      this.#touch();
       this.#isWritten = true;
       load(...path);
     };
+  }
+
+  #watchDirectory(): void {
+    const chdir = process.chdir.bind(process);
+    process.chdir = (to) => (this.#touch(), chdir(to));
   }
 
   #watchMask(): void {
     const umask = process.umask.bind(process);
     process.umask = (mask?: string | number) => {
       if (mask === undefined) return umask();
+      this.#touch();
       this.#isMaskWritten = true;
       return umask(mask);
     };
@@ -131,6 +184,10 @@ export class Surroundings {
       };
     }
   }
+}
+
+function differences(one: State, other: State): string[] {
+  return Object.keys({ ...one, ...other }).filter((name) => one[name] !== other[name]);
 }
 
 function directory(): string {

@@ -62,6 +62,9 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
     }
   };
   promised.setImmediate = (value, options) => (immediate(), turn(value, options));
+  promised.scheduler.wait = (ms, options) => promised.setTimeout(ms, undefined, options);
+  promised.scheduler.yield = () => promised.setImmediate();
+  followRefresh(follower);
 
   const { setTimeout, setInterval, setImmediate } = timers;
   const own = {
@@ -72,4 +75,17 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
   for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) Object.assign(own[name], timers[name]);
   Object.assign(timers, own);
   Object.assign(globalThis, own);
+}
+
+/** A timeout that refreshes itself is an interval. Sockets do so with every write, but their timers are unreferenced. */
+function followRefresh(follower: Follower): void {
+  const sample = timers.setTimeout(() => undefined, 0);
+  timers.clearTimeout(sample);
+  const prototype = Object.getPrototypeOf(sample) as { refresh: (this: Timer) => Timer };
+  const { refresh } = prototype;
+  prototype.refresh = function followed() {
+    const holder = this.hasRef() ? currentHolder() : undefined;
+    if (holder !== undefined) follower.note(holder, { what: startsTimers, counts: () => this.hasRef() });
+    return refresh.call(this);
+  };
 }
