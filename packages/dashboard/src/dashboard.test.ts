@@ -120,13 +120,16 @@ describe('An embedded dashboard', () => {
       expect(() => embedded({ hosts: wrong as never })).toThrow(/hosts must be a list of names/);
   });
 
-  it('hides messages for which format throws, and goes on', async () => {
-    const { ask, clock } = embedded({ format: () => JSON.parse('{') as never });
+  it.each([
+    ['throws', () => JSON.parse('{') as never, 'the option format has thrown'],
+    ['rejects', (async () => JSON.parse('{') as never) as never, 'must return a string at once'],
+  ])('hides messages for which format %s, and goes on', async (_, format, text) => {
+    const { ask, clock } = embedded({ format });
     follow(await ask('api/events'));
     await clock.pass(30_000);
     const errors = ask('api/errors');
     await clock.pass(1_000);
-    expect(await (await errors).text()).toContain('the option format has thrown');
+    expect(await (await errors).text()).toContain(text);
   });
 
   it('throws nothing into a service that has already begun its response', async () => {

@@ -133,7 +133,11 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
 function safeFormat(format: DashboardOptions['format']): (message: string) => string {
   return (message) => {
     try {
-      return format === undefined ? message : format(message);
+      const formatted: unknown = format === undefined ? message : format(message);
+      if (typeof formatted === 'string') return formatted;
+      // The promise of an async function may reject.
+      Promise.resolve(formatted).catch(() => undefined);
+      return 'This message is hidden: the option format must return a string at once.';
     } catch {
       return 'This message is hidden: the option format has thrown an error.';
     }
