@@ -1,5 +1,6 @@
 import { UsageError } from '../usage-error.ts';
 import type { Row } from './row.ts';
+import { nameAmong } from './row.ts';
 
 /** Reads JSON that is not one object a line: a list of rows, or an object with one list of them. @throws UsageError */
 export function readJson(file: string, text: string, key: string | undefined): Row[] {
@@ -19,7 +20,7 @@ function listIn(value: unknown, file: string, key: string | undefined): readonly
   const lists = Object.entries(object).filter(([, field]) => Array.isArray(field) && typeof field[0] === 'object');
   const [only, ...others] = lists;
   if (only !== undefined && others.length === 0) return only[1] as readonly unknown[];
-  if (key !== undefined && Object.hasOwn(object, key)) return [object];
+  if (key !== undefined && nameAmong(Object.keys(object), key) !== undefined) return [object];
   const found =
     lists.length === 0 ? 'has no list of rows' : `has ${lists.length} lists: ${lists.map(([name]) => name).join(', ')}`;
   throw new UsageError(`${file} is a JSON object that ${found}. Save the rows as one list, or one object a line.`);
@@ -33,7 +34,8 @@ function checked(value: unknown, key: string | undefined, where: string): Row {
   const fields = Object.keys(row).slice(0, 20).join(', ');
   if (key === undefined)
     throw new UsageError(`${where}: say with --key which field names a row; this one has ${fields}.`);
-  const name = Object.hasOwn(row, key) ? row[key] : undefined;
+  const field = Object.hasOwn(row, key) ? key : nameAmong(Object.keys(row), key);
+  const name = field === undefined ? undefined : row[field];
   if (typeof name === 'string' || typeof name === 'number') return row;
   const has = name === undefined ? `no field "${key}"` : `${nameOf(name)} as its "${key}"`;
   throw new UsageError(`${where}: the row has ${has}. Name a field with a text or number in every row: ${fields}.`);

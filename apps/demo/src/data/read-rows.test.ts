@@ -104,6 +104,10 @@ describe('a table', () => {
     expect(read1).toEqual([{ id: 1, value: first }, second === undefined ? { id: 2 } : { id: 2, value: second }]);
   });
 
+  it.each(['{"ID":1}\n', '[{"ID":1}]'])('has its key in any case, also as JSON: %s', async (text) => {
+    expect(await read(text)).toEqual([{ ID: 1 }]);
+  });
+
   it('keeps a text that stands among numbers', async () => {
     const values = (await read('id,price\n1,4\n2,about 5\n3,6\n')).map(({ price }) => price);
     expect(values).toEqual([4, 'about 5', 6]);
@@ -125,6 +129,9 @@ describe('a table', () => {
     ['1.5 2.5 1000000000000000', /stays text, because "1000000000000000" in line 4 would change/],
     ['1 2 3% 4%', /stays text, because "3%" in line 4, "4%" in line 5 are no numbers/],
     ['1 2 -9007199254740993', /"-9007199254740993" in line 4 is no number/],
+    ['310. 12. 5. 7.5', /stays text, because "310\." in line 2, .* are no numbers/],
+    ['+4915112345678 12', /stays text, because "\+4915112345678" in line 2 would change/],
+    ['1234567890123456.78 1.5', /stays text, because "1234567890123456\.78" in line 2 would change/],
     ['1 2 1e999', /"1e999" in line 4 is no number/],
   ])('says what it makes of the column %s', async (cells, sentence) => {
     const said: string[] = [];

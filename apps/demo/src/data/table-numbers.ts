@@ -50,7 +50,8 @@ export function numbersOf(cells: readonly string[], question: Question): Column 
   const noNumbers = rowsWith(values, (value) => typeof value === 'string');
   const named = (rows: readonly number[]): string => namesOf(rows, cells, lineOf);
   const are = noNumbers.length === 1 ? 'is no number' : 'are no numbers';
-  if (most === 0 || most * 3 < filled.length) return { values: texts };
+  const hasWords = noNumbers.some((row) => /\p{L}{3}|^\D*$/u.test(cells[row] ?? ''));
+  if (most === 0 || (most * 3 < filled.length && hasWords)) return { values: texts };
   // One postal code with a leading zero tells that the others are codes as well.
   const codes = rowsWith(cells, (cell) => code.test(narrow(cell)));
   if (codes.length > 0)
@@ -94,7 +95,7 @@ function namesOf(rows: readonly number[], cells: readonly string[], lineOf: Ques
 }
 
 /** Digits that would not stay as they are written if they were a number. */
-const code = /^(?:0\d+|\d{16,})$/;
+const code = /^(?:0\d+|\+\d{10,}|\d{16,}(?:[.,]\d+)?)$/;
 
 /** Replaces full-width characters and typographic minus signs. Normalizing the whole text would turn 10² into 102. */
 function narrow(text: string): string {
