@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Reading } from './reading.ts';
+import type { Reading } from './table.ts';
 import { readRows } from './read-rows.ts';
 import type { Row } from './row.ts';
 

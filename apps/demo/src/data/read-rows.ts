@@ -3,7 +3,7 @@ import type { Encoding } from './file-text.ts';
 import { WrongCharset, encodingOf, textOf } from './file-text.ts';
 import { readJson, rowOf } from './json.ts';
 import type { Row } from './row.ts';
-import type { Reading } from './reading.ts';
+import type { Reading } from './table.ts';
 import { readTable } from './table.ts';
 
 /**

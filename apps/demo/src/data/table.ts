@@ -1,9 +1,8 @@
 import { CsvError, parse } from 'csv-parse/sync';
 import { UsageError } from '../usage-error.ts';
-import type { Reading } from './reading.ts';
 import type { Row } from './row.ts';
 import { nameAmong } from './row.ts';
-import type { Column } from './table-numbers.ts';
+import type { Column, DecimalMark } from './table-numbers.ts';
 import { numbersOf } from './table-numbers.ts';
 
 /** A record of the file, and the line on which it ends. */
@@ -22,6 +21,16 @@ interface Layout {
 const delimiters = [',', ';', '\t', '|'];
 /** Titles, notes and empty lines above a header are rarely more. */
 const linesAboveHeader = 50;
+
+/** What is known of a file besides its name. */
+export interface Reading {
+  /** The field that names a row. Undefined: the error says which fields there are. */
+  readonly key: string | undefined;
+  /** Undefined: the numbers of the file tell. */
+  readonly decimal?: DecimalMark | undefined;
+  /** Gets a sentence about cells that were read, but perhaps not as they were meant. */
+  readonly warn?: ((text: string) => void) | undefined;
+}
 
 /**
  * Reads a table as spreadsheets save it. The header is a line with the key among its cells, whatever stands above it,

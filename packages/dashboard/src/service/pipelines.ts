@@ -1,7 +1,7 @@
 import type { CatalogStatus } from '@muster/batch';
 import type { Source } from '../source.ts';
 import type { Listed, Missing, PartitionLook } from '../wire/answers.ts';
-import { answerSoon } from './answer-soon.ts';
+import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
 /** Catalogs that are asked, so that a page costs them little. */

@@ -1,7 +1,7 @@
 import type { Run as EngineRun } from '@muster/engine';
 import { ClusterError } from '@muster/base';
 import type { RunLook } from '../wire/answers.ts';
-import { answerSoon } from './answer-soon.ts';
+import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
 /** Runs whose steps are asked for. */

@@ -1,3 +1,4 @@
+import { Slots } from '@muster/base';
 import type { StoreErrorCode } from '../errors.ts';
 
 /** Synchronous results are returned directly, because a promise would cost more than many a memory access. */
@@ -94,4 +95,20 @@ export function settleEach<I, T>(
     };
     fill();
   });
+}
+
+/** Starts work at once or when it is its turn. Work that was cancelled before does not start. */
+type Limit = <T>(signal: AbortSignal, work: () => Promise<T>) => Promise<T>;
+
+/** Limits simultaneous calls to `width`, for backends that use scarce resources such as open files. */
+export function limitTo(width: number): Limit {
+  const slots = new Slots(width);
+  return async (signal, work) => {
+    if (!slots.tryTake()) await slots.take(signal);
+    try {
+      return await work();
+    } finally {
+      slots.give();
+    }
+  };
 }

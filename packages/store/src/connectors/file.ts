@@ -13,7 +13,7 @@ import { StoreError, type StoreErrorCode } from '../errors.ts';
 import { Checksum } from '../backend/checksum.ts';
 import { IdSource } from '../id-source.ts';
 import { CheckedFiles } from './checked-files.ts';
-import { limitTo } from '../backend/limit.ts';
+import { limitTo } from '../backend/backend.ts';
 import { privateDirectory } from './private-directory.ts';
 import {
   called,

@@ -2,7 +2,7 @@ import { getFips, hash } from 'node:crypto';
 import type { Clock, Entropy } from '@muster/base';
 import type { AwsClient } from 'aws4fetch';
 import { isBrokenConnection, reasonOf } from '../backend/reason.ts';
-import { limitTo } from '../backend/limit.ts';
+import { limitTo } from '../backend/backend.ts';
 import { retryCall } from '../backend/retry.ts';
 
 interface S3Request {

@@ -1,16 +1,15 @@
+import { Registry, shared } from '@muster/metrics';
 import type { MetricsSnapshot } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
 import { CallHandler, type Spill } from './call-handler.ts';
 import type { KeeperStats } from './keeper.ts';
-import { Life } from './life.ts';
 import { Line } from './line.ts';
 import { addressOfInstance, addressOfName } from './names.ts';
 import { linkedPorts } from './linked-ports.ts';
 import type { WhenFull } from './room.ts';
 import { ServerConnector } from './server-connector.ts';
 import { ServerLink } from './server-link.ts';
-import { serverMetrics } from './server-metrics.ts';
 import { ServerMemory, type MemorySharing } from './sharing.ts';
 import { AnswerPolling } from './answer-polling.ts';
 import { serverChunk, serverConstants } from './wire.ts';
@@ -86,6 +85,37 @@ const clients: Constants = { ...serverConstants, write: 15 * 60_000 };
 /** If more bytes than this wait for a client, no more calls are read from it. */
 const mostQueued = 16 * 2 ** 20;
 const peers: readonly Role[] = ['peer'];
+
+/** Maximum number of holders. */
+const mostHolders = 1_024;
+
+/** Decides how long a server lives: as long as it has an owner, or until all requested times have expired. */
+export class Life {
+  readonly #holders = new Map<string, number>();
+  #owned: boolean;
+
+  /** @param owned whether the server ends with an owner */
+  constructor(owned: boolean) {
+    this.#owned = owned;
+  }
+
+  /** The owner has ended. */
+  orphaned(): void {
+    this.#owned = false;
+  }
+
+  /** Keeps the server running until this time for this holder. A past time ends the request. */
+  hold(holder: string, until: number, now: number): void {
+    this.#holders.delete(holder);
+    if (until > now && this.#holders.size < mostHolders) this.#holders.set(holder, until);
+  }
+
+  /** When the server should end: now, at the earliest at this time, or undefined if unknown. */
+  over(now: number): number | undefined {
+    if (this.#owned) return undefined;
+    return Math.max(now, ...this.#holders.values());
+  }
+}
 
 /**
  * Serves objects to all processes of this machine, and to others if it has an address. Binding its name is the lock, so
@@ -274,4 +304,17 @@ class Shell {
     for (const end of ends) await end();
     this.#tell();
   }
+}
+
+/** What an object server shows: its objects, and the stores of its process. */
+function serverMetrics(stats: () => KeeperStats): MetricsSnapshot {
+  const { objects, pending, borrows, waiters, used, budget } = stats();
+  const registry = new Registry();
+  registry.observed('muster_object_server_objects', () => objects);
+  registry.observed('muster_object_server_futures', () => pending);
+  registry.observed('muster_object_server_borrows', () => borrows);
+  registry.observed('muster_object_server_waiters', () => waiters);
+  registry.observed('muster_object_server_bytes', () => used);
+  registry.observed('muster_object_server_budget_bytes', () => budget);
+  return new MetricsSnapshot([...registry.collect(), ...shared.collect()]);
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
-import type { Check } from './check.ts';
+import type { Check } from './messages.ts';
 import { bytesOf, messages, take } from './messages.ts';
 
 const producer = 'one';

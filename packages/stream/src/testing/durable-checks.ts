@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Check } from './check.ts';
+import type { Check } from './messages.ts';
 import { acknowledge, bytesOf, durable, messages, take } from './messages.ts';
 
 const producer = 'one';

@@ -1,4 +1,4 @@
-import type { Check, EventSystem } from './check.ts';
+import type { Check, EventSystem } from './messages.ts';
 import assert from 'node:assert/strict';
 import { isDurable } from '../events.ts';
 import { broadcastChecks } from './broadcast-checks.ts';

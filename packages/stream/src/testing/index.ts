@@ -1,3 +1,3 @@
 export { eventsSuite } from './events-suite.ts';
 export type { EventsSuiteOptions, TestTools } from './events-suite.ts';
-export type { EventSystem } from './check.ts';
+export type { EventSystem } from './messages.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { MemoryConnector, Store } from '@muster/store';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
-import type { Check } from './check.ts';
+import type { Check } from './messages.ts';
 import type { Delivery } from '../events.ts';
 import { encodeFrame, keysIn } from '../frame.ts';
 import { acknowledge, durable, messages, take } from './messages.ts';

@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict';
 import { isDurable, type Delivery, type DurablePublisher, type Message, type Subscription } from '../events.ts';
-import type { EventSystem } from './check.ts';
+import type { Publisher, Subscriber } from '../events.ts';
+
+/** Both ends of an event system. They may be one object. */
+export interface EventSystem {
+  readonly publisher: Publisher;
+  readonly subscriber: Subscriber;
+}
+
+/** A check of the suite: a sentence, and what must hold for an event system and a topic that nobody has used. */
+export type Check = (sentence: string, body: (system: EventSystem, topic: string) => Promise<void>) => void;
 
 /** Messages of one byte, numbered as their producer numbers them. */
 export function messages(first: number, last: number, hasObject = false): Message[] {
