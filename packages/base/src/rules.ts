@@ -17,7 +17,7 @@ export const anObject: Rule = { holds: isObject, is: 'an object' };
 export const anything: Rule = { holds: () => true, is: 'anything' };
 
 /** Whether it is an integer from `min` to `max`. */
-export function isInteger(value: unknown, min = 0, max: number = Number.MAX_SAFE_INTEGER): value is number {
+export function isInteger(value: unknown, min = 0, max: number = Number.MAX_SAFE_INTEGER): boolean {
   return Number.isInteger(value) && (value as number) >= min && (value as number) <= max;
 }
 

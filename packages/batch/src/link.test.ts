@@ -1,8 +1,8 @@
+import { pause } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { CatalogLink, type CallBounds } from './link.ts';
-import { pause } from './testing/simulated-catalog.ts';
 
 it('Callers that make one call after the other come to share all messages, whenever they began', async () => {
   const clock = virtualClock(1);
@@ -11,13 +11,13 @@ it('Callers that make one call after the other come to share all messages, whene
     async call(_: string, ops: unknown): Promise<unknown> {
       const { length } = ops as readonly unknown[];
       sizes.push(length);
-      await pause(clock, 5);
+      await pause(5, { clock });
       return Array.from({ length }, () => null);
     },
   };
   const link = CatalogLink.of(catalog, clock);
   const callers = Array.from({ length: 8 }, async (_, n) => {
-    await pause(clock, n);
+    await pause(n, { clock });
     for (let call = 0; call < 10; call += 1) await link.ask({ op: 'finish', partition: 'p' });
   });
   await clock.pass(100);

@@ -1,3 +1,4 @@
+import { isInteger } from '@muster/base';
 import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
@@ -77,7 +78,7 @@ export const BatchMeta = {
 
   /** Cuts the rows into `count` parts whose sizes differ by one at most. */
   chunk(meta: BatchMeta, count: number): BatchMeta[] {
-    if (!Number.isSafeInteger(count) || count < 1) throw wrong(`the number of parts must be 1 or more; got ${count}`);
+    if (!isInteger(count, 1)) throw wrong(`the number of parts must be 1 or more; got ${count}`);
     const all = countOf(meta.rows);
     const start = (at: number): number => Math.floor((at * all) / count);
     return Array.from({ length: count }, (_, at) => BatchMeta.slice(meta, start(at), start(at + 1)));

@@ -1,4 +1,4 @@
-import { ClusterError, systemClock } from '@muster/base';
+import { ClusterError, isInteger, systemClock } from '@muster/base';
 import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
 import { reasonOf } from '../errors.ts';
@@ -51,7 +51,7 @@ export class SpreadBlocks implements BlockStore {
 
   spreadOver(units: readonly string[], former: readonly string[]): void {
     const [count, copies] = [new Set(units).size, this.#copies];
-    if (!Number.isSafeInteger(copies) || copies < 1 || copies > count)
+    if (!isInteger(copies, 1, count))
       throw new ClusterError('bad_options', `copies must be 1 to ${count} (the number of units); got ${copies}.`);
     for (const name of [...units, ...former])
       if (this.#open !== undefined && !this.#stores.has(name)) this.#stores.set(name, this.#open(name));

@@ -1,4 +1,4 @@
-import { ClusterError, onAbort, type Clock } from '@muster/base';
+import { ClusterError, onAbort, pause, type Clock } from '@muster/base';
 import { Catalog, type LoggedCall } from '../catalog/catalog.ts';
 import { Desk } from '../catalog/desk.ts';
 import type { OpOutcome, Change } from '../catalog/ops.ts';
@@ -10,9 +10,6 @@ export interface Chances {
   /** From 0 to below 1. */
   readonly random: () => number;
 }
-
-export const pause = (clock: Clock, ms: number): Promise<void> =>
-  new Promise((resolve) => void clock.after(ms, () => resolve()));
 
 /** What a killed process waits for. */
 export const never: Promise<never> = new Promise(() => undefined);
@@ -82,15 +79,15 @@ export class SimulatedCatalog {
     const { clock, random } = this.#chances;
     return {
       call: async (handler, args, { signal } = {}) => {
-        await pause(clock, random() * 5);
+        await pause(random() * 5, { clock });
         const life = this.#life;
         if (life === undefined) throw new ClusterError('unavailable', 'The catalog is down.');
         const answer = await this.#run(life, { handler, args, signal });
         const log = this.#log;
         const position = log.length;
-        while (this.#life === life && this.#log === log && !this.isSaved(position)) await pause(clock, 1);
+        while (this.#life === life && this.#log === log && !this.isSaved(position)) await pause(1, { clock });
         if (this.#life !== life || random() < 0.02) throw lost();
-        await pause(clock, random() * 5);
+        await pause(random() * 5, { clock });
         return answer;
       },
     };

@@ -1,3 +1,4 @@
+import { pause } from '@muster/base';
 import { StoreError, type Reply } from '@muster/store';
 import { virtualClock, type VirtualClock } from '@muster/rexi/testing';
 import { BatchClient } from '../client.ts';
@@ -6,7 +7,7 @@ import type { CatalogHandle } from '../link.ts';
 import { BatchMeta } from '../meta.ts';
 import type { Room } from '../room.ts';
 import type { BlockStore } from '../storage/block-store.ts';
-import { never, pause, SimulatedCatalog } from './simulated-catalog.ts';
+import { never, SimulatedCatalog } from './simulated-catalog.ts';
 
 /** Numbers from 0 to below 1 that depend only on the seed (mulberry32). */
 function numbersFrom(seed: number): () => number {
@@ -111,7 +112,7 @@ class PipelineSimulation {
       alive(
         Promise.all(
           items.map(async (item): Promise<Reply<R>> => {
-            await pause(this.#clock, this.#random() * 5);
+            await pause(this.#random() * 5, { clock: this.#clock });
             if (life.isDead) return never;
             if (!this.#isCalm && this.#random() < 0.02) return { ok: false, error: new StoreError('lost') };
             return { ok: true, value: work(item) };
@@ -140,7 +141,7 @@ class PipelineSimulation {
           () => (put.isAcked = true),
           (error: unknown) => this.#mustBe(error, ['storage', 'timeout', 'unavailable', 'expired']),
         );
-      await pause(this.#clock, this.#random() * 30);
+      await pause(this.#random() * 30, { clock: this.#clock });
     }
   }
 
@@ -163,7 +164,7 @@ class PipelineSimulation {
       const deliveries = [...claim].map((row) => this.#deliver(row, asked));
       try {
         const { id } = (await claim.get()) as { id: Float64Array };
-        await pause(this.#clock, this.#random() * (this.#random() < 0.1 ? 2 * lease : 20));
+        await pause(this.#random() * (this.#random() < 0.1 ? 2 * lease : 20), { clock: this.#clock });
         await claim.put({ double: id.map((each) => 2 * each) });
         await claim.ack();
         for (const delivery of deliveries) delivery.isDone = true;

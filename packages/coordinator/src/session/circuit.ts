@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import type { ErrorCode } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
 
@@ -7,8 +8,7 @@ export type CircuitState = 'closed' | 'open' | 'half-open';
 /** Consecutive failures that open the circuit. */
 const maxFailures = 5;
 /** How long it stays open, in ms: at first, and at most after repeated failures. */
-const minWait = 1_000;
-const maxWait = 30_000;
+const backoff = { first: 1_000, max: 30_000 };
 
 /** Errors that are caused by the node, not by the job, its arguments or its caller. */
 const nodeErrors: ReadonlySet<ErrorCode> = new Set(['overloaded', 'unavailable', 'executor_lost', 'timeout']);
@@ -18,7 +18,7 @@ const codec = new ValueCodec();
 /** The circuit breaker of a node. */
 export class Circuit {
   #failures = 0;
-  #wait = minWait;
+  #openings = 0;
   #until: number | undefined;
   readonly #changed: () => void;
 
@@ -45,7 +45,7 @@ export class Circuit {
   /** An attempt at the node is ready or has answered. */
   worked(): void {
     this.#failures = 0;
-    this.#wait = minWait;
+    this.#openings = 0;
     if (this.#until === undefined) return;
     this.#until = undefined;
     this.#changed();
@@ -56,8 +56,8 @@ export class Circuit {
     this.#failures += 1;
     const state = this.state(now);
     if (state === 'open' || (state === 'closed' && this.#failures < maxFailures)) return;
-    this.#until = now + this.#wait;
-    this.#wait = Math.min(maxWait, 2 * this.#wait);
+    this.#until = now + backoffDelay(backoff, this.#openings);
+    this.#openings += 1;
     if (state === 'closed') this.#changed();
   }
 }

@@ -1,8 +1,8 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
+import { ClusterError, isInteger, shown } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import { ClusterError, shown } from '@muster/base';
 import type { LaneOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -193,7 +193,7 @@ function checked(options: LocalOptions): LocalOptions {
   const { jobs, nodes = 2, output } = options;
   if (!(jobs instanceof URL) && (typeof jobs !== 'string' || jobs === ''))
     throw bad("jobs is the module that exports the jobs, like new URL('jobs.js', import.meta.url).");
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > mostNodes)
+  if (!isInteger(nodes, 1, mostNodes))
     throw bad(`nodes is how many worker nodes there are to be, 1 to ${mostNodes}, not ${String(nodes)}.`);
   if (output !== undefined && typeof output !== 'boolean')
     throw bad(`output must be true or false; got ${String(output)}.`);

@@ -1,4 +1,4 @@
-import { ClusterError, onAbort } from '@muster/base';
+import { ClusterError, isInteger, onAbort } from '@muster/base';
 import { endedBy } from '@muster/rexi';
 import type { CallOptions } from '../connector.ts';
 import { StoreError } from '../errors.ts';
@@ -227,7 +227,7 @@ export async function openTopic<T>(
   ground: Ground,
   { batch = 1, ms = 60_000, ...options }: TopicOptions,
 ): Promise<Topic<T>> {
-  if (!Number.isInteger(batch) || batch < 1)
+  if (!isInteger(batch, 1, Infinity))
     throw new ClusterError('bad_options', `batch must be a positive integer; got ${String(batch)}.`, {
       detail: 'batch',
     });

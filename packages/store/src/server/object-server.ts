@@ -1,5 +1,4 @@
-import { Registry, shared } from '@muster/metrics';
-import type { MetricsSnapshot } from '@muster/metrics';
+import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Role, TlsOptions, Transport } from '@muster/rexi';
 import { CloseCode, ClusterError, newIdentity } from '@muster/rexi';
 import { CallHandler, type Spill } from './call-handler.ts';

@@ -1,3 +1,5 @@
+import { backoffDelay } from '@muster/base';
+
 /** The delay after a failed start, in ms. It doubles from the first value to the last. */
 const minDelayMs = 100;
 const maxDelayMs = 10_000;
@@ -15,7 +17,7 @@ export class Restarts {
   failed(cause: Error, now: number): void {
     this.#cause = cause;
     if (now < this.#until) return;
-    this.#until = now + Math.min(minDelayMs * 2 ** this.#failures, maxDelayMs);
+    this.#until = now + backoffDelay({ first: minDelayMs, max: maxDelayMs }, this.#failures);
     this.#failures += 1;
   }
 

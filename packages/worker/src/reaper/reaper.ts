@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -160,7 +161,7 @@ class ReaperClient implements Reaper {
 
   #replace(why: string): void {
     if (this.#closing !== undefined) return;
-    const wait = Math.min(minDelayMs * 2 ** this.#failures, maxDelayMs);
+    const wait = backoffDelay({ first: minDelayMs, max: maxDelayMs }, this.#failures);
     this.#failures += 1;
     this.#maxSilenceMs = Infinity;
     this.#options.warn(`The reaper ${why}; starting another one.`);
