@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { positionOf, bookmarkOf } from '../../../packages/coordinator/src/request/bookmark.ts';
 import type { Bookmark } from '../../../packages/coordinator/src/contract/results.ts';
-import { checkStream } from '../../../packages/coordinator/src/contract/check-options.ts';
+import { checkRequest } from '../../../packages/coordinator/src/contract/check-options.ts';
 import type { PartSpec } from '../../../packages/coordinator/src/placement/placement.ts';
 import { parsePath } from '../../../packages/engine/src/document/paths.ts';
 import { fromXml, toXml } from '../../../packages/engine/src/document/xml.ts';
@@ -60,7 +60,7 @@ function checkBookmark(text: string): void {
   const startAfter = attempt(SyntaxError, () => JSON.parse(text) as Bookmark);
   if (startAfter === rejected) return;
   attempt(ClusterError, () => {
-    checkStream('job', { startAfter });
+    checkRequest('stream', 'job', { startAfter });
     positionOf(part, startAfter, codec);
     bookmarkOf(new Map([[{ spec: part } as never, undefined]]), startAfter, codec);
   });

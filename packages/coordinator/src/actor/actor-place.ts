@@ -1,5 +1,6 @@
+import { anything, checkOptions, ClusterError, shown } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { anything, checkOptions, ClusterError, rendezvous, shown } from '@muster/rexi';
+import { rendezvous } from '@muster/rexi';
 import type { PartSpec } from '../placement/placement.ts';
 
 /** A node, as far as it matters for the placement of actors. */

@@ -1,6 +1,6 @@
+import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
-import { checkActorCall, checkActorStream } from '../contract/check-options.ts';
+import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.ts';
 import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
@@ -95,12 +95,12 @@ export class ClusterActors {
       key,
       call: async (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
-        checkActorCall(job, options);
+        checkRequest('actor call', job, options);
         return value(job, args, options, this.#followingTarget(name));
       },
       stream: (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
-        checkActorStream(job, options);
+        checkRequest('actor stream', job, options);
         return stream(job, args, options, this.#followingTarget(name));
       },
       monitor: () =>

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasKind, homeOf, kindsOf } from './actor-place.ts';
 

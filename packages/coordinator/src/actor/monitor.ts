@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 
 /** Why an actor has ended, or why its state is unknown. */
 export interface ActorDown {

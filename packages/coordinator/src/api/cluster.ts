@@ -1,5 +1,6 @@
+import { ClusterError } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
-import { ClusterError, parseRef, verbsOf } from '@muster/rexi';
+import { parseRef, verbsOf } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
@@ -7,7 +8,7 @@ import { checkActorOptions } from '../actor/actor-place.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
 import { Children } from '../children/children.ts';
-import { checkMerge, checkName, checkUnordered } from '../contract/check-options.ts';
+import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
   AllOptions,
   BroadcastOptions,
@@ -273,7 +274,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /** `scatter` with rows in one order, in which each job must yield them. */
   merge<Row = unknown>(job: string, args?: unknown, options: MergeOptions<Row> = {}): RowStream<Row> {
-    checkMerge(job, options);
+    checkRequest('merge', job, options);
     const { by, compare, direction, locale, ...rest } = options;
     const given = Object.entries({ by, compare, direction, locale }).filter(([, value]) => value !== undefined);
     return this.scatter<Row>(job, args, { ...rest, merge: Object.fromEntries(given) as MergeBy<Row> });
@@ -281,7 +282,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
 
   /** `scatter` with rows as they arrive, in turn from each shard or node. */
   unordered<Row = unknown>(job: string, args?: unknown, options: UnorderedOptions = {}): RowStream<Row> {
-    checkUnordered(job, options);
+    checkRequest('unordered', job, options);
     return this.scatter<Row>(job, args, options);
   }
 

@@ -1,19 +1,12 @@
-import {
-  checkTls,
-  holdProcess,
-  jobWaits,
-  prepareTransport,
-  systemClock,
-  systemEntropy,
-  wsTransport,
-} from '@muster/rexi';
-import { Cluster } from './cluster.ts';
+import { holdProcess, systemClock, systemEntropy } from '@muster/base';
+import { checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
 import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
+import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
+import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import { infoOfSource } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
-import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
+import { Cluster } from './cluster.ts';
 
 /**
  * Connects to worker nodes. Resolves when `minNodes` (1) are up, and keeps dialling the others. Requests keep the process alive; an idle

@@ -1,5 +1,6 @@
+import { ClusterError } from '@muster/base';
 import type { ChildAnswer, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
-import { childVerbs, ClusterError } from '@muster/rexi';
+import { childVerbs } from '@muster/rexi';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { ChildArgs } from '../request/request-spec.ts';

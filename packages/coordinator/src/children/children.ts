@@ -1,14 +1,7 @@
-import type { Ask, Caller, ChildAsk, ChildBegin, Clock, RefHook } from '@muster/rexi';
-import {
-  childVerbs,
-  CloseCode,
-  ClusterError,
-  errorHook,
-  gatheredCodec,
-  isObject,
-  ProtocolError,
-  ValueCodec,
-} from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import { ClusterError, isObject, ProtocolError } from '@muster/base';
+import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
+import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { ChildArgs } from '../request/request-spec.ts';

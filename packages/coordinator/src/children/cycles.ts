@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { ChildRequest } from './child-request.ts';
 import type { Parent, Parents } from './parents.ts';
 import { nameOf } from './parents.ts';

@@ -1,4 +1,5 @@
-import { CloseCode, ProtocolError } from '@muster/rexi';
+import { ProtocolError } from '@muster/base';
+import { CloseCode } from '@muster/rexi';
 
 /** Heads and answers of one job's requests that no message can carry. They travel piece by piece, at the job's pace. */
 export class Pieces {

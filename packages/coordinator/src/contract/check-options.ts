@@ -1,7 +1,7 @@
-import { anInteger } from '@muster/base';
-import type { Rule, Rules, Trace } from '@muster/rexi';
+import type { Rule, Rules, Trace } from '@muster/base';
 import {
   aFunction,
+  anInteger,
   anObject,
   anything,
   aSwitch,
@@ -9,21 +9,17 @@ import {
   checkOptions,
   ClusterError,
   codes,
-  isCorrelationId,
   isObject,
-  isTraceparent,
-  isTracestate,
   oneOf,
   shown,
-  valueLimits,
-} from '@muster/rexi';
+} from '@muster/base';
+import { isCorrelationId, isTraceparent, isTracestate, valueLimits } from '@muster/rexi';
 import type {
   ActorCallOptions,
   ActorStreamOptions,
   AllOptions,
   BroadcastOptions,
   CallOptions,
-  CoverOptions,
   FoldOptions,
   GroupsOptions,
   HedgedOptions,
@@ -116,6 +112,7 @@ const startAfter: Rule = {
   is: 'the bookmark of an earlier stream with version 1; this version of Muster cannot read others',
 };
 const stream: Rules<StreamOptions> = { ...target, limit, startAfter };
+/** Messages to an actor have no target options. */
 const actorCall: Rules<ActorCallOptions> = { ...request, result };
 const actorStream: Rules<ActorStreamOptions> = { ...request, limit };
 const parts: Rules<Omit<ScatterOptions<unknown>, 'merge' | 'limit' | 'skip' | 'startAfter'>> = {
@@ -170,7 +167,7 @@ const groups: Rules<GroupsOptions> = {
     is: 'an object with a function (a, b) per measure',
   },
 };
-const merge: Rules<MergeBy<unknown>> = {
+const mergeBy: Rules<MergeBy<unknown>> = {
   by: {
     holds: aText.holds,
     is: 'the name of the field to order by; for a custom order use merge.compare, and omit both if the rows themselves are the keys',
@@ -182,80 +179,59 @@ const merge: Rules<MergeBy<unknown>> = {
   locale: { holds: isLocale, is: 'a language tag, e.g. "de" or "sv-SE"' },
   direction: oneOf('asc', 'desc'),
 };
-const merged: Rules<MergeOptions<unknown>> = { ...unordered, ...merge };
+const merge: Rules<MergeOptions<unknown>> = { ...unordered, ...mergeBy };
 
-/** All checks throw ClusterError `bad_options` with the option's name. */
-export function checkCall(job: string, options: CallOptions): void {
-  checkRequest(job, options, 'call', call);
+type Verb = 'call' | 'hedged' | 'quorum' | 'all' | 'broadcast' | 'stream' | 'scatter' | 'cover' | 'merge' | 'unordered';
+type RequestKind = Verb | 'actor call' | 'actor stream' | 'reduce' | 'reduce with a function';
+
+const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
+  call,
+  hedged,
+  quorum,
+  all,
+  broadcast,
+  stream,
+  scatter,
+  cover,
+  merge,
+  unordered,
+  'actor call': actorCall,
+  'actor stream': actorStream,
+  reduce: groups,
+  'reduce with a function': fold,
+};
+
+/** @throws ClusterError `bad_options` with the option's name */
+export function checkRequest(kind: RequestKind, job: string, options: object): void {
+  const of = kind === 'actor call' ? 'call' : kind === 'actor stream' ? 'stream' : kind;
+  checkName('The name of a job', job);
+  checkOptions(options, rulesOf[kind], { of, context: { job } });
+  // The rules have rejected every option that this kind lacks.
+  const given = options as CallOptions & ScatterOptions<never>;
+  checkPreferences(job, given);
+  if (given.over !== undefined && given.parts !== undefined)
+    throw badOptions(job, 'parts cannot be combined with over; remove one of them.');
+  const isConcurrent = given.race === true || kind === 'hedged' || kind === 'quorum';
+  if (given.exclusive === true && isConcurrent)
+    throw badOptions(job, `exclusive cannot be combined with ${given.race === true ? 'race' : kind}.`);
+  if (given.retry !== undefined) checkOptions(given.retry, retries, { of, within: 'retry.', context: { job } });
+  checkTrace(job, given, of);
+  checkTarget(job, given);
+  checkResult(job, given, of);
+  checkMerge(job, given, of);
 }
 
-export function checkHedged(job: string, options: HedgedOptions): void {
-  checkRequest(job, options, 'hedged', hedged);
-}
-
-export function checkQuorum<Value>(job: string, options: QuorumOptions<Value>): void {
-  checkRequest(job, options, 'quorum', quorum);
-}
-
-export function checkAll(job: string, options: AllOptions): void {
-  checkRequest(job, options, 'all', all);
-}
-
-export function checkBroadcast(job: string, options: BroadcastOptions): void {
-  checkRequest(job, options, 'broadcast', broadcast);
-}
-
-export function checkStream(job: string, options: StreamOptions): void {
-  checkRequest(job, options, 'stream', stream);
-}
-
-/** Messages to an actor have no target options. */
-export function checkActorCall(job: string, options: ActorCallOptions): void {
-  checkRequest(job, options, 'call', actorCall);
-}
-
-export function checkActorStream(job: string, options: ActorStreamOptions): void {
-  checkRequest(job, options, 'stream', actorStream);
-}
-
-export function checkScatter<Row>(job: string, options: ScatterOptions<Row>): void {
-  checkRows(job, options, 'scatter', scatter);
-}
-
-export function checkCover<Row>(job: string, options: CoverOptions<Row>): void {
-  checkRows(job, options, 'cover', cover);
-}
-
-function checkRows<Row>(
-  job: string,
-  options: CoverOptions<Row>,
-  of: string,
-  rules: Readonly<Record<string, Rule>>,
-): void {
-  checkRequest(job, options, of, rules);
-  if (options.merge === undefined) return;
-  checkOptions(options.merge, merge, { of, within: 'merge.', context: { job } });
-  if (options.merge.by !== undefined && typeof options.merge.compare === 'function')
+function checkMerge(job: string, { merge: order }: ScatterOptions<never>, of: string): void {
+  if (order === undefined) return;
+  checkOptions(order, mergeBy, { of, within: 'merge.', context: { job } });
+  if (order.by !== undefined && typeof order.compare === 'function')
     throw badOptions(job, 'merge.by cannot be combined with a function as merge.compare; remove one of them.');
-  if (options.merge.locale !== undefined && options.merge.compare !== 'locale')
+  if (order.locale !== undefined && order.compare !== 'locale')
     throw badOptions(job, "merge.locale requires merge.compare: 'locale'.");
 }
 
-/** Only checks the names of the options. `scatter` checks their values. */
-export function checkMerge<Row>(job: string, options: MergeOptions<Row>): void {
-  checkRequest(job, options, 'merge', merged);
-}
-
-export function checkUnordered(job: string, options: UnorderedOptions): void {
-  checkRequest(job, options, 'unordered', unordered);
-}
-
-export function checkGroups(job: string, options: GroupsOptions): void {
-  checkRequest(job, options, 'reduce', groups);
-}
-
 export function checkFold<Row, Result>(job: string, options: FoldOptions<Row, Result>): void {
-  checkRequest(job, options, 'reduce with a function', fold);
+  checkRequest('reduce with a function', job, options);
   if (options.reduce === undefined) throw badOptions(job, 'reduce must be a function (result, row) => result.');
   if (!('initial' in options))
     throw badOptions(job, 'initial is missing; it is the first result, and the final one if there are no rows.');
@@ -275,26 +251,6 @@ export function checkName(what: string, name: unknown): void {
   const size = Buffer.byteLength(name);
   if (size >= 1 && size <= maxNameBytes) return;
   throw new ClusterError('bad_options', `${what} must have 1 to ${maxNameBytes} bytes; got ${size}.`);
-}
-
-/** Requests that ask several replicas at the same time. */
-const concurrentVerbs: readonly string[] = ['hedged', 'quorum'];
-
-function checkRequest(job: string, options: unknown, of: string, rules: Readonly<Record<string, Rule>>): void {
-  checkName('The name of a job', job);
-  checkOptions(options, rules, { of, context: { job } });
-  checkPreferences(job, options as Pick<CallOptions, 'prefer'>);
-  const { race, exclusive, retry, over: shards, parts: list } = options as { [name: string]: unknown };
-  if (shards !== undefined && list !== undefined)
-    throw badOptions(job, 'parts cannot be combined with over; remove one of them.');
-  const concurrent = race === true ? 'race' : concurrentVerbs.find((verb) => verb === of);
-  if (exclusive === true && concurrent !== undefined)
-    throw badOptions(job, `exclusive cannot be combined with ${concurrent}.`);
-  if (retry !== undefined) checkOptions(retry, retries, { of, within: 'retry.', context: { job } });
-  const given = options as CallOptions;
-  checkTrace(job, given, of);
-  checkTarget(job, given);
-  checkResult(job, given, of);
 }
 
 function checkTrace(job: string, { trace: given }: RequestOptions, of: string): void {

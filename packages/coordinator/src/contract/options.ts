@@ -1,4 +1,4 @@
-import type { ErrorCode, Trace } from '@muster/rexi';
+import type { ErrorCode, Trace } from '@muster/base';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 

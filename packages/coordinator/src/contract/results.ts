@@ -1,4 +1,4 @@
-import type { ClusterError } from '@muster/rexi';
+import type { ClusterError } from '@muster/base';
 import type { GroupKey } from '@muster/rexi/reduction';
 
 /** A part of a request without an answer. */

@@ -1,6 +1,6 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import type { Range } from './filling.ts';
-import { cut, fill, contains, overlap, sizeOf, without } from './filling.ts';
+import { contains, cut, fill, overlap, sizeOf, without } from './filling.ts';
 
 /** What to do so that each hash is answered for exactly once. `strand` numbers the asked ranges from 0. */
 export type CoverEffect =

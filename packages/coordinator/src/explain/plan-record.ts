@@ -1,4 +1,4 @@
-import type { ErrorCode, Trace } from '@muster/rexi';
+import type { ErrorCode, Trace } from '@muster/base';
 import type { CopyPlan, CopyReason, PartPlan, RequestPlan } from './request-plan.ts';
 import { printable } from './request-plan.ts';
 
@@ -14,7 +14,7 @@ export interface PlanRecordOptions {
 }
 
 /** One attempt, and why it was made. */
-export interface Asked {
+export interface AskedAttempt {
   readonly part: number;
   readonly node: string;
   readonly ref: string | undefined;
@@ -44,11 +44,11 @@ export class PlanRecord<Copy extends object> {
     this.#waited = this.#time();
   }
 
-  asked(attempt: Copy, asked: Asked): void {
+  asked(attempt: Copy, asked: AskedAttempt): void {
     this.#attempts.set(attempt, this.#add(asked));
   }
 
-  notAsked(asked: Asked, code: ErrorCode): void {
+  notAsked(asked: AskedAttempt, code: ErrorCode): void {
     const plan = this.#add(asked);
     plan.ended = plan.cast;
     plan.outcome = code;
@@ -91,7 +91,7 @@ export class PlanRecord<Copy extends object> {
     });
   }
 
-  #add({ part, node, ref, race, beside }: Asked): Writable<CopyPlan> {
+  #add({ part, node, ref, race, beside }: AskedAttempt): Writable<CopyPlan> {
     const attempts = this.#parts[part]?.attempts ?? [];
     const again: CopyReason = beside ? 'hedge' : 'replacement';
     const plan: Writable<CopyPlan> = {

@@ -1,4 +1,4 @@
-import type { ErrorCode, Trace } from '@muster/rexi';
+import type { ErrorCode, Trace } from '@muster/base';
 
 /** Why an attempt was made: the first one of its part, a race, a slow attempt, or a failed one. */
 export type CopyReason = 'first' | 'race' | 'hedge' | 'replacement';

@@ -1,5 +1,7 @@
-import type { Clock, Constants, Entropy, Identity, Link, Timer, Transport } from '@muster/rexi';
-import { backoff, chance, Channel, CloseCode, ClusterError, constants as tableOf } from '@muster/rexi';
+import type { Clock, Entropy, Timer } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Constants, Identity, Link, Transport } from '@muster/rexi';
+import { backoff, chance, Channel, CloseCode, constants as tableOf } from '@muster/rexi';
 import { Dials, urgency } from '../limits/dials.ts';
 import type { GuardianEffect } from './guardian-core.ts';
 import { GuardianCore } from './guardian-core.ts';

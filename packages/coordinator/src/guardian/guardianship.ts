@@ -1,7 +1,6 @@
-import type { BackoffPolicy } from '@muster/base';
-import { backoffDelay } from '@muster/base';
-import type { Clock, Constants, Identity, OpenWaiting, Timer, TlsOptions } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { BackoffPolicy, Clock, Timer } from '@muster/base';
+import { backoffDelay, ClusterError } from '@muster/base';
+import type { Constants, Identity, OpenWaiting, TlsOptions } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import { judging } from '../limits/silence.ts';
 import type { FromGuardian, ToGuardian } from './pipe.ts';

@@ -1,11 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the guardians' process */
-import {
-  holdProcess,
-  prepareTransport,
-  systemClock as clock,
-  systemEntropy as entropy,
-  wsTransport,
-} from '@muster/rexi';
+import { holdProcess, systemClock as clock, systemEntropy as entropy } from '@muster/base';
+import { prepareTransport, wsTransport } from '@muster/rexi';
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { FromProcess, ToGuardian, ToProcess } from './pipe.ts';

@@ -1,4 +1,5 @@
-import type { ClusterError, OpenWaiting } from '@muster/rexi';
+import type { ClusterError } from '@muster/base';
+import type { OpenWaiting } from '@muster/rexi';
 import type { Socket } from 'node:net';
 import type { GuardianEvents, GuardianProcess } from './guardianship.ts';
 import type { FromProcess, ToProcess, Wants } from './pipe.ts';

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this is the shell that owns the guardians' process */
 import program from '#guardian';
-import { ClusterError, systemClock } from '@muster/rexi';
+import { ClusterError, systemClock } from '@muster/base';
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,7 +9,7 @@ import type { Duplex, Readable, Writable } from 'node:stream';
 import type { SpawnGuardian } from './guardianship.ts';
 import type { FromProcess } from './pipe.ts';
 import { lineReader, toLine } from './pipe.ts';
-import type { StartedProcess, ProcessEvents } from './shared-process.ts';
+import type { ProcessEvents, StartedProcess } from './shared-process.ts';
 import { SharedProcess } from './shared-process.ts';
 
 /**

@@ -1,5 +1,5 @@
+import { onAbort } from '@muster/base';
 import type { OpenWaiting } from '@muster/rexi';
-import { onAbort } from '@muster/rexi';
 import type { Socket } from 'node:net';
 import type { GuardianOptions } from './guardian.ts';
 import { Guardian } from './guardian.ts';

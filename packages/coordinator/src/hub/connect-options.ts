@@ -1,18 +1,17 @@
-import { isInteger } from '@muster/base';
-import type { Clock, Constants, Entropy, Rule, Rules, TlsOptions, Transport } from '@muster/rexi';
+import type { Clock, Entropy, Rule, Rules } from '@muster/base';
 import {
   anObject,
   anything,
   aSwitch,
   aText,
-  authorityOf,
   checkOptions,
   ClusterError,
-  isLoopback,
+  isInteger,
   isObject,
-  looksLikeRoleKey,
   shown,
-} from '@muster/rexi';
+} from '@muster/base';
+import type { Constants, TlsOptions, Transport } from '@muster/rexi';
+import { authorityOf, isLoopback, looksLikeRoleKey } from '@muster/rexi';
 import { resolve } from 'node:path';
 import { countOf, milliseconds } from '../contract/check-options.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';

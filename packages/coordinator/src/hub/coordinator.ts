@@ -1,5 +1,6 @@
+import { ClusterError } from '@muster/base';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
-import { CallerContext, ClusterError, constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
+import { CallerContext, constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
 import type { Resolver } from '@muster/store';
 import { holdingHook, isHolding, lookingHook, refHook, routed, storeCodec } from '@muster/store';
 import type { EventEmitter } from 'node:events';

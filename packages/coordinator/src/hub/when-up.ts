@@ -1,5 +1,4 @@
-import { anInteger } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { anInteger, ClusterError } from '@muster/base';
 import { AcceptedNodes } from '../members/accepted-nodes.ts';
 import type { Discovery } from '../members/discovery.ts';
 import { tooFewUp } from '../session/trouble.ts';

@@ -1,6 +1,6 @@
-import type { DialOptions, Link, Transport } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
 import PQueue from 'p-queue';
+import { ClusterError } from '@muster/base';
+import type { DialOptions, Link, Transport } from '@muster/rexi';
 
 /** A handshake takes some milliseconds of processor time, so more simultaneous ones would only delay each other. */
 export const maxDials = 32;

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 
 /**
  * Time that readers of rows may use per turn of the event loop, in ms, all together. Small requests wait no longer than

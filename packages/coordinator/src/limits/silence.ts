@@ -1,4 +1,5 @@
-import type { Channel, Clock, Constants, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
+import type { Channel, Constants } from '@muster/rexi';
 
 /** Rules for judging the silence of a peer. They are in one object so that test builds can break them. */
 export const judging = {

@@ -1,5 +1,7 @@
-import type { Clock, Entrance, Entropy, OpenWaiting, Refusal } from '@muster/rexi';
-import { acceptNodes, ClusterError } from '@muster/rexi';
+import type { Clock, Entropy } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Entrance, OpenWaiting, Refusal } from '@muster/rexi';
+import { acceptNodes } from '@muster/rexi';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { isNodeSource } from './node-source.ts';
 

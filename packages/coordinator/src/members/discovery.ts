@@ -1,6 +1,6 @@
-import { pause } from '@muster/base';
-import type { Clock, Entropy, Timer } from '@muster/rexi';
-import { backoff, ClusterError } from '@muster/rexi';
+import type { Clock, Entropy, Timer } from '@muster/base';
+import { ClusterError, pause } from '@muster/base';
+import { backoff } from '@muster/rexi';
 import type { NodeList } from './member-list.ts';
 import type { NodeSource } from './node-source.ts';
 

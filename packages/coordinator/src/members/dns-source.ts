@@ -1,6 +1,5 @@
-import { anInteger } from '@muster/base';
-import type { Rules } from '@muster/rexi';
-import { aSwitch, checkOptions, ClusterError, systemClock } from '@muster/rexi';
+import type { Rules } from '@muster/base';
+import { anInteger, aSwitch, checkOptions, ClusterError, systemClock } from '@muster/base';
 import { promises } from 'node:dns';
 import { isIPv6 } from 'node:net';
 import type { NodeSource } from './node-source.ts';

@@ -1,5 +1,5 @@
-import type { Rules } from '@muster/rexi';
-import { checkOptions, ClusterError, systemClock } from '@muster/rexi';
+import type { Rules } from '@muster/base';
+import { checkOptions, ClusterError, systemClock } from '@muster/base';
 import { readFile } from 'node:fs/promises';
 import type { ListedNodes, NodeSource } from './node-source.ts';
 import { anInterval, defaultInterval, pollingSource } from './node-source.ts';

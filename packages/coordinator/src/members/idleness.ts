@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
 import type { ClusterNode } from '../session/node.ts';
 
 export interface IdlenessOptions {

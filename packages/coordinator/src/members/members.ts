@@ -1,4 +1,5 @@
-import type { Clock, Constants, Link, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
+import type { Constants, Link } from '@muster/rexi';
 import { surelyDeadAfter } from '@muster/rexi';
 import type { KnownNodes } from '../placement/candidates.ts';
 import type { ClusterNode, NodeOptions } from '../session/node.ts';

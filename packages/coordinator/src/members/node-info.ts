@@ -1,4 +1,4 @@
-import type { ClusterError } from '@muster/rexi';
+import type { ClusterError } from '@muster/base';
 import { shownJobs } from '@muster/rexi';
 import type { CircuitState } from '../session/circuit.ts';
 import type { ClusterNode, NodeState } from '../session/node.ts';

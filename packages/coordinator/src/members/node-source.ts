@@ -1,5 +1,5 @@
+import type { Clock, Rule } from '@muster/base';
 import { anInteger, pause } from '@muster/base';
-import type { Clock, Rule } from '@muster/rexi';
 
 /** The addresses of nodes. A node with several addresses is a list of them. */
 export type ListedNodes = readonly (string | readonly string[])[];

@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError } from '@muster/base';
 import { nodesFromDns } from './dns-source.ts';
 import { nodesFromFile } from './file-source.ts';
 import type { NodeSource } from './node-source.ts';

@@ -1,6 +1,6 @@
+import type { Clock, ClusterError, Trace } from '@muster/base';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
-import type { Clock, ClusterError, Trace } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
 

@@ -1,6 +1,7 @@
-import type { ClusterError, ErrorCode, ErrorContext, Exit, Rows, Timer } from '@muster/rexi';
-import { onAbort } from '@muster/rexi';
-import { checkCall, checkHedged } from '../contract/check-options.ts';
+import type { ClusterError, ErrorCode, ErrorContext, Timer } from '@muster/base';
+import { onAbort } from '@muster/base';
+import type { Exit, Rows } from '@muster/rexi';
+import { checkRequest } from '../contract/check-options.ts';
 import type { ActorCallOptions, CallOptions, HedgedOptions } from '../contract/options.ts';
 import { inlineBytes } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -26,14 +27,14 @@ import { maxArgs, staysInOrder } from '../session/casts.ts';
 
 /** Runs a job and returns its value. @throws ClusterError at once if the call cannot be made */
 export function call(coordinator: Coordinator, job: string, args: unknown, options: CallOptions): Promise<unknown> {
-  checkCall(job, options);
+  checkRequest('call', job, options);
   const part = coordinator.placement.single(options);
   return callAt(coordinator, job, args, options, { parts: [part] });
 }
 
 /** A call that asks a second replica if the first one is slow. */
 export function hedged(coordinator: Coordinator, job: string, args: unknown, options: HedgedOptions): Promise<unknown> {
-  checkHedged(job, options);
+  checkRequest('hedged', job, options);
   const times = coordinator.hedging.of(job);
   times.earn(options.share ?? defaultShare);
   const hedge = { after: options.after ?? times.p95 ?? Infinity, spend: () => times.spend() };

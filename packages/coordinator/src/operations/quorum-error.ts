@@ -1,5 +1,5 @@
-import type { Trace } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { Trace } from '@muster/base';
+import { ClusterError } from '@muster/base';
 import type { MissingPart, PartReply } from '../contract/results.ts';
 import { listed } from '../request/exit-error.ts';
 import type { QuorumState } from './quorum.ts';

@@ -1,7 +1,7 @@
-import { ClusterError, isObject } from '@muster/rexi';
+import { ClusterError, isObject } from '@muster/base';
 import type { GroupPart } from '@muster/rexi/reduction';
 import { combinerOf, compareOrdered, isMeasure, resultOf, textOf } from '@muster/rexi/reduction';
-import { checkFold, checkGroups } from '../contract/check-options.ts';
+import { checkFold, checkRequest } from '../contract/check-options.ts';
 import type { FoldOptions, GroupsOptions, ScatterOptions } from '../contract/options.ts';
 import type { Group } from '../contract/results.ts';
 import type { PartBuffer } from '../request/request-spec.ts';
@@ -28,7 +28,7 @@ export function reductionOf(job: string, options: FoldOptions<unknown, unknown> 
     const { initial, reduce, ...scatterOptions } = options;
     return { reducer: new Fold(initial, reduce), partOptions: {}, scatterOptions };
   }
-  checkGroups(job, options);
+  checkRequest('reduce', job, options);
   const { groupLevel, maxGroups, combine, ...scatterOptions } = options;
   const held = { ...(maxGroups && { maxGroups }), ...(combine && { combine }) };
   const partBuffer = new GroupBuffer(() => new Groups(job, held), maxGroups);

@@ -1,6 +1,6 @@
-import type { ErrorContext, Trace } from '@muster/rexi';
-import { ClusterError, isObject } from '@muster/rexi';
-import { checkAll, checkBroadcast, checkQuorum } from '../contract/check-options.ts';
+import type { ErrorContext, Trace } from '@muster/base';
+import { ClusterError, isObject } from '@muster/base';
+import { checkRequest } from '../contract/check-options.ts';
 import type { AllOptions, BroadcastOptions, QuorumOptions, RequestOptions } from '../contract/options.ts';
 import type { BroadcastResult, MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
@@ -22,7 +22,7 @@ export async function quorum<Value>(
   args: unknown,
   options: QuorumOptions<Value>,
 ): Promise<QuorumResult<Value>> {
-  checkQuorum(job, options);
+  checkRequest('quorum', job, options);
   const parts = coordinator.placement.replicas(options, options.copies);
   const { read = Math.floor(parts.length / 2) + 1, partial = false, trace } = options;
   // Without any node, the request says why there is none.
@@ -57,7 +57,7 @@ export async function all<Value>(
   options: AllOptions,
   settles: boolean = options.partial === true,
 ): Promise<PartOutcome<Value>[]> {
-  checkAll(job, options);
+  checkRequest('all', job, options);
   const { partial = false, limit = Infinity, trace } = options;
   const parts = coordinator.placement.of(options);
   const request = requestOutcomes<Value>(coordinator, job, args, options, { parts, limit, settles });
@@ -83,7 +83,7 @@ export async function broadcast<Value>(
   args: unknown,
   options: BroadcastOptions,
 ): Promise<BroadcastResult<Value>> {
-  checkBroadcast(job, options);
+  checkRequest('broadcast', job, options);
   const { partial = false, ...rest } = options;
   const outcomes = await all<Value>(coordinator, job, args, { ...rest, over: 'nodes', partial: true }, partial);
   const { replies, missing } = separate(outcomes);

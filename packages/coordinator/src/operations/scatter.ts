@@ -1,4 +1,4 @@
-import { checkCover, checkScatter, checkStream } from '../contract/check-options.ts';
+import { checkRequest } from '../contract/check-options.ts';
 import type { CoverOptions, FoldOptions, GroupsOptions, ScatterOptions, StreamOptions } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { valueWith } from '../request/bookmark.ts';
@@ -26,7 +26,7 @@ export function scatter<Row>(
   args: unknown,
   options: ScatterOptions<Row>,
 ): RowStream<Row> {
-  checkScatter(job, options);
+  checkRequest('scatter', job, options);
   const parts = coordinator.placement.of(options);
   return scatterOver(coordinator, job, args, options, { parts });
 }
@@ -57,7 +57,7 @@ export function cover<Row>(
   args: unknown,
   options: CoverOptions<Row>,
 ): RowStream<Row> {
-  checkCover(job, options);
+  checkRequest('cover', job, options);
   const { exclusive = false, race = !exclusive } = options;
   const parts = coordinator.placement.overlapping(options.prefer);
   return scatterOver(coordinator, job, args, { ...options, race }, { parts });
@@ -86,7 +86,7 @@ export function stream<Row>(
   args: unknown,
   options: StreamOptions,
 ): RowStream<Row> {
-  checkStream(job, options);
+  checkRequest('stream', job, options);
   return streamAt(coordinator, job, args, options, { parts: [coordinator.placement.single(options)] });
 }
 

@@ -1,5 +1,7 @@
-import type { Clock, Entropy, Identity, Link, LinkEnd, Message, Peer, Response } from '@muster/rexi';
-import { Channel, CloseCode, ClusterError, ValueCodec } from '@muster/rexi';
+import type { Clock, Entropy } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Identity, Link, LinkEnd, Message, Peer, Response } from '@muster/rexi';
+import { Channel, CloseCode, ValueCodec } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
 import { Questions } from '../session/questions.ts';
 import { lostSession } from '../session/trouble.ts';

@@ -1,6 +1,6 @@
-import { pause } from '@muster/base';
-import type { Clock, Entropy, Identity, Peer, Transport } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { Clock, Entropy } from '@muster/base';
+import { ClusterError, pause } from '@muster/base';
+import type { Identity, Peer, Transport } from '@muster/rexi';
 import { checkCertificates } from '../hub/connect-options.ts';
 import { Dials } from '../limits/dials.ts';
 import { Discovery } from '../members/discovery.ts';

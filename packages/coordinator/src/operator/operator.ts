@@ -1,8 +1,9 @@
+import { ClusterError, systemClock, systemEntropy } from '@muster/base';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
-import { ClusterError, mayAsk, newIdentity, systemClock, systemEntropy, wsTransport } from '@muster/rexi';
-import { OperatedNodes } from './operated-nodes.ts';
+import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
-import type { OperateOptions, ResolvedOptions, OperatingRole } from './options.ts';
+import { OperatedNodes } from './operated-nodes.ts';
+import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
 import { resolveOptions } from './options.ts';
 import { PassingService } from './passing-service.ts';
 
@@ -69,7 +70,7 @@ export interface EventSelection {
   readonly rate?: number | undefined;
 }
 
-type Asked = keyof OperationTakes;
+type OperationName = keyof OperationTakes;
 
 interface Request {
   readonly name: string;
@@ -232,7 +233,7 @@ export class Operator implements AsyncDisposable {
     await this.close();
   }
 
-  async #ask<Name extends Asked>(
+  async #ask<Name extends OperationName>(
     name: Name,
     value: OperationTakes[Name],
     { only }: Selection = {},

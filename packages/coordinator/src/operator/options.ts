@@ -1,15 +1,7 @@
-import { anInteger } from '@muster/base';
-import type { Clock, Constants, Credential, Entropy, Rules, TlsOptions, Transport } from '@muster/rexi';
-import {
-  anObject,
-  anything,
-  aText,
-  checkOptions,
-  ClusterError,
-  constants as tableOf,
-  oneOf,
-  parseRoleKey,
-} from '@muster/rexi';
+import type { Clock, Entropy, Rules } from '@muster/base';
+import { anInteger, anObject, anything, aText, checkOptions, ClusterError, oneOf } from '@muster/base';
+import type { Constants, Credential, TlsOptions, Transport } from '@muster/rexi';
+import { constants as tableOf, parseRoleKey } from '@muster/rexi';
 import { anEntrance, certificates, checkNodes, secretBytes } from '../hub/connect-options.ts';
 import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';

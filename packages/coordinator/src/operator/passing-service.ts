@@ -1,5 +1,6 @@
-import type { Clock } from '@muster/rexi';
-import { ClusterError, ReachedNodes } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import { ReachedNodes } from '@muster/rexi';
 import type { ListedNodes, NodeSource } from '../members/node-source.ts';
 import { defaultInterval, pollingSource } from '../members/node-source.ts';
 import type { ResolvedOptions } from './options.ts';

@@ -1,5 +1,4 @@
-import { anInteger } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { anInteger, ClusterError } from '@muster/base';
 import type { Ring, RingShard } from './ring.ts';
 import { idOf } from './ring.ts';
 import { checkShard } from './shard-map.ts';

@@ -1,5 +1,6 @@
+import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { ClusterError, placeOf, rendezvous } from '@muster/rexi';
+import { placeOf, rendezvous } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
 import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Range } from '../cover/filling.ts';

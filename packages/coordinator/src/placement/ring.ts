@@ -1,16 +1,6 @@
-import { anInteger, isInteger } from '@muster/base';
-import type { Rules } from '@muster/rexi';
-import {
-  anObject,
-  anything,
-  aText,
-  checkOptions,
-  ClusterError,
-  isObject,
-  placeOf,
-  rendezvous,
-  ringSize,
-} from '@muster/rexi';
+import type { Rules } from '@muster/base';
+import { anInteger, anObject, anything, aText, checkOptions, ClusterError, isInteger, isObject } from '@muster/base';
+import { placeOf, rendezvous, ringSize } from '@muster/rexi';
 import { fill, overlap } from '../cover/filling.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
 import { checkShard } from './shard-map.ts';

@@ -1,4 +1,5 @@
-import { ClusterError, isId, isObject, shown } from '@muster/rexi';
+import { ClusterError, isObject, shown } from '@muster/base';
+import { isId } from '@muster/rexi';
 
 /**
  * A shard and the nodes that have a replica of it.

@@ -1,6 +1,6 @@
 /* oxlint-disable no-restricted-globals -- this shell owns the error stream that it draws on unless told otherwise */
-import type { Clock, Timer } from '@muster/rexi';
-import { systemClock } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
+import { systemClock } from '@muster/base';
 import type { NoticeSource } from '../contract/options.ts';
 import { Tally } from './tally.ts';
 import { progressText } from './text.ts';

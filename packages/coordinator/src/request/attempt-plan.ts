@@ -1,5 +1,5 @@
-import type { ClusterError, ErrorCode } from '@muster/rexi';
-import { codes } from '@muster/rexi';
+import type { ClusterError, ErrorCode } from '@muster/base';
+import { codes } from '@muster/base';
 import type { RetryPolicy } from '../contract/options.ts';
 import { retold } from './exit-error.ts';
 

@@ -1,5 +1,7 @@
-import type { Clock, Constants, ErrorContext, Exit, FrameMemory, Rows, Timer, Trace, ValueCodec } from '@muster/rexi';
-import { CloseCode, ClusterError, ProtocolError, shownJobs } from '@muster/rexi';
+import type { Clock, ErrorContext, Timer, Trace } from '@muster/base';
+import { ClusterError, ProtocolError } from '@muster/base';
+import type { Constants, Exit, FrameMemory, Rows, ValueCodec } from '@muster/rexi';
+import { CloseCode, shownJobs } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { NoticeSource } from '../contract/options.ts';
 import type { Window, WindowBudget } from '../limits/window-budget.ts';

@@ -1,8 +1,10 @@
-import type { CastTrace, ErrorCode, ErrorContext } from '@muster/rexi';
-import { backoff, castTrace, chance, ClusterError, fitting, traceOf } from '@muster/rexi';
+import type { ErrorCode, ErrorContext } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { CastTrace } from '@muster/rexi';
+import { backoff, castTrace, chance, fitting, traceOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
-import type { Asked, PlanRecord } from '../explain/plan-record.ts';
+import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { Reservation } from '../limits/reservation.ts';
@@ -116,7 +118,7 @@ export class Attempts {
       else if (effect.do === 'cancel') this.#cancel(part, effect.ordinal);
       else if (effect.do === 'arm') this.#arm(part);
       else if (effect.do === 'bury') void this.#awaitDeath(part, effect.ordinal);
-      else if (effect.do === 'rest') this.#rest(part, effect.retry);
+      else if (effect.do === 'rest') this.#backOff(part, effect.retry);
       else if (effect.do === 'await') void this.#await(part, effect);
       else if (effect.do === 'follow') void this.#follow(part, effect.error);
       else this.options.events.partFailed(part, effect.error, effect.isFinal);
@@ -238,7 +240,7 @@ export class Attempts {
     this.perform(part, part.plan.reached(up, error));
   }
 
-  #rest(part: Part, retry: number): void {
+  #backOff(part: Part, retry: number): void {
     part.hedge?.cancel();
     const { clock, entropy } = this.#incarnation;
     part.hedge = clock.after(backoff(retry, entropy), () => this.perform(part, part.plan.rested()));
@@ -302,7 +304,7 @@ export class Attempts {
     return part.attempts.length > 0 ? 'hedge' : 'replacement';
   }
 
-  #asked({ rank, attempts }: Part, node: string, counter?: number): Asked {
+  #asked({ rank, attempts }: Part, node: string, counter?: number): AskedAttempt {
     const ref = counter === undefined ? undefined : this.#incarnation.ref(counter);
     return { part: rank, node, ref, race: this.#spec.race, beside: attempts.length > 0 };
   }
@@ -346,7 +348,7 @@ export class Attempts {
     if (this.#spec.stream !== undefined && this.#spec.stream !== isStream) return this.refuse(isStream);
     attempt.node.circuit.worked();
     this.#record?.ready(attempt);
-    this.#took(attempt, isStream);
+    this.#recordAnswer(attempt, isStream);
     this.perform(part, part.plan.ready(attempt.ordinal));
   }
 
@@ -355,14 +357,14 @@ export class Attempts {
   }
 
   /** The attempt has answered. */
-  #took({ castAt, heard: now, node }: PartAttempt, isStream: boolean): void {
+  #recordAnswer({ castAt, heard: now, node }: PartAttempt, isStream: boolean): void {
     if (this.#spec.isOrder === true) return;
     this.#incarnation.speeds.answered(node.name, this.#spec.job, now - castAt, now);
     if (!isStream) this.#spec.times?.add(now - castAt);
   }
 
   /** Another attempt was faster. */
-  #outlasted({ castAt, node }: PartAttempt): void {
+  #recordSlower({ castAt, node }: PartAttempt): void {
     const now = this.#incarnation.clock.now();
     this.#incarnation.speeds.cancelled(node.name, this.#spec.job, now - castAt, now);
     this.#spec.times?.add(now - castAt);
@@ -395,7 +397,7 @@ export class Attempts {
     if (attempt.state === 'over') return;
     // Only an attempt that left no later than the faster one counts as slow.
     const faster = part.attemptOf(part.plan.chosen);
-    if (faster !== undefined && attempt.castAt <= faster.castAt) this.#outlasted(attempt);
+    if (faster !== undefined && attempt.castAt <= faster.castAt) this.#recordSlower(attempt);
     this.#kill(attempt);
   }
 

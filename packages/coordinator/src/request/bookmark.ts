@@ -1,5 +1,5 @@
+import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
 import type { PartSpec } from '../placement/placement.ts';

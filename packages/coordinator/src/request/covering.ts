@@ -1,5 +1,5 @@
+import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 import type { CoverEffect } from '../cover/cover.ts';
 import { Cover } from '../cover/cover.ts';

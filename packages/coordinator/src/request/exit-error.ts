@@ -1,5 +1,6 @@
-import type { ErrorCode, ErrorContext, Exit, Trace, ValueCodec } from '@muster/rexi';
-import { ClusterError, codes, JobError } from '@muster/rexi';
+import type { ErrorCode, ErrorContext, Trace } from '@muster/base';
+import { ClusterError, codes, JobError } from '@muster/base';
+import type { Exit, ValueCodec } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { ProtocolError } from '@muster/rexi';
+import { ProtocolError } from '@muster/base';
 import { Heads } from './merge.ts';
 import type { Mark, Part, PartAttempt } from './part.ts';
 import type { PartBuffer, ReplyFormat } from './request-spec.ts';

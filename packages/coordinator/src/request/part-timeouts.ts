@@ -1,4 +1,5 @@
-import type { Clock, Constants, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
+import type { Constants } from '@muster/rexi';
 import type { Part, PartAttempt } from './part.ts';
 
 export interface PartTimeoutsOptions {

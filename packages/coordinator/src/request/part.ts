@@ -1,4 +1,4 @@
-import type { ClusterError, Timer } from '@muster/rexi';
+import type { ClusterError, Timer } from '@muster/base';
 import type { Reservation } from '../limits/reservation.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import { AttemptPlan } from './attempt-plan.ts';

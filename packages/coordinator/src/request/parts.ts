@@ -1,4 +1,4 @@
-import type { ClusterError } from '@muster/rexi';
+import type { ClusterError } from '@muster/base';
 import { rowsName } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 import type { PlanRecord } from '../explain/plan-record.ts';

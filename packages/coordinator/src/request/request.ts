@@ -1,5 +1,6 @@
-import type { ErrorCode, ErrorContext, Timer } from '@muster/rexi';
-import { ClusterError, maxCounter, onAbort } from '@muster/rexi';
+import type { ErrorCode, ErrorContext, Timer } from '@muster/base';
+import { ClusterError, onAbort } from '@muster/base';
+import { maxCounter } from '@muster/rexi';
 import type { RequestOptions } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import { PlanRecord, runningPart } from '../explain/plan-record.ts';

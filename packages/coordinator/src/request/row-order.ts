@@ -1,4 +1,5 @@
-import { CallerContext, ClusterError, shown } from '@muster/rexi';
+import { ClusterError, shown } from '@muster/base';
+import { CallerContext } from '@muster/rexi';
 import { types } from 'node:util';
 import type { Collation, Compare, MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';

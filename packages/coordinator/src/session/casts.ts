@@ -1,4 +1,5 @@
-import type { Capability, Cast, CastTrace, ClusterError, Exit, Peer, Rows } from '@muster/rexi';
+import type { ClusterError } from '@muster/base';
+import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
 import { hasEscapedKeys, tooOld, TurnoverMap } from '@muster/rexi';
 
 export interface CastSpec {

@@ -1,5 +1,5 @@
 import { backoffDelay } from '@muster/base';
-import type { ErrorCode } from '@muster/rexi';
+import type { ErrorCode } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 
 /** `open`: other nodes are asked first. `half-open`: one request at a time tests the node. */

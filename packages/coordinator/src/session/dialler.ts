@@ -1,5 +1,7 @@
-import type { Clock, Constants, Entropy, Identity, Link, Timer } from '@muster/rexi';
-import { backoff, chance, ClusterError, lateAttempts } from '@muster/rexi';
+import type { Clock, Entropy, Timer } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Constants, Identity, Link } from '@muster/rexi';
+import { backoff, chance, lateAttempts } from '@muster/rexi';
 import type { Dials } from '../limits/dials.ts';
 import { urgency } from '../limits/dials.ts';
 

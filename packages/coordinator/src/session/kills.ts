@@ -1,5 +1,6 @@
+import { ClusterError } from '@muster/base';
 import type { Kill } from '@muster/rexi';
-import { ClusterError, mostListed, mostTombstones } from '@muster/rexi';
+import { mostListed, mostTombstones } from '@muster/rexi';
 import { Questions } from './questions.ts';
 
 /** A kill that is sent after its cast. */

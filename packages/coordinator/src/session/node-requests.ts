@@ -1,5 +1,6 @@
-import type { Clock, Response, ValueCodec } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Response, ValueCodec } from '@muster/rexi';
 import type { ClusterNode } from './node.ts';
 import { Questions } from './questions.ts';
 

@@ -1,5 +1,7 @@
-import type { Channel, Entropy, JobManner, Link, LinkEnd, Message, Peer } from '@muster/rexi';
-import { CloseCode, ClusterError } from '@muster/rexi';
+import type { Entropy } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { Channel, JobManner, Link, LinkEnd, Message, Peer } from '@muster/rexi';
+import { CloseCode } from '@muster/rexi';
 import { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Dials } from '../limits/dials.ts';
 import type { CircuitState } from './circuit.ts';

@@ -1,4 +1,5 @@
-import type { Clock, Message } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import type { Message } from '@muster/rexi';
 import type { CallOptions, PassedPort, Resolver, StoreCodec } from '@muster/store';
 import { ByteCache, channelPort, ObjectClient, parseObjectKey, StoreError } from '@muster/store';
 import type { ClusterNode } from './node.ts';

@@ -1,4 +1,4 @@
-import type { Clock, ClusterError } from '@muster/rexi';
+import type { Clock, ClusterError } from '@muster/base';
 
 /** A question to a node. Exactly one of `answered` and `over` is called, once, unless the question was given up. */
 export interface Question<Answer> {

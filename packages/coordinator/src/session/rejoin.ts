@@ -1,4 +1,5 @@
-import type { Channel, Clock, ClusterError, Constants, Link, ResumeAnswer } from '@muster/rexi';
+import type { Clock, ClusterError } from '@muster/base';
+import type { Channel, Constants, Link, ResumeAnswer } from '@muster/rexi';
 import { resume } from '@muster/rexi';
 
 export interface RejoinOptions {

@@ -1,16 +1,7 @@
-import type {
-  Capability,
-  Clock,
-  ClusterError,
-  Constants,
-  Identity,
-  Link,
-  LinkEnd,
-  Message,
-  Peer,
-  Timer,
-} from '@muster/rexi';
-import { Channel, CloseCode, formatRef, ProtocolError, surelyDeadAfter } from '@muster/rexi';
+import type { Clock, ClusterError, Timer } from '@muster/base';
+import { ProtocolError } from '@muster/base';
+import type { Capability, Constants, Identity, Link, LinkEnd, Message, Peer } from '@muster/rexi';
+import { Channel, CloseCode, formatRef, surelyDeadAfter } from '@muster/rexi';
 import { failpoint } from '#failpoint';
 import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';

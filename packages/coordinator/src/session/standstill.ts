@@ -1,4 +1,5 @@
-import type { Clock, Constants, Timer } from '@muster/rexi';
+import type { Clock, Timer } from '@muster/base';
+import type { Constants } from '@muster/rexi';
 import { judging } from '../limits/silence.ts';
 
 export interface StandstillOptions {

@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '@muster/base';
 import { judging } from '../limits/silence.ts';
 
 /** A session that was given up while jobs of it may still run. */

@@ -1,5 +1,7 @@
-import type { ErrorCode, LinkEnd, Peer, SessionRefused } from '@muster/rexi';
-import { CloseCode, ClusterError, ownBuild, tooOld } from '@muster/rexi';
+import type { ErrorCode } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { LinkEnd, Peer, SessionRefused } from '@muster/rexi';
+import { CloseCode, ownBuild, tooOld } from '@muster/rexi';
 
 /** Errors that a retry will not solve. */
 const permanent: ReadonlySet<ErrorCode> = new Set(['unauthorized', 'version_mismatch', 'bad_options']);
