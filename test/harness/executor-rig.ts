@@ -15,7 +15,7 @@ import type {
   Task,
   Totals,
 } from '../../packages/worker/dist/executor/executor.js';
-import type { PoolOptions } from '../../packages/worker/dist/pool/pool.js';
+import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
 
 /** References arrive as their keys. */

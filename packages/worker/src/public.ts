@@ -60,5 +60,5 @@ export {
   /** @deprecated */ type Task,
   /** @deprecated */ type Totals,
   /** @deprecated */ type Usage,
-  /** @deprecated */ type Waiting,
+  /** @deprecated */ type AcquireOptions as Waiting,
 } from './index.ts';

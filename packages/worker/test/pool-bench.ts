@@ -1,9 +1,9 @@
 import type { Clock } from '@muster/rexi';
 import { virtualClock } from '../../rexi/src/testing/virtual-clock.ts';
 import type { VirtualClock } from '../../rexi/src/testing/virtual-clock.ts';
-import type { Isolation, JobEntry, Make, Usage, Waiting } from '../src/executor/executor.ts';
+import type { Isolation, JobEntry, Make, Usage, AcquireOptions } from '../src/executor/executor.ts';
 import { Pool } from '../src/pool/pool.ts';
-import type { PoolSettings } from '../src/pool/pool.ts';
+import type { PoolSettings } from '../src/pool/pool-options.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from '../src/pool/pool-slot.ts';
 
 /** How the processes of a bench behave. Times are milliseconds; Infinity: never. */
@@ -231,14 +231,14 @@ export class PoolBench {
     return this.all.filter(({ ending }) => !ending);
   }
 
-  async acquire(isolation: Isolation, incarnation: string = 'a', waiting?: Waiting): Promise<FakeExecutor> {
+  async acquire(isolation: Isolation, incarnation: string = 'a', waiting?: AcquireOptions): Promise<FakeExecutor> {
     const executor = (await this.pool.acquire(isolation, incarnation, waiting)) as FakeExecutor;
     this.lent(executor);
     return executor;
   }
 
   /** Acquires, lets time pass until it is there, and puts a task into it. */
-  async run(isolation: Isolation, task: number, incarnation?: string, waiting?: Waiting): Promise<FakeExecutor> {
+  async run(isolation: Isolation, task: number, incarnation?: string, waiting?: AcquireOptions): Promise<FakeExecutor> {
     const executor = await this.during(this.acquire(isolation, incarnation, waiting));
     executor.put(task);
     return executor;

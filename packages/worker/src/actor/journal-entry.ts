@@ -30,7 +30,7 @@ export const pieceBytes: number = 256 * 1024;
 /** Maximum size of one list of events in bytes. It has to fit beside others that wait for the log. */
 export const maxListBytes: number = 48 * 1024 * 1024;
 
-export interface Entry {
+export interface JournalEntry {
   readonly kind: EntryKind;
   readonly bytes: Uint8Array;
 }
@@ -38,7 +38,7 @@ export interface Entry {
 const newestKind = Math.max(...Object.values(entryKinds));
 
 /** Undefined: a later version has written it. */
-export function readEntry(value: Uint8Array): Entry | undefined {
+export function readEntry(value: Uint8Array): JournalEntry | undefined {
   const kind = value[0] ?? 0;
   return kind >= 1 && kind <= newestKind ? { kind: kind as EntryKind, bytes: value.subarray(1) } : undefined;
 }

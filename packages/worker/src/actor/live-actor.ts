@@ -6,7 +6,7 @@ import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../supervisor/sp
 import { errorOf, Supervisor } from '../supervisor/supervisor.ts';
 import type { ActorEnd } from './actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
-import { ActorCore } from './actor-core.ts';
+import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import { HeldEvents } from './held-events.ts';
@@ -16,7 +16,6 @@ import { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
 import type { Letter } from './mailbox.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
-import { errorFor } from './refusal.ts';
 import type { ActorRules } from './rules.ts';
 import { Watchers } from './watchers.ts';
 

@@ -6,7 +6,7 @@ import { describeNode } from '../node/describe.ts';
 import { startNode } from '../node/start.ts';
 import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
-import { poolSettings } from '../pool/pool.ts';
+import { poolSettings } from '../pool/pool-options.ts';
 import { loadEnvFiles } from './environment.ts';
 import type { LineStream } from './line-stream.ts';
 import { lineStream } from './line-stream.ts';

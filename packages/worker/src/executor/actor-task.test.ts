@@ -4,7 +4,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { actor } from '../actor/actor.ts';
-import { entryKinds, packEntry, packPage, pieceBytes, readEntry, type Entry } from '../actor/journal-entry.ts';
+import { entryKinds, packEntry, packPage, pieceBytes, readEntry, type JournalEntry } from '../actor/journal-entry.ts';
 import { SnapshotWriter } from '../actor/keeping.ts';
 import { overdue } from '../actor/orders.ts';
 import { loadJobs } from '../job/load.ts';
@@ -62,7 +62,7 @@ class Bench {
   }
 
   /** What was written to the log of a durable actor as parts of snapshots. */
-  get parts(): Entry[] {
+  get parts(): JournalEntry[] {
     return this.said.flatMap((word) =>
       word.type === 'request' && word.operation === 'append' ? (readEntry(word.payload) ?? []) : [],
     );

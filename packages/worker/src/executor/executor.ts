@@ -193,7 +193,7 @@ export interface Executor {
 }
 
 /** Options of `acquire`. */
-export interface Waiting {
+export interface AcquireOptions {
   /**
    * Returns a signal that withdraws the request. Only called if it has to wait, because creating a signal costs more
    * than the rest.
@@ -243,7 +243,7 @@ export interface Executors {
    * @throws ClusterError `overloaded` if the maximum is reached and none will certainly be released; `unavailable` if
    * none can be started; the signal's reason after an abort.
    */
-  acquire(isolation: Isolation, incarnation: string, waiting?: Waiting): Executor | Promise<Executor>;
+  acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor>;
   /**
    * The task has ended, or was never started. An exclusive executor that still has open resources, and an unused shared
    * one whose incarnation has ended, are replaced.

@@ -18,7 +18,6 @@ import { FunctionTask } from './function-task.ts';
 import { maxObjectBytes } from '../wire/inbox.ts';
 import { HeldObjects } from './held-objects.ts';
 import type { Host, HostedTask } from './host.ts';
-import { Validation } from './validation.ts';
 import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
 import { Locals } from './locals.ts';
@@ -30,6 +29,25 @@ import { RunningTask } from './running-task.ts';
 import { StreamTask } from './stream-task.ts';
 import type { Turn } from './turn.ts';
 import type { FromExecutor, RunMessage, ToExecutor } from '../wire/messages.ts';
+import type { AsyncResource } from 'node:async_hooks';
+
+/** A validation of arguments. The schema's code may be asynchronous and cause uncaught errors. */
+class Validation implements Owner {
+  readonly id: number;
+  readonly host: object;
+  scope: AsyncResource | undefined;
+  /** Resolves with an uncaught error of the schema's code. */
+  readonly failed: Promise<Failure>;
+  /** The job was aborted meanwhile. */
+  isAborted = false;
+  fail: (failure: Failure) => void = () => undefined;
+
+  constructor(id: number, host: object) {
+    this.id = id;
+    this.host = host;
+    this.failed = new Promise((resolve) => (this.fail = resolve));
+  }
+}
 
 export interface RuntimeOptions {
   readonly node: string;

@@ -1,5 +1,5 @@
 import type { HoldFacts } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Suspension, Waiting } from '../executor/executor.ts';
+import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
 import type { InlineExecutor } from './inline-executor.ts';
 
 /**
@@ -37,7 +37,7 @@ export class WithInline implements Executors {
     return this.#inline.holds;
   }
 
-  acquire(isolation: Isolation, incarnation: string, waiting?: Waiting): Executor | Promise<Executor> {
+  acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor> {
     if (isolation === 'inline' && !this.#reloaded) return this.#inline;
     return this.#others.acquire(isolation, incarnation, waiting);
   }

@@ -1,4 +1,4 @@
-import { poolSettings } from '../pool/pool.ts';
+import { poolSettings } from '../pool/pool-options.ts';
 import { parentOfGroups, parentOfMemoryGroups } from '../reaper/group-parents.ts';
 import { laneIntensity, laneRules } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';

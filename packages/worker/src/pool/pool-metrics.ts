@@ -2,7 +2,7 @@ import type { Counter, Family, Histogram } from '@muster/metrics';
 import { addGrowth, Registry, shared } from '@muster/metrics';
 import type { Clock, ExecutorState } from '@muster/rexi';
 import type { PoolSlot } from './pool-slot.ts';
-import { stateOf } from './process-of.ts';
+import { stateOf } from './pool-slot.ts';
 
 /** Time between two looks at the memory of all executors, in ms. Each look reads several files for each process. */
 const memoryEveryMs = 5_000;

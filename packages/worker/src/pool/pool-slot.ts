@@ -1,6 +1,8 @@
-import type { Executor, Isolation, JobEntry, Make } from '../executor/executor.ts';
+import type { Executor, Isolation, JobEntry, Make, ExecutorProcess } from '../executor/executor.ts';
 import type { Slot } from './slots.ts';
 import type { Verdict } from '../wire/messages.ts';
+import type { ExecutorState } from '@muster/rexi';
+import { tasksOf } from './slots.ts';
 
 /** An executor of the pool. */
 export interface PooledExecutor extends Executor {
@@ -100,4 +102,25 @@ export function isUp({ state }: PoolSlot): boolean {
 /** Whether it has run jobs, and is free or about to be. */
 export function isUsedSpare({ state, hasRunJobs }: PoolSlot): boolean {
   return hasRunJobs && (state.is === 'spare' || state.is === 'settling');
+}
+
+/** The process of a slot. Undefined: it does not exist yet. */
+export function processOf(slot: PoolSlot): ExecutorProcess | undefined {
+  const { executor, since } = slot;
+  return executor && { executor, since, state: stateOf(slot), jobs: slot.state.is === 'exclusive' ? 1 : tasksOf(slot) };
+}
+
+export function stateOf(slot: PoolSlot): ExecutorState {
+  switch (slot.state.is) {
+    case 'starting':
+    case 'ending':
+      return slot.state.is;
+    case 'spare':
+      return 'free';
+    case 'shared':
+      return slot.state.tasks > 0 ? 'busy' : 'idle';
+    case 'exclusive':
+    case 'settling':
+      return 'busy';
+  }
 }

@@ -1,56 +1,20 @@
-import type { Clock } from '@muster/rexi';
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, JobEntry, Make, Suspension, Waiting } from '../executor/executor.ts';
-import { capacity } from './capacity.ts';
-import type { LaunchOptions } from './launcher.ts';
+import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
 import { Launcher } from './launcher.ts';
-import { processOf } from './process-of.ts';
-import { keyOf } from './start-options.ts';
+import { processOf, isUp, isUsedSpare } from './pool-slot.ts';
+import { keyOf, Starts, Trial } from './starts.ts';
 import { oneLine } from '../log/log.ts';
+import type { PoolOptions, PoolSettings } from './pool-options.ts';
+import { poolSettings } from './pool-options.ts';
 import { PoolMetrics } from './pool-metrics.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor, PoolSlot } from './pool-slot.ts';
-import { isUp, isUsedSpare } from './pool-slot.ts';
-import type { Limits, ExecutorRequest } from './slots.ts';
+import type { ExecutorRequest } from './slots.ts';
 import { choose, willBeFree, executorsFor, isBeyondLimit, isIdle, findSlot, tasksOf } from './slots.ts';
-import { Starts } from './starts.ts';
 import { Suspensions } from './suspensions.ts';
-import { Trial } from './trial.ts';
 import { Trim } from './trim.ts';
 import { Waiters } from './waiters.ts';
 import type { Verdict } from '../wire/messages.ts';
-
-export interface PoolOptions extends LaunchOptions {
-  /**
-   * Maximum number of executors, and of shared ones per client. Default: one per available processor, if memory and processes
-   * permit, and at most 64.
-   */
-  readonly limits?: Partial<Limits>;
-  /** Spare executors for the next jobs. Default: 2. Additional ones end after 30 s without use. */
-  readonly spares?: number;
-  /** The usual start options of executors. Default: no limits. */
-  readonly make?: Make;
-  /** How long the jobs module may take to load, in ms. Default: 30,000. */
-  readonly loadTimeout?: number;
-  readonly clock?: Clock;
-  /** Receives warnings. Default: standard error. */
-  readonly warn?: (line: string) => void;
-  /** Where the pool counts. Default: its own. */
-  readonly metrics?: Registry;
-}
-
-/** The pool's options with all defaults. */
-export interface PoolSettings {
-  readonly jobs: string;
-  readonly node: string;
-  readonly limits: Limits;
-  readonly spares: number;
-  readonly make?: Make;
-  readonly loadTimeout: number;
-  readonly clock: Clock;
-  readonly warn: (line: string) => void;
-  readonly metrics?: Registry;
-}
 
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
@@ -78,19 +42,6 @@ export async function startPool(options: PoolOptions): Promise<Executors> {
     await pool.close();
     throw error;
   }
-}
-
-/** The pool's settings with their defaults. */
-export function poolSettings({
-  limits,
-  spares = 2,
-  loadTimeout = 30_000,
-}: Pick<PoolOptions, 'limits' | 'spares' | 'loadTimeout'>): Pick<PoolSettings, 'limits' | 'spares' | 'loadTimeout'> & {
-  /** Executors that start at the same time. */
-  readonly starts: number;
-} {
-  const { executors, shared, starts } = capacity;
-  return { limits: { executors, shared, ...limits }, spares, loadTimeout, starts };
 }
 
 /** If the reader of standard error goes away, lines are lost, but the node continues. */
@@ -210,7 +161,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, fresh = false, make }: Waiting = {},
+    { left, parks = true, fresh = false, make }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',

@@ -2,8 +2,26 @@ import type { Clock } from '@muster/rexi';
 import { capacity } from './capacity.ts';
 import type { ExecutorListener, ExecutorSource, PooledExecutor } from './pool-slot.ts';
 import { PoolSlot } from './pool-slot.ts';
-import { makeOf } from './start-options.ts';
 import { Restarts } from './restarts.ts';
+import type { Make } from '../executor/executor.ts';
+
+/** The first executor that loads a new version of the jobs module. */
+export class Trial {
+  readonly slot: PoolSlot;
+  /** Resolves when it has loaded the module, and rejects if that fails. */
+  readonly over: Promise<void>;
+  passed: () => void = () => undefined;
+  failed: (error: Error) => void = () => undefined;
+
+  constructor(slot: PoolSlot) {
+    this.slot = slot;
+    this.over = new Promise((resolve, reject) => {
+      this.passed = resolve;
+      this.failed = reject;
+    });
+    this.over.catch(() => undefined); // The caller gets the error.
+  }
+}
 
 export interface StartsOptions<E extends PooledExecutor> {
   /** The jobs module as configured. */
@@ -181,4 +199,14 @@ export class Starts<E extends PooledExecutor> {
       unlaunched(error, slot);
     }
   }
+}
+
+/** A string that identifies these start options. */
+export function keyOf({ heap, files }: Make): string {
+  return JSON.stringify({ heap, files });
+}
+
+/** The start options for such a string. */
+export function makeOf(key: string): Make {
+  return JSON.parse(key) as Make;
 }

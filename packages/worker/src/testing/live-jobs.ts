@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import type { Executor, Executors, Isolation, Waiting } from '../executor/executor.ts';
+import type { Executor, Executors, Isolation, AcquireOptions } from '../executor/executor.ts';
 import { InlineExecutor } from '../inline/inline-executor.ts';
 import { WithInline } from '../inline/with-inline.ts';
 import { loadJobs } from '../job/load.ts';
@@ -15,7 +15,7 @@ export function scriptsOf(module: object): Record<string, Script> {
 
 /** Also runs actors inline, whatever they request. */
 class AllInline extends WithInline {
-  override acquire(_isolation: Isolation, incarnation: string, waiting?: Waiting): Executor | Promise<Executor> {
+  override acquire(_isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Executor | Promise<Executor> {
     return super.acquire('inline', incarnation, waiting);
   }
 }

@@ -11,7 +11,7 @@ import type {
   Task,
   Totals,
   Usage,
-  Waiting,
+  AcquireOptions,
 } from '../executor/executor.ts';
 import type { Script, StoreAnswer } from './script.ts';
 import type { ScriptedRunOptions } from './scripted-run.ts';
@@ -75,7 +75,7 @@ export class ScriptedExecutors implements Executors {
     return this.#waiters.size;
   }
 
-  acquire(isolation: Isolation, incarnation: string, waiting: Waiting = {}): Promise<Executor> {
+  acquire(isolation: Isolation, incarnation: string, waiting: AcquireOptions = {}): Promise<Executor> {
     const { left } = waiting;
     const known = this.executors.find(
       (one) => one.isolation === 'shared' && one.incarnation === incarnation && !one.ending,
