@@ -7,7 +7,7 @@ import type {
   Task,
   Totals,
   Usage,
-  Waiting,
+  AcquireOptions,
 } from '@muster/worker';
 import { ClusterError } from '@muster/rexi';
 import type { ScriptedExecutor, ScriptedExecutorsOptions } from '@muster/worker/testing';
@@ -69,7 +69,7 @@ export class SimExecutors implements Executors {
     return !had;
   }
 
-  async acquire(isolation: Isolation, incarnation: string, waiting?: Waiting): Promise<Executor> {
+  async acquire(isolation: Isolation, incarnation: string, waiting?: AcquireOptions): Promise<Executor> {
     const executor = (await this.#acquire(isolation, incarnation, waiting)) as ScriptedExecutor;
     await new Promise<void>((resolve) => this.#options.agent.enter('sockets', resolve));
     const known = this.#seats.get(executor);
