@@ -77,13 +77,12 @@ const mayImport = {
     handshake: [],
     reduction: [],
     build: ['transport'], // upward: transport
-    message: ['fast'], // upward: fast
-    value: ['fast'], // upward: fast
+    value: [],
+    message: ['value'],
     nested: ['value'],
-    fast: ['message', 'value'],
-    channel: ['fast', 'message'],
+    channel: ['message'],
     'reverse-dial': ['handshake', 'transport'], // upward: transport
-    transport: ['build', 'fast', 'handshake', 'reverse-dial'],
+    transport: ['build', 'handshake', 'reverse-dial'],
   },
   store: {
     backend: ['connectors'], // upward: connectors

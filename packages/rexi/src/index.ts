@@ -119,7 +119,7 @@ export { checkRole, decodeMessage, encodeMessage, trafficOf as laneOf, readMessa
 export { Channel } from './channel/channel.ts';
 export type { ChannelHandler, ChannelOptions } from './channel/channel.ts';
 export { FrameMemory } from './channel/frame-memory.ts';
-export { LendingReads } from './fast/lending-reads.ts';
+export { LendingReads } from './deprecated/lending-reads.ts';
 export { Liveness } from './channel/liveness.ts';
 export { resume } from './channel/resume.ts';
 export type { ResumeAnswer, ResumeOptions } from './channel/resume.ts';
@@ -152,7 +152,7 @@ export type { TlsOptions } from './transport/tls-source.ts';
 export type { WsOptions } from './transport/ws.ts';
 export { wsDefaults } from './transport/ws-limits.ts';
 export type { WsLimits } from './transport/ws-limits.ts';
-export { writeAtOnce } from './fast/write-at-once.ts';
+export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';

@@ -5,7 +5,7 @@ import { writeFrameHead, writePieceHead } from '../../../packages/rexi/src/chann
 import { Codec } from '../../../packages/rexi/src/message/codec.ts';
 import { anyMessage } from '../../../packages/rexi/src/message/testing/spoken.ts';
 import { FrameReader, writeClose } from '../../../packages/rexi/src/transport/plain-frame.ts';
-import { WsReader } from '../../../packages/rexi/src/fast/ws-reader.ts';
+import { WsReader } from '../../../packages/rexi/src/transport/fast/ws-reader.ts';
 import type { ServerCall } from '../../../packages/store/src/server/calls.ts';
 import { Batch, readMessages } from '../../../packages/store/src/server/line-codec.ts';
 import {

@@ -8,10 +8,10 @@ import { writeMessage } from '../message/testing/spoken.ts';
 import { formatRef } from '../ref.ts';
 import { TurnoverMap } from '../turnover-map.ts';
 import { Life } from '../testing/life.ts';
-import { FrameBuffers } from '../fast/frame-buffers.ts';
-import { WsReader } from '../fast/ws-reader.ts';
+import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
+import { WsReader } from '../transport/fast/ws-reader.ts';
 import { Inbox } from './inbox.ts';
-import { LendingReads } from '../fast/lending-reads.ts';
+import { LendingReads } from '../deprecated/lending-reads.ts';
 import { Outbox } from './outbox.ts';
 
 function messageOf(life: Life, counter: number): Message {

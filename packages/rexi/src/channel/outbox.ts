@@ -5,7 +5,7 @@ import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.t
 import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { InFlightLimit } from './in-flight.ts';
-import { Block, loanOf } from '../fast/lending-reads.ts';
+import { Block, loanOf } from '../deprecated/lending-reads.ts';
 import { cut, sizeOf, type Kept, type QueuedMessage } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';

@@ -1,6 +1,6 @@
 import type { FlowItem } from './fair-queue.ts';
 import { firstPiece, lastPiece } from './frame.ts';
-import type { Block } from '../fast/lending-reads.ts';
+import type { Block } from '../deprecated/lending-reads.ts';
 import type { PieceWriter } from './piece-writer.ts';
 
 /** A copy of a message, or the block into which it was read. */

@@ -1,7 +1,7 @@
 import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
-import { isShortAscii, KnownTexts, writeAscii } from '../fast/known-texts.ts';
+import { isShortAscii, KnownTexts, writeAscii } from '../value/fast/known-texts.ts';
 
 /** Reads the fields of one message, and never beyond its end. */
 export class Reader {

@@ -3,13 +3,13 @@ import { WebSocket } from 'ws';
 import { CloseCode } from '../close-code.ts';
 import type { Clock, Link, LinkEnd, LinkHandler, Peer, Timer } from '../seams.ts';
 import { Cork } from './cork.ts';
-import { FrameBuffers } from '../fast/frame-buffers.ts';
+import { FrameBuffers } from './fast/frame-buffers.ts';
 import { ReadTurn } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
 import { wsDefaults } from './ws-limits.ts';
-import { writeAtOnce } from '../fast/write-at-once.ts';
-import { WsReader } from '../fast/ws-reader.ts';
+import { writeAtOnce } from './fast/write-at-once.ts';
+import { WsReader } from './fast/ws-reader.ts';
 
 export interface WsLinkOptions {
   readonly ws: WebSocket;

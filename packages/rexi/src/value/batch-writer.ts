@@ -1,5 +1,5 @@
 import type { ValueLimits } from './limits.ts';
-import { PlainWriter } from '../fast/plain-writer.ts';
+import { PlainWriter } from './fast/plain-writer.ts';
 import { HEADER } from './wire.ts';
 
 /** A batch begins with the header of a packed value and a list whose length has two bytes. */

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { KnownTexts } from '../fast/known-texts.ts';
+import { KnownTexts } from './fast/known-texts.ts';
 import { BIG_BYTES, Ext, HEAVY, elementBytes } from './wire.ts';
 
 /** The limit of dates in seconds from 1970. */

@@ -1,5 +1,5 @@
 export { BatchWriter } from './batch-writer.ts';
-export { isShortAscii, KnownTexts, writeAscii } from '../fast/known-texts.ts';
+export { isShortAscii, KnownTexts, writeAscii } from './fast/known-texts.ts';
 export { ValueCodec } from './value-codec.ts';
 export type { ValueCodecOptions } from './value-codec.ts';
 export type { RefHook, Snapshot } from './snapshot.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, expect, it } from 'vitest';
 import { Life } from '../testing/life.ts';
 import { BatchWriter } from './batch-writer.ts';
-import { KnownTexts } from '../fast/known-texts.ts';
+import { KnownTexts } from './fast/known-texts.ts';
 import { valueLimits } from './limits.ts';
 import type { Snapshot } from './snapshot.ts';
 import { naiveDecode } from './testing/naive-decoder.ts';

@@ -1,7 +1,7 @@
-import type { FieldWriter, Reader } from '../message/layout.ts';
-import { bytes, list, rest, u32, u48, u8 } from '../message/layout.ts';
-import { layouts } from '../message/layouts.ts';
-import type { Cast, Message, MessageType } from '../message/message.ts';
+import type { FieldWriter, Reader } from './layout.ts';
+import { bytes, list, rest, u32, u48, u8 } from './layout.ts';
+import { layouts } from './layouts.ts';
+import type { Cast, Message, MessageType } from './message.ts';
 
 /** Writes and reads the fields of the first release, behind the tag. */
 export interface Form<M extends Message = Message> {

@@ -1,5 +1,5 @@
 import { spoil } from '#chance';
-import { Ext, survivesUtf8 } from '../value/wire.ts';
+import { Ext, survivesUtf8 } from '../wire.ts';
 
 /** Texts up to this length are written byte by byte. For longer ones, the native method is faster. */
 const shortText = 31;

@@ -1,7 +1,7 @@
 import { Buffer, isAscii } from 'node:buffer';
 import { addBallast } from './ballast.ts';
-import type { ValueLimits } from '../value/limits.ts';
-import { Ext, HEADER, HEAVY, MAX_RECORDS } from '../value/wire.ts';
+import type { ValueLimits } from '../limits.ts';
+import { Ext, HEADER, HEAVY, MAX_RECORDS } from '../wire.ts';
 
 /** Maximum size in bytes. For larger values, guard and decoder cost little in comparison. */
 const maxBytes = 256;

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { valueLimits } from '../value/limits.ts';
-import { anyValue } from '../value/testing/arbitraries.ts';
-import { ValueCodec } from '../value/value-codec.ts';
+import { valueLimits } from '../limits.ts';
+import { anyValue } from '../testing/arbitraries.ts';
+import { ValueCodec } from '../value-codec.ts';
 import { ValueWriter } from './value-writer.ts';
-import { MAX_RECORDS } from '../value/wire.ts';
+import { MAX_RECORDS } from '../wire.ts';
 
 const codec = new ValueCodec();
 const throughSnapshot = (value: unknown): Buffer => codec.packSnapshot(codec.snapshot(value));

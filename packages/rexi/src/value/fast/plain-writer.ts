@@ -1,7 +1,7 @@
-import type { ValueLimits } from '../value/limits.ts';
+import type { ValueLimits } from '../limits.ts';
 import { ScalarWriter } from './scalar-writer.ts';
-import { fitsRecord } from '../value/shape.ts';
-import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS, unfitField } from '../value/wire.ts';
+import { fitsRecord } from '../shape.ts';
+import { Ext, HEAVY, MAX_FIELDS, MAX_RECORDS, unfitField } from '../wire.ts';
 
 /** The size of an empty binary, the smallest value with a weight. */
 const emptyBinary = 2;

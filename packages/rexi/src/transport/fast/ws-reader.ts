@@ -1,5 +1,5 @@
 import { spoil } from '#chance';
-import { defaults } from '../constants.ts';
+import { defaults } from '../../constants.ts';
 
 /** The first byte of an unfragmented binary frame (RFC 6455, section 5.2). */
 const binary = 0x82;

@@ -1,4 +1,4 @@
-import { defaults } from '../constants.ts';
+import { defaults } from '../../constants.ts';
 
 /** Parts of at least this size are sent without copying. A copy would cost more than a second write. */
 const minSeparate = defaults.frame / 4;

@@ -1,6 +1,6 @@
-import type { ValueLimits } from '../value/limits.ts';
+import type { ValueLimits } from '../limits.ts';
 import { PlainWriter } from './plain-writer.ts';
-import { HEADER } from '../value/wire.ts';
+import { HEADER } from '../wire.ts';
 
 /** Larger values are left to the codec. In bytes. */
 const largest = 8_192;

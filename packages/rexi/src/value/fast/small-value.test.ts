@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { guard } from '../value/guard.ts';
-import { valueLimits } from '../value/limits.ts';
+import { guard } from '../guard.ts';
+import { valueLimits } from '../limits.ts';
 import { elsewhere, SmallValues } from './small-value.ts';
-import { naiveDecode } from '../value/testing/naive-decoder.ts';
-import { ValueCodec } from '../value/value-codec.ts';
+import { naiveDecode } from '../testing/naive-decoder.ts';
+import { ValueCodec } from '../value-codec.ts';
 
 const codec = new ValueCodec();
 
