@@ -135,7 +135,7 @@ export class Channel {
   }
 
   /**
-   * Sends a message. It is delivered unless the end of the channel is reported. Rows are copied or taken on loan, so that their
+   * Sends a message. It is delivered unless the end of the channel is reported. Rows are copied, so that their
    * memory can be used again at once. `atHandOver` is asked for the message again when its first byte is sent: the same one, or one of the same size.
    * Fields and optional messages that the peer does not support are left out. `sent` is called when the last byte was
    * handed over; `following`: the bytes that it will send then.

@@ -52,7 +52,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
       }
     }));
 
-  it('messages in borrowed and lent memory reach their own peers unchanged', () =>
+  it('messages in borrowed memory reach their own peers unchanged', () =>
     Life.run((life) => {
       const wires = life.list(2, () => new Wire());
       let messages: Buffer[] = [];

@@ -5,8 +5,7 @@ import { badState, frameHead, lanes, pieceHead, writeFrameHead } from './frame.t
 import { FairQueue } from './fair-queue.ts';
 import { FrameMemory } from './frame-memory.ts';
 import { InFlightLimit } from './in-flight.ts';
-import { Block, loanOf } from '../deprecated/lending-reads.ts';
-import { cut, sizeOf, type Kept, type QueuedMessage } from './pending.ts';
+import { cut, sizeOf, type QueuedMessage } from './pending.ts';
 import { PieceWriter } from './piece-writer.ts';
 import { Queue } from './queue.ts';
 
@@ -15,9 +14,6 @@ export const smallestFrame: number = frameHead + pieceHead + 1;
 
 /** Smaller frames would consist mostly of headers. */
 const minFrame = 1_400;
-
-/** More are left to the garbage collector. */
-const maxWaitingBlocks = 128;
 
 /** A frame that was sent and not acked. */
 interface SentFrame {
@@ -28,7 +24,7 @@ interface SentFrame {
   /** Undefined if frames are never sent again. */
   readonly parts: readonly Uint8Array[] | undefined;
   /** The memory of the messages that end in it. */
-  readonly memory: readonly Kept[];
+  readonly memory: readonly Buffer[];
 }
 
 /** A frame without its number. */
@@ -36,7 +32,7 @@ interface Content extends Pick<SentFrame, 'traffic' | 'lane' | 'size' | 'memory'
   readonly pieces: readonly Uint8Array[];
 }
 
-const nothing: readonly Kept[] = [];
+const nothing: readonly Buffer[] = [];
 
 /** The order of frames that are sent again. It is in one object so that test builds can break it. */
 export const resending = {
@@ -51,7 +47,7 @@ export interface PushOptions {
   readonly atHandOver?: (() => readonly Uint8Array[]) | undefined;
   /** Called when its last byte is sent. */
   readonly sent?: (() => void) | undefined;
-  /** Its memory is used for something else after this call, so it is copied, unless it can be had on loan. */
+  /** Its memory is used for something else after this call, so it is copied. */
   readonly isBorrowed?: boolean;
   /** Body messages of the same flow stay in order. Default: 0. */
   readonly flow?: number;
@@ -83,8 +79,6 @@ export class Outbox {
   readonly #frame: number;
   readonly #message: number;
   readonly #memory: FrameMemory = new FrameMemory();
-  /** Blocks serve all peers. They wait here until the link has written what was acked, or a false ack could show a peer the rows of another. */
-  readonly #blocks: Block[] = [];
   /** Unacked frames, oldest first. Control frames are included only if frames are kept. */
   readonly #unacked: Queue<SentFrame> = new Queue();
   /** Frames from a broken link that must be sent again, and their bytes. */
@@ -153,11 +147,10 @@ export class Outbox {
         },
       );
     }
-    const loan = isBorrowed ? loanOf(parts) : undefined;
-    const copy = isBorrowed && loan === undefined ? this.#memory.copy(parts, size) : undefined;
+    const copy = isBorrowed ? this.#memory.copy(parts, size) : undefined;
     const message: QueuedMessage = {
-      parts: copy === undefined ? (loan?.parts ?? parts) : [copy],
-      memory: copy ?? loan?.block,
+      parts: copy === undefined ? parts : [copy],
+      memory: copy,
       size,
       sent: 0,
       atHandOver,
@@ -175,7 +168,7 @@ export class Outbox {
   drop(flow: number): void {
     for (const { size, atHandOver, memory } of this.#body.remove(flow, ({ sent }) => sent === 0)) {
       this.#waiting.body -= size;
-      if (memory !== undefined) this.#release(memory);
+      if (memory !== undefined) this.#memory.release(memory);
       atHandOver?.();
     }
   }
@@ -206,12 +199,11 @@ export class Outbox {
     return Math.min(this.#frame, Math.max(minFrame, Math.floor(this.#limit.bytes / 8)));
   }
 
-  /** The peer has read all frames up to this one; `read`: when, on its clock. `queued`: bytes that the link has not written yet. */
-  ack(frame: number, now: number, read?: number, queued = 0): void {
+  /** The peer has read all frames up to this one; `read`: when, on its clock. */
+  ack(frame: number, now: number, read?: number): void {
     if (frame < this.#linkStart) return; // An ack for the broken link. The peer repeats its position.
     this.#checkAck(frame);
     this.#forget(frame);
-    if (queued <= this.#inFlight) for (const block of this.#blocks.splice(0)) block.release();
     this.#limit.acked(frame, now, read);
   }
 
@@ -249,15 +241,10 @@ export class Outbox {
     for (let next = this.#unacked.peek(); next !== undefined && next.number <= frame; next = this.#unacked.peek()) {
       if (next.traffic === 'body') bytes += next.size;
       else this.#controlFrames -= 1;
-      for (const memory of next.memory) this.#release(memory);
+      for (const memory of next.memory) this.#memory.release(memory);
       this.#unacked.drop();
     }
     this.#inFlight -= bytes;
-  }
-
-  #release(memory: Kept): void {
-    if (!(memory instanceof Block)) this.#memory.release(memory);
-    else if (this.#blocks.length < maxWaitingBlocks) this.#blocks.push(memory);
   }
 
   #hasRoomForRepeated(): boolean {

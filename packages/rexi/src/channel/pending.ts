@@ -1,16 +1,12 @@
 import type { FlowItem } from './fair-queue.ts';
 import { firstPiece, lastPiece } from './frame.ts';
-import type { Block } from '../deprecated/lending-reads.ts';
 import type { PieceWriter } from './piece-writer.ts';
-
-/** A copy of a message, or the block into which it was read. */
-export type Kept = Buffer | Block;
 
 /** A message that is being split into frames. */
 export interface QueuedMessage extends FlowItem<QueuedMessage> {
   parts: readonly Uint8Array[];
-  /** Where it is kept, if it was borrowed. */
-  readonly memory: Kept | undefined;
+  /** Its copy, if it was borrowed. */
+  readonly memory: Buffer | undefined;
   sent: number;
   readonly atHandOver: (() => readonly Uint8Array[]) | undefined;
   readonly whenSent: (() => void) | undefined;

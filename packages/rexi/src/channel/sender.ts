@@ -69,7 +69,7 @@ export class Sender {
   acked({ frame, at }: SessionAck): void {
     const { clock, constants } = this.#options;
     const before = this.outbox.inFlight;
-    this.outbox.ack(frame, clock.now(), at, this.link?.queued);
+    this.outbox.ack(frame, clock.now(), at);
     const acked = before - this.outbox.inFlight;
     if (acked > 0) this.readAt = clock.now();
     this.#ackedInLink = Math.min(this.#ackedInLink + acked, this.#beyondInFlight(), constants.inFlightMax);

@@ -8,12 +8,14 @@ import { Outbox } from '../channel/outbox.ts';
 const KiB = 1024;
 
 /** A socket whose reads consist of messages, each filled with its number, which are passed on to an outbox. */
-function socket(mayMove = () => true) {
+function socket() {
   let pass = (_chunk: Buffer): void => undefined;
-  const reads = new LendingReads((chunk) => pass(chunk), mayMove);
+  const reads = new LendingReads(
+    (chunk) => pass(chunk),
+    () => true,
+  );
   let number = 0;
   return {
-    reads,
     /** Returns copies of the messages. */
     read(outbox: Outbox, sizes: readonly number[]): Buffer[] {
       const messages = sizes.map((size) => Buffer.alloc(size, (number += 1) % 200));
@@ -42,48 +44,7 @@ function contentOf(frames: readonly Uint8Array[][]): Buffer {
 
 const large = [60 * KiB, 60 * KiB, 60 * KiB];
 
-/** A socket in a series of large reads, and the memory and frames of its last one. */
-function afterLargeRead(mayMove?: () => boolean) {
-  const { reads, read } = socket(mayMove);
-  read(newOutbox(), large);
-  const outbox = newOutbox();
-  const memory = reads.buffer();
-  const messages = Buffer.concat(read(outbox, large));
-  return { reads, read, outbox, memory, messages, frames: framesOf(outbox) };
-}
-
 describe('Rows from large reads', () => {
-  it('are sent from where they were read, and that memory is read into again only after their ack', () => {
-    const { reads, read, outbox, memory, frames } = afterLargeRead();
-    expect(frames.map((frame) => frame.at(-1)?.buffer === memory.buffer)).toEqual([true, true, true]);
-    outbox.ack(2, 0);
-    read(newOutbox(), large);
-    expect(reads.buffer() === memory).toBe(false);
-    outbox.ack(3, 0);
-    read(newOutbox(), large);
-    expect(reads.buffer() === memory).toBe(true);
-  });
-
-  it('never show the rows of another peer to one that acks what was not written yet', () => {
-    const { reads, read, outbox, memory, messages, frames } = afterLargeRead();
-    outbox.ack(3, 0, 0, 10 * KiB);
-    for (let i = 0; i < 3; i++) read(newOutbox(), large);
-    expect(contentOf(frames).equals(messages)).toBe(true);
-    outbox.ack(3, 0, 0, 0);
-    read(newOutbox(), large);
-    expect(reads.buffer() === memory).toBe(true);
-  });
-
-  it('are copied where the next read has to go to the same memory', () => {
-    const answers = [true];
-    const { reads, read, memory, messages, frames } = afterLargeRead(() => answers.pop() ?? false);
-    for (const sizes of [large, [10], large]) {
-      read(newOutbox(), sizes);
-      expect(reads.buffer() === memory).toBe(true);
-    }
-    expect(contentOf(frames).equals(messages)).toBe(true);
-  });
-
   it('arrive whole among reads of all sizes, from two sockets to two peers that ack late and resume', () => {
     const size = fc.oneof(fc.integer({ min: 2, max: 500 }), fc.integer({ min: 30 * KiB, max: 63 * KiB }));
     const step = fc.record({

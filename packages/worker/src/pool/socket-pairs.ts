@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
-import { LendingReads, systemEntropy } from '@muster/rexi';
+import { readMemory, spoil, systemEntropy } from '@muster/rexi';
 
 /** Two connected sockets. */
 export interface SocketPair {
@@ -19,21 +19,14 @@ function newToken(): Buffer {
 }
 
 /**
- * If an uncaught error follows a read in the same tick, Node reads into the same memory again, although it was given another. So the
- * memory only changes in a process that such an error would end.
- */
-function endsAtUncaughtError(): boolean {
-  // oxlint-disable-next-line no-restricted-globals -- any code of the process may listen
-  return process.listenerCount('uncaughtException') === 0 && !process.hasUncaughtExceptionCaptureCallback();
-}
-
-/**
  * Connects sockets within this process. The pipes that Node makes for child processes allocate 64 KiB for each read, and the garbage
  * collections for that cost as much as handing on the rows. Only a socket that connects can read into memory of ours.
  */
 export class SocketPairs {
   /** In the abstract namespace: no file, and no limit on the length of the path. */
   readonly #path: string = `\0muster-${newToken().toString('hex')}`;
+  /** For all sockets, since each chunk is handled before the next one is read. */
+  readonly #memory: Buffer = readMemory(262_144);
   readonly #server: Server;
   readonly #listening: Promise<void>;
   /** By the token with which each one begins, because any process of this machine could connect. */
@@ -51,8 +44,13 @@ export class SocketPairs {
     await this.#listening;
     const token = newToken();
     const key = token.toString('hex');
-    const onread = new LendingReads((chunk) => pair?.take(chunk), endsAtUncaughtError);
-    const near = connect({ path: this.#path, onread });
+    const callback = (size: number): boolean => {
+      const chunk = this.#memory.subarray(0, size);
+      pair?.take(chunk);
+      spoil(chunk);
+      return true;
+    };
+    const near = connect({ path: this.#path, onread: { buffer: this.#memory, callback } });
     let pair: SocketPair | undefined;
     try {
       const far = await new Promise<Socket>((resolve, reject) => {
