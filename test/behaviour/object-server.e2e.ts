@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { userInfo } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { ServerConnector } from '@muster/store';
 import { serverConnector, startObjectServer, type StartedServer } from '@muster/store/server';
@@ -124,7 +123,7 @@ describe('an object server in a process of its own', () => {
       socket.on('error', () => {}).destroy();
       ending.close();
     });
-    ending.listen(`\0muster.objects.${userInfo().uid}.${server}`);
+    ending.listen(`\0muster.objects.${process.getuid?.()}.${server}`);
     await once(ending, 'listening');
     const connector = await serverConnector({ server, secret });
     expect(ending.listening).toBe(false);

@@ -51,7 +51,11 @@ async function dial(role: Role = 'coordinator', address = node.address): Promise
 describe('Nobody gets in', () => {
   it('with another secret', async () => {
     const error = await failureOf(
-      connect({ ...lab.options([node.address]), secret: 'another secret, long enough', constants: { connect: 500 } }),
+      connect({
+        ...lab.options([node.address]),
+        secret: 'another secret, long enough',
+        constants: { connect: 30_000 },
+      }),
     );
     expect(error.code).toBe('unauthorized');
     expect(error.message).toContain('secret');

@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { connectorSuite } from '../testing/index.ts';
-import { fullDisk, withLargestFile } from '../testing/full-disk.ts';
+import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { newFolder } from '../testing/servers.ts';
 import { fileConnector } from './file.ts';
@@ -32,7 +32,7 @@ for (const fsync of [false, true]) {
     seeds: fsync ? [1] : [1, 2, 3, 4, 5],
     faults: {
       open: (report) => fileConnector({ directory: fresh(), fsync, report }),
-      faults: { 'has a full disk': fullDisk(50_000) },
+      faults: fullDisk(50_000),
       lasts: 100,
     },
   });
@@ -159,7 +159,8 @@ describe('a file connector', () => {
     expect(files(directory)).toEqual([]);
   });
 
-  it('reports a full disk, keeps nothing of the failed object, and continues', async () => {
+  it('reports a full disk, keeps nothing of the failed object, and continues', async (test) => {
+    test.skip(lacksFullDisk());
     const directory = fresh();
     const connector = await fileConnector({ directory });
     await withLargestFile(300_000, async () => {

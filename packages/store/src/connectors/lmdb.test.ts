@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { systemClock } from '@muster/rexi';
 import { open } from 'lmdb';
 import { afterAll, describe, expect, it } from 'vitest';
-import { fullDisk, withLargestFile } from '../testing/full-disk.ts';
+import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { connectorSuite } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { newFolder } from '../testing/servers.ts';
@@ -18,7 +18,7 @@ connectorSuite({ describe, it }, 'lmdbConnector', {
   open: () => lmdbConnector({ directory: fresh(), fsync: false }),
   faults: {
     open: (report) => lmdbConnector({ directory: fresh(), fsync: false, report }),
-    faults: { 'has a full disk': fullDisk(1_000_000) },
+    faults: fullDisk(1_000_000),
     lasts: 100,
   },
   openSmall: () => lmdbConnector({ directory: fresh(), fsync: false, budget: 400_000 }),
@@ -73,7 +73,8 @@ describe('an lmdb connector', () => {
     await connector.close();
   });
 
-  it('reports a full disk as `full`, keeps the stored objects, and works again when there is space', async () => {
+  it('reports a full disk as `full`, keeps the stored objects, and works again when there is space', async (test) => {
+    test.skip(lacksFullDisk());
     const unhandled: unknown[] = [];
     const note = (reason: unknown): void => void unhandled.push(reason);
     process.on('unhandledRejection', note);

@@ -8,7 +8,7 @@ import { CloseCode, newIdentity, systemClock, systemEntropy, wsTransport } from 
 import { abstractSocket, virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
-import { withLargestFile } from '../testing/full-disk.ts';
+import { lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { poll } from '../testing/servers.ts';
 import { linkedPorts } from './linked-ports.ts';
@@ -267,24 +267,27 @@ describe('an object server', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it.each(['file', 'lmdb'])('refuses objects while its disk is full, and keeps those that it has: %s', async (kind) => {
-    const directory = mkdtempSync(join(tmpdir(), 'spill-'));
-    const spill = { kind, name: 'spill', directory };
-    const settings = { server: `test-${process.pid}-full-${kind}`, secret: 'a secret for object servers', spill };
-    const server = await objectServer({ ...settings, budget: 3_000_000, whenFull: 'spill' });
-    const client = connector(server);
-    const keys = await Promise.all([1, 2].map((n) => client.put(pattern(1_400_000 + n))));
-    await withLargestFile(1_000_000, async () => {
-      for (const size of [1_400_000, 2_000_000])
-        await expect(client.put(pattern(size))).rejects.toMatchObject({ code: 'full' });
-    });
-    keys.push(await client.put(pattern(1_400_003)));
-    const found = await Promise.all(keys.map((key) => client.get(key)));
-    expect(found.map((bytes, n) => same(bytes, pattern(1_400_001 + n)))).toEqual([true, true, true]);
-    await client.close();
-    await server.close();
-    rmSync(directory, { recursive: true });
-  });
+  it.skipIf(lacksFullDisk()).each(['file', 'lmdb'])(
+    'refuses objects while its disk is full, and keeps those that it has: %s',
+    async (kind) => {
+      const directory = mkdtempSync(join(tmpdir(), 'spill-'));
+      const spill = { kind, name: 'spill', directory };
+      const settings = { server: `test-${process.pid}-full-${kind}`, secret: 'a secret for object servers', spill };
+      const server = await objectServer({ ...settings, budget: 3_000_000, whenFull: 'spill' });
+      const client = connector(server);
+      const keys = await Promise.all([1, 2].map((n) => client.put(pattern(1_400_000 + n))));
+      await withLargestFile(1_000_000, async () => {
+        for (const size of [1_400_000, 2_000_000])
+          await expect(client.put(pattern(size))).rejects.toMatchObject({ code: 'full' });
+      });
+      keys.push(await client.put(pattern(1_400_003)));
+      const found = await Promise.all(keys.map((key) => client.get(key)));
+      expect(found.map((bytes, n) => same(bytes, pattern(1_400_001 + n)))).toEqual([true, true, true]);
+      await client.close();
+      await server.close();
+      rmSync(directory, { recursive: true });
+    },
+  );
 
   it('leaves nothing on the disk that it has spilled to', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'spill-'));

@@ -1,5 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import type { Fault } from './faults.ts';
+import { lacks } from './servers.ts';
+
+/** Whether the tests with a full disk must be skipped. */
+export function lacksFullDisk(): boolean {
+  return lacks('prlimit', 'apt-get install util-linux');
+}
 
 /** Runs `work` while no file of this process can grow beyond `bytes`. Writes then fail midway, as on a full disk. */
 export async function withLargestFile<T>(bytes: number, work: () => Promise<T>): Promise<T> {
@@ -11,9 +17,10 @@ export async function withLargestFile<T>(bytes: number, work: () => Promise<T>):
   }
 }
 
-/** The same as a fault for the suite. */
-export function fullDisk(bytes: number): Fault {
-  return { begin: () => bound(`${bytes}`), end: () => bound('unlimited') };
+/** The same as faults for the suite. */
+export function fullDisk(bytes: number): Record<string, Fault> {
+  if (lacksFullDisk()) return {};
+  return { 'has a full disk': { begin: () => bound(`${bytes}`), end: () => bound('unlimited') } };
 }
 
 function bound(bytes: string): void {
