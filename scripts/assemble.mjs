@@ -19,15 +19,13 @@ const names = [
   'batch',
   'metrics',
   'dashboard',
+  'backends',
   'base',
 ];
 /** Packages of the first release, which had a name of their own each. */
 const released = new Set(['store', 'worker', 'coordinator', 'rexi', 'testkit']);
 /** Entries that only the workspace uses. */
 const internal = new Set([
-  './base',
-  './base/cli',
-  './base/text',
   './rexi/core',
   './store/core',
   './worker/core',
@@ -53,6 +51,7 @@ const forRequire = (file) => file.replace('./lib/', './lib/types/');
  */
 function entryOf(name, path) {
   if (name === 'muster') return path;
+  if (name === 'base' || name === 'backends') return undefined;
   if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
     return path === '.' ? undefined : `./${name}`;
   const entry = `./${name}${path.slice(1)}`;

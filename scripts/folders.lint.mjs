@@ -3,6 +3,7 @@
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
+  backends: {},
   base: {},
   batch: {
     catalog: ['columns'], // upward: columns

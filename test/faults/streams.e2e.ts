@@ -9,7 +9,7 @@ import { StreamConsumer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
-import { lacks, poll, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { lacks, poll, startNats, startRedis } from '../../packages/backends/src/testing/servers.ts';
 import { RedisConnection } from '../../packages/stream/src/redis/connection.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));

@@ -1,8 +1,5 @@
 // Only for other packages of this workspace that use the same servers: logs and streams.
 export { isAddressOf, isListOf, someBytes, someTime } from './backend/connector-rules.ts';
-export { isFullDisk } from './backend/reason.ts';
-export { reasonOf } from './backend/reason.ts';
-export { importPeer } from './connectors/import-peer.ts';
 export { closeDatabase, committed, isOutOfSpace, openDatabase } from './connectors/lmdb-database.ts';
 export { defined, holdNats, natsAddress, natsLibraries, openNats } from './connectors/nats-client.ts';
 export type { NatsPlace } from './connectors/nats-client.ts';

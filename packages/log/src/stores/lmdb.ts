@@ -1,15 +1,9 @@
+import { importPeer } from '@muster/backends';
 import { watch, type FSWatcher } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Key, RootDatabase } from 'lmdb';
 import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
-import {
-  closeDatabase,
-  committed,
-  importPeer,
-  isOutOfSpace,
-  openDatabase,
-  privateDirectory,
-} from '@muster/store/clients';
+import { closeDatabase, committed, isOutOfSpace, openDatabase, privateDirectory } from '@muster/store/clients';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';

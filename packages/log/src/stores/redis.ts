@@ -1,6 +1,7 @@
+import { importPeer } from '@muster/backends';
 import { anInteger, type Rules } from '@muster/base';
 import { createHash } from 'node:crypto';
-import { holdRedis, importPeer, openRedis, redisAddress, someTime, type RedisClient } from '@muster/store/clients';
+import { holdRedis, openRedis, redisAddress, someTime, type RedisClient } from '@muster/store/clients';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';

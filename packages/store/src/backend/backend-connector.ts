@@ -1,3 +1,4 @@
+import { isFullDisk, reasonOf } from '@muster/backends';
 import { types } from 'node:util';
 import { ClusterError, shown, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { after, settleEach, type MaybePromise, type Backend, type BackendItem } from './backend.ts';
@@ -11,7 +12,6 @@ import type {
   Reply,
 } from '../connector.ts';
 import { StoreError, type StoreErrorContext } from '../errors.ts';
-import { isFullDisk, reasonOf } from './reason.ts';
 import { IdSource } from '../id-source.ts';
 import { nobodyLeaves, refuseOver, waitFor } from '../single-flight.ts';
 import { Outage } from './outage.ts';

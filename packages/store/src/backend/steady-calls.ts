@@ -1,8 +1,8 @@
+import { reasonOf } from '@muster/backends';
 import { backoffDelay, type Clock, type Entropy, type Timer } from '@muster/base';
 import { StoreError } from '../errors.ts';
 import { waitFor } from '../single-flight.ts';
 import type { MaybePromise, Backend } from './backend.ts';
-import { reasonOf } from './reason.ts';
 import { retryCall } from './retry.ts';
 
 /** The functions that read and change objects. */

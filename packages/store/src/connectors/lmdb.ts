@@ -1,3 +1,4 @@
+import { importPeer } from '@muster/backends';
 import { join, resolve } from 'node:path';
 import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
@@ -5,7 +6,6 @@ import { BackendConnector, plainKeys, type ConnectorSeams } from '../backend/bac
 import type { Connector } from '../connector.ts';
 import { checkConnector, someBytes } from '../backend/connector-rules.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
-import { importPeer } from './import-peer.ts';
 import { closeDatabase, committed, isOutOfSpace, isRemoved, openDatabase, type Database } from './lmdb-database.ts';
 import { privateDirectory } from './private-directory.ts';
 

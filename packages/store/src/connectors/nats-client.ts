@@ -1,9 +1,9 @@
+import { importPeer } from '@muster/backends';
 import type * as JetStream from '@nats-io/jetstream';
 import type * as Transport from '@nats-io/transport-node';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { aText, type Rule } from '@muster/base';
 import { isListOf } from '../backend/connector-rules.ts';
-import { importPeer } from './import-peer.ts';
 
 /** The address and credentials of a NATS server. */
 export const natsAddress: Readonly<Record<'servers' | 'user' | 'password' | 'token', Rule>> = {

@@ -1,3 +1,4 @@
+import { innermost, reasonOf } from '@muster/backends';
 import type { JetStreamManager } from '@nats-io/jetstream';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import { ClusterError, systemClock, type Rules } from '@muster/base';
@@ -5,7 +6,6 @@ import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, namedKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';
-import { innermost, reasonOf } from '../backend/reason.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 import { defined, natsAddress, natsLibraries, openNats } from './nats-client.ts';
 import { Disconnected, longestRequest, NatsLink } from './nats-link.ts';

@@ -1,7 +1,7 @@
+import { reasonOf } from '@muster/backends';
 import { backoffDelay, systemClock, systemEntropy, type Clock, type Rule } from '@muster/base';
 import type * as Redis from '@redis/client';
 import { isAddressOf, isListOf } from '../backend/connector-rules.ts';
-import { reasonOf } from '../backend/reason.ts';
 import { StoreError } from '../errors.ts';
 import { waitFor } from '../single-flight.ts';
 

@@ -1,3 +1,4 @@
+import { importPeer, innermost, isBrokenConnection } from '@muster/backends';
 import type * as Library from '@redis/client';
 import { systemClock, type Rules } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
@@ -5,8 +6,6 @@ import { BackendConnector, type ConnectorSeams } from '../backend/backend-connec
 import type { Connector } from '../connector.ts';
 import { anyText, checkConnector, someTime } from '../backend/connector-rules.ts';
 import type { StoreErrorCode } from '../errors.ts';
-import { innermost, isBrokenConnection } from '../backend/reason.ts';
-import { importPeer } from './import-peer.ts';
 import { redisAddress } from './redis-client.ts';
 import { RedisLink } from './redis-link.ts';
 

@@ -1,7 +1,7 @@
+import { isBrokenConnection, reasonOf } from '@muster/backends';
 import { getFips, hash } from 'node:crypto';
 import type { Clock, Entropy } from '@muster/base';
 import type { AwsClient } from 'aws4fetch';
-import { isBrokenConnection, reasonOf } from '../backend/reason.ts';
 import { limitTo } from '../backend/backend.ts';
 import { retryCall } from '../backend/retry.ts';
 

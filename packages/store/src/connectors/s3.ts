@@ -1,10 +1,10 @@
+import { importPeer } from '@muster/backends';
 import { aText, systemClock, systemEntropy, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { anyText, checkConnector, isAddressOf, someTime } from '../backend/connector-rules.ts';
 import type { StoreErrorCode } from '../errors.ts';
-import { importPeer } from './import-peer.ts';
 import { addressOf } from './s3-address.ts';
 import { Refused, S3Requests, type S3Response } from './s3-requests.ts';
 

@@ -1,3 +1,4 @@
+import { importPeer } from '@muster/backends';
 import {
   anything,
   aText,
@@ -8,7 +9,7 @@ import {
   type Rule,
   type Rules,
 } from '@muster/base';
-import { importPeer, natsAddress, openNats } from '@muster/store/clients';
+import { natsAddress, openNats } from '@muster/store/clients';
 import type { NatsEventsOptions } from './options.ts';
 import type { Msg, MsgHdrs, NatsConnection, Subscription } from '@nats-io/transport-node';
 

@@ -1,7 +1,7 @@
+import { importPeer } from '@muster/backends';
 import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
 import { checkOptions, ClusterError, oneOf, systemEntropy, type Rules } from '@muster/base';
 import { IdSource } from '@muster/store';
-import { importPeer } from '@muster/store/clients';
 import type {
   Draft,
   DurablePublisher,

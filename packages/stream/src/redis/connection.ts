@@ -1,5 +1,6 @@
+import { importPeer, reasonOf } from '@muster/backends';
 import { anything, aText, checkOptions, ClusterError, systemClock, type Clock, type Rules } from '@muster/base';
-import { importPeer, openRedis, reasonOf, redisAddress } from '@muster/store/clients';
+import { openRedis, redisAddress } from '@muster/store/clients';
 import type { Script } from './scripts.ts';
 
 export interface RedisEventsOptions {

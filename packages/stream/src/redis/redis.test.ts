@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lacks, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
+import { lacks, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { messages, take } from '../testing/messages.ts';
 import { RedisConnection } from './connection.ts';

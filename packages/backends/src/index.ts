@@ -1,0 +1,2 @@
+export { importPeer } from './import-peer.ts';
+export { innermost, isBrokenConnection, isFullDisk, reasonOf } from './reason.ts';
