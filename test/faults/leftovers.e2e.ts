@@ -301,7 +301,7 @@ it('Work that the end of an actor aborts costs its neighbours nothing, even if n
   const [stays, ends] = ['stays', 'ends'].map((key) => cluster.actor('careless', key));
   const watching = stays!.stream('watch');
   const { value: pid } = await watching.next();
-  await Promise.all([stays!.call('add'), stays!.call('dial', ports.echo), ends!.call('dial', ports.echo)]);
+  await Promise.all([stays!.call('add'), stays!.call('dial', ports['echo']), ends!.call('dial', ports['echo'])]);
   await ends!.call('poll');
   await until('the error was seen', () => node.errors.includes('an error that nobody caught'));
   expect(await stays!.call('add')).toEqual({ count: 2, pid });

@@ -72,6 +72,8 @@ export interface AgentOptions {
   readonly quiet?: () => void;
   /** Called for each renewal of a lease, with its new end. Default: none. */
   readonly renewed?: (session: Session, leaseEnd: number) => void;
+  /** @deprecated Has no effect. */
+  readonly polling?: unknown;
 }
 
 interface Conversation {
