@@ -7,20 +7,25 @@ import { statOf, ticksPerSecond } from '../harness/processes.mjs';
 
 export const about = 'from the start of a program to the result of its first call on a node of its own';
 
-/** Each process as the list of those that it starts: a service with its guardian and an agent, which has a reaper and an executor. */
-const processes = [[[], []], []];
+/** A service with its guardian and an agent, which has a reaper and an executor. */
+const empty = { starts: [{ starts: [{}, {}] }, {}] };
+
+/** The same, with the libraries that each needs for a call, and none of Muster's code: what no tuning of that code can beat. */
+const withLibraries = {
+  loads: ['ws', 'msgpackr', 'p-queue'],
+  starts: [{ loads: ['ws', 'msgpackr', 'p-queue', 'pino'], starts: [{}, { loads: ['msgpackr', 'node:net'] }] }, {}],
+};
 
 /** @param {{ rounds: number }} options */
 export function run({ rounds }) {
   const better = /** @type {const} */ ('lower');
+  const yardstick = '../yardsticks/empty.cjs';
   return compare({
     label: 'start/first-result, start/processor-time',
     sides: [
       [{ name: 'Muster', measure: () => timed('../muster/first-result.mjs') }, {}],
-      [
-        { name: 'five empty processes', measure: () => timed('../yardsticks/empty.cjs', JSON.stringify(processes)) },
-        {},
-      ],
+      [{ name: 'five empty processes', measure: () => timed(yardstick, JSON.stringify(empty)) }, {}],
+      [{ name: 'the same with libraries', measure: () => timed(yardstick, JSON.stringify(withLibraries)) }, {}],
     ],
     wanted: [
       { name: 'start/first-result', figure: 'first', unit: 'ms', better },

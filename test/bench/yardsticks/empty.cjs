@@ -1,13 +1,16 @@
 // @ts-check
-// A process that only starts others like it, and prints when all of them have. Its argument lists what each of them starts.
+// A process that only loads the modules of its plan and starts others like it, and prints when all of them have.
 
-/** @type {unknown[]} */
-const children = JSON.parse(process.argv[2] ?? '[]');
+/** @typedef {{ loads?: string[], starts?: Plan[] }} Plan */
 
-/** @param {unknown} theirs */
-function started(theirs) {
-  const child = require('node:child_process').spawn(process.execPath, [__filename, JSON.stringify(theirs)]);
+/** @type {Plan} */
+const { loads = [], starts = [] } = JSON.parse(process.argv[2] ?? '{}');
+for (const name of loads) require(name);
+
+/** @param {Plan} plan */
+function started(plan) {
+  const child = require('node:child_process').spawn(process.execPath, [__filename, JSON.stringify(plan)]);
   return new Promise((resolve) => child.stdout.once('data', resolve));
 }
 
-void Promise.all(children.map(started)).then(() => require('node:fs').writeSync(1, 'ready\n'));
+void Promise.all(starts.map(started)).then(() => require('node:fs').writeSync(1, 'ready\n'));
