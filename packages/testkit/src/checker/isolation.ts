@@ -35,7 +35,7 @@ export function callbacksKeepTheirContext(chronicle: Chronicle): Finding[] {
 }
 
 /** A client that waits for a slot of a lane. */
-interface Waiting {
+interface WaitingClient {
   readonly client: string;
   /** Number of slots that each other client has got since. */
   readonly served: Map<string, number>;
@@ -43,10 +43,10 @@ interface Waiting {
 
 /** Clients with the same priority take turns in a lane. None gets two slots while another one waits. */
 export function clientsTakeTurns(chronicle: Chronicle): Finding[] {
-  const lanes = new Map<string, Map<unknown, Waiting>>();
+  const lanes = new Map<string, Map<unknown, WaitingClient>>();
   return chronicle.among('slot-wanted', 'slot-given', 'slot-left').flatMap((event) => {
     const lane = [event['life'], event['lane'], event['priority']].join(' ');
-    const waiting = lanes.get(lane) ?? new Map<unknown, Waiting>();
+    const waiting = lanes.get(lane) ?? new Map<unknown, WaitingClient>();
     lanes.set(lane, waiting);
     const client = String(event['client']);
     if (event.event === 'slot-wanted') waiting.set(event['wait'], { client, served: new Map() });

@@ -7,7 +7,7 @@ import type {
   Measure,
   Message,
   Over,
-  Place,
+  Target,
   Program,
   Read,
   Reader,
@@ -83,7 +83,7 @@ function drawScript(random: Random, crowd: boolean, parts: number, most = 9): Sc
 
 const isImmobile = ([kind]: Spec): boolean => immobileKinds.includes(kind);
 
-function drawPlace(random: Random): Place {
+function drawPlace(random: Random): Target {
   const place = random.weighed({ any: 4, shard: 3, node: 3, key: 2 });
   if (place === 'shard') return { shard: random.int(4) };
   if (place === 'node') return { node: random.int(2) };

@@ -27,7 +27,7 @@ export interface PlainOptions {
   readonly result?: 'value' | 'key' | 'auto';
 }
 
-type Run = (args: unknown, ctx: JobContext) => unknown;
+type JobBody = (args: unknown, ctx: JobContext) => unknown;
 
 /** Wraps a result that may be a promise. Otherwise, awaiting the start of a job would also await its result. */
 interface Begun {
@@ -141,7 +141,7 @@ export class PlainWorld implements World {
   }
 
   async #begin(name: string, args: unknown, { shard, node, part }: Part, signal: AbortSignal): Promise<Begun> {
-    const job = this.#jobs[name] as { readonly run: Run; readonly args?: unknown } | Run;
+    const job = this.#jobs[name] as { readonly run: JobBody; readonly args?: unknown } | JobBody;
     const changes = Object.getOwnPropertyDescriptors(this.#context);
     const context = Object.defineProperties(plainContext({ shard, node, part, signal }), changes);
     if (typeof job === 'function') return { result: job(copyOf(args), context) };

@@ -35,7 +35,7 @@ export interface Reader {
 }
 
 /** Where a single job runs. */
-export type Place = { readonly shard?: number; readonly node?: number; readonly key?: string };
+export type Target = { readonly shard?: number; readonly node?: number; readonly key?: string };
 
 /** The request has one job for each of these. */
 export type Over = 'shards' | 'nodes' | { readonly parts: number };
@@ -46,7 +46,7 @@ export interface Ask {
   readonly job: 'list' | 'sharedList' | 'inlineList';
   readonly script: Script;
   readonly given?: Spec;
-  readonly place?: Place;
+  readonly place?: Target;
   readonly over?: Over;
   readonly partial?: boolean;
   readonly timeout?: number;
@@ -59,7 +59,7 @@ export interface Read {
   readonly script: Script;
   readonly reader: Reader;
   readonly given?: Spec;
-  readonly place?: Place;
+  readonly place?: Target;
   readonly over?: Over;
   readonly partial?: boolean;
   readonly limit?: number;

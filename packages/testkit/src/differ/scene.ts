@@ -1,6 +1,6 @@
 import type { Order } from './jobs.ts';
 import type { Patience } from './outcome.ts';
-import type { Over, Place } from './program.ts';
+import type { Over, Target } from './program.ts';
 import type { Keeping, World } from './world.ts';
 
 /** The world in which a program runs, and its stores. */
@@ -15,7 +15,7 @@ export interface Scene {
 /** The nodes of the tester are called n1, n2, … */
 export const nodeAt = (at: number): string => `n${at + 1}`;
 
-export function placeOf({ shard, node, key }: Place = {}): object {
+export function placeOf({ shard, node, key }: Target = {}): object {
   if (shard !== undefined) return { shard: String(shard) };
   if (node !== undefined) return { node: nodeAt(node) };
   return key === undefined ? {} : { key };

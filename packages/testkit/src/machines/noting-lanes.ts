@@ -1,7 +1,7 @@
 import type { Lanes as RealLanes } from '@muster/worker';
 import { Lanes } from '@muster/worker';
 
-type Place = Parameters<RealLanes['enter']>[0];
+type LanePlace = Parameters<RealLanes['enter']>[0];
 type Slots = ReturnType<RealLanes['enter']>;
 
 /** Lanes that record who waits for a slot and who gets one. */
@@ -17,7 +17,7 @@ export class NotingLanes extends Lanes {
     this.#note = note;
   }
 
-  override enter(place: Place, left: () => AbortSignal): Slots {
+  override enter(place: LanePlace, left: () => AbortSignal): Slots {
     const slot = super.enter(place, left);
     if (!(slot instanceof Promise)) return slot;
     const facts = { ...place, wait: (this.#waits += 1) };

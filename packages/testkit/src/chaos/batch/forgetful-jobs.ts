@@ -3,7 +3,7 @@ import { catalog as real } from '@muster/batch';
 
 export { unit } from '@muster/batch';
 
-interface Entry {
+interface CatalogEntry {
   readonly at: number;
   readonly ops: readonly { readonly op: string }[];
 }
@@ -11,7 +11,7 @@ interface Entry {
 /** What this module changes. */
 interface Options {
   readonly handlers: Readonly<Record<string, (state: object, ...rest: unknown[]) => unknown>>;
-  readonly apply: (state: object, entry: Entry) => void;
+  readonly apply: (state: object, entry: CatalogEntry) => void;
 }
 
 const { handlers, apply, ...rest } = real.options as unknown as Options;

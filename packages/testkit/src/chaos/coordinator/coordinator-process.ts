@@ -8,7 +8,7 @@ import { Child, now } from '../process/child.ts';
 import { childrenOf } from '../process/machine.ts';
 import type { Within } from '../process/namespaces.ts';
 import { within } from '../process/wait.ts';
-import type { Answer, LoadState, RequestState, Verb } from './words.ts';
+import type { CommandReply, LoadState, RequestState, Verb } from './words.ts';
 
 /** Timeout of an answer in ms, in addition to the timeout of the request. A stopped process never answers. */
 const patience = 30_000;
@@ -24,7 +24,7 @@ export class CoordinatorProcess extends Child {
   /** Requests that had not ended in its last report. */
   open = 0;
   readonly #process: ChildProcess;
-  readonly #waiting: Map<number, (answer: Answer) => void> = new Map();
+  readonly #waiting: Map<number, (answer: CommandReply) => void> = new Map();
   #next = 0;
 
   constructor(env: NodeJS.ProcessEnv, within?: Within) {
@@ -32,7 +32,7 @@ export class CoordinatorProcess extends Child {
     const child = spawn(command, words, { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
     super(child);
     this.#process = child;
-    child.on('message', (answer: Answer) => this.#heard(answer));
+    child.on('message', (answer: CommandReply) => this.#heard(answer));
     // Commands to a process that has ended are dropped.
     child.on('error', () => undefined);
     void this.ended.then(() => this.#failAll());
@@ -82,7 +82,7 @@ export class CoordinatorProcess extends Child {
     return childrenOf(this.pid).flatMap(({ pid, command }) => (isGuardian(command) ? [pid] : []));
   }
 
-  #heard(answer: Answer): void {
+  #heard(answer: CommandReply): void {
     const { incarnation } = answer;
     if (incarnation !== this.incarnation) this.incarnations.push({ incarnation, at: now() });
     this.incarnation = incarnation;

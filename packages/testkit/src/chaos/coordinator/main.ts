@@ -2,7 +2,7 @@
 import type { Cluster, ConnectOptions } from '@muster/coordinator';
 import { connect, ScatterError } from '@muster/coordinator';
 import { now } from '../process/child.ts';
-import type { Answer, Failure, LoadState, Order, RequestState, Verb } from './words.ts';
+import type { CommandReply, Failure, LoadState, Order, RequestState, Verb } from './words.ts';
 
 /** A request and its state. */
 type Following = { -readonly [Fact in keyof RequestState]: RequestState[Fact] } & { readonly abort: AbortController };
@@ -13,9 +13,9 @@ let incarnation = '';
 let open = 0;
 
 /** Answers, with the current incarnation and open requests. They decide which jobs are orphans. */
-function answer(id: number, rest: Pick<Answer, 'value' | 'error'> = {}): void {
+function answer(id: number, rest: Pick<CommandReply, 'value' | 'error'> = {}): void {
   incarnation = current();
-  process.send?.({ id, ...rest, open, incarnation } satisfies Answer);
+  process.send?.({ id, ...rest, open, incarnation } satisfies CommandReply);
 }
 
 /** The last incarnation, also after the cluster was closed. */

@@ -9,7 +9,7 @@ export interface Order {
   readonly args: readonly unknown[];
 }
 
-export interface Answer {
+export interface CommandReply {
   /** The number of the command. 0: only the state has changed. */
   readonly id: number;
   readonly value?: unknown;

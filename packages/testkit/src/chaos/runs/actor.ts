@@ -6,7 +6,7 @@ import { drawFault } from '../proxy/link-fault.ts';
 import { until } from '../process/wait.ts';
 import type { FaultEvidence } from './history.ts';
 import { comeAsOldPeer } from './old-peer.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 import type { Step, Victim } from './scenario.ts';
 
 /** Steps after which something must end. Without one, the first fault starts the clock. */
@@ -40,11 +40,11 @@ export class Actor {
   exitedAt: number | undefined;
   /** When the coordinator's cluster was closed. */
   closedAt: number | undefined;
-  readonly #run: Run;
+  readonly #run: ChaosRun;
   readonly #done: Set<string> = new Set();
   readonly #links: Set<string> = new Set();
 
-  constructor(run: Run) {
+  constructor(run: ChaosRun) {
     this.#run = run;
   }
 

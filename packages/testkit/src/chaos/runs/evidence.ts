@@ -1,11 +1,11 @@
 import { now } from '../process/child.ts';
 import type { Actor } from './actor.ts';
 import type { Evidence, RequestEvidence } from './history.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 import type { Watch } from './watch.ts';
 
 /** The observations of a run, for the rules. The coordinators are dead by then, so the results of their requests were read before. */
-export function evidenceOf({ lab, scenario, states }: Run, watch: Watch, actor: Actor): Evidence {
+export function evidenceOf({ lab, scenario, states }: ChaosRun, watch: Watch, actor: Actor): Evidence {
   const end = now();
   const [first] = lab.coordinators;
   const requests = Array.from(states, ([name, { at, state }]): RequestEvidence => {

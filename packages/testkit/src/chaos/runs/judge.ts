@@ -3,7 +3,7 @@ import { now } from '../process/child.ts';
 import { isAlive } from '../process/machine.ts';
 import { until } from '../process/wait.ts';
 import type { Actor } from './actor.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 import { times } from './table.ts';
 import type { Watch } from './watch.ts';
 
@@ -41,7 +41,7 @@ function codesOf({ error }: RequestState): string[] {
 }
 
 /** Waits for the expected results. Then kills the coordinator, and checks what must hold in every scenario. */
-export async function judge(run: Run, watch: Watch, actor: Actor): Promise<Broken[]> {
+export async function judge(run: ChaosRun, watch: Watch, actor: Actor): Promise<Broken[]> {
   const { lab, scenario, others } = run;
   const { dead, within, told, codes = [], heard, guardian, renewed } = scenario.expect;
   const seen: Broken[] = [];
@@ -85,7 +85,7 @@ export async function judge(run: Run, watch: Watch, actor: Actor): Promise<Broke
 }
 
 /** Nothing may have been killed, and rows must continue. */
-async function unhurt({ lab, requests }: Run): Promise<Broken[]> {
+async function unhurt({ lab, requests }: ChaosRun): Promise<Broken[]> {
   const seen: Broken[] = [];
   const tick = requests.get('tick');
   const { rows = 0 } = (await tick?.state()) ?? {};
@@ -109,7 +109,7 @@ async function unhurt({ lab, requests }: Run): Promise<Broken[]> {
 }
 
 /** Stops the steady calls. They may only have failed with the expected codes, and soon there must be room for another call. */
-async function callsEnd({ lab, scenario }: Run): Promise<Broken[]> {
+async function callsEnd({ lab, scenario }: ChaosRun): Promise<Broken[]> {
   const { calls, again = 2 * times.lease } = scenario.expect;
   if (calls === undefined) return [];
   await lab.coordinator.tell('stopLoad');
@@ -137,7 +137,7 @@ async function callsEnd({ lab, scenario }: Run): Promise<Broken[]> {
 }
 
 /** The actor of the lost node must answer from another node. */
-async function movesOn({ lab, scenario, resident = '', victim }: Run, blow: number): Promise<Broken[]> {
+async function movesOn({ lab, scenario, resident = '', victim }: ChaosRun, blow: number): Promise<Broken[]> {
   const { moved } = scenario.expect;
   if (moved === undefined) return [];
   const elsewhere = async (): Promise<boolean> => {
@@ -150,12 +150,12 @@ async function movesOn({ lab, scenario, resident = '', victim }: Run, blow: numb
   );
 }
 
-async function add(lab: Run['lab']): Promise<boolean> {
+async function add(lab: ChaosRun['lab']): Promise<boolean> {
   return (await lab.call('add', { a: 1, b: 2 }).catch(() => 0)) === 3;
 }
 
 /** Every request must have ended in time. */
-async function endsBy(run: Run, since: number, bound: number): Promise<Broken[]> {
+async function endsBy(run: ChaosRun, since: number, bound: number): Promise<Broken[]> {
   const all = async (): Promise<boolean> => (await statesOf(run)).every(([, { ended }]) => ended);
   await until('all requests have ended', all, since + bound + lateLook - now()).catch(() => undefined);
   return (await statesOf(run)).flatMap(([name, { ended, endedAt = Infinity }]) => {
@@ -166,7 +166,7 @@ async function endsBy(run: Run, since: number, bound: number): Promise<Broken[]>
 }
 
 /** When all faults are over and all nodes are up, a request must succeed within two leases. */
-async function canary({ lab, incarnations }: Run, renewed: boolean): Promise<Broken[]> {
+async function canary({ lab, incarnations }: ChaosRun, renewed: boolean): Promise<Broken[]> {
   const bound = 2 * times.lease;
   for (const { id, ending } of lab.nodes.values()) if (ending !== undefined) await lab.restartAgent(id);
   let since = now();
@@ -187,7 +187,7 @@ async function canary({ lab, incarnations }: Run, renewed: boolean): Promise<Bro
 }
 
 /** In every scenario, only the nodes may remain after the coordinator was killed. */
-async function lastBlow(run: Run, watch: Watch): Promise<Broken[]> {
+async function lastBlow(run: ChaosRun, watch: Watch): Promise<Broken[]> {
   const { lab } = run;
   const bound = 1_000;
   if (lab.coordinators[0]?.ending === undefined) await statesOf(run);
@@ -211,7 +211,7 @@ async function lastBlow(run: Run, watch: Watch): Promise<Broken[]> {
 }
 
 /** The states of all requests of the run. They are also kept for the rules. */
-async function statesOf({ requests, states, lab }: Run): Promise<[string, RequestState][]> {
+async function statesOf({ requests, states, lab }: ChaosRun): Promise<[string, RequestState][]> {
   const since = lab.timeline.events[0]?.at ?? 0;
   return Promise.all(
     Array.from(requests, async ([name, request]) => {

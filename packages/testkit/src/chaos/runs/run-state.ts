@@ -6,7 +6,7 @@ import type { Beating } from './heart.ts';
 import type { Scenario } from './scenario.ts';
 
 /** What the steps, observers and checks of one run share. */
-export interface Run {
+export interface ChaosRun {
   readonly lab: ChaosLab;
   readonly scenario: Scenario;
   readonly random: Random;

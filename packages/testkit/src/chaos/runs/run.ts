@@ -20,7 +20,7 @@ import type { Story } from './story.ts';
 import { storyOf } from './story.ts';
 import type { JobName, Scenario } from './scenario.ts';
 import { times } from './table.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 import { Watch } from './watch.ts';
 
 export interface RunOrder {
@@ -81,7 +81,7 @@ export async function runScenario({ scenario, seed }: RunOrder): Promise<RunRepo
   const violations: Broken[] = [];
   const beat = join(lab.dir, 'beats');
   const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
-  const run: Run = {
+  const run: ChaosRun = {
     lab,
     scenario,
     random,
@@ -152,7 +152,7 @@ const timed: ReadonlySet<string> = new Set([
 ]);
 
 /** Checks the observations with the rules of the simulation. */
-function broughtToRules(run: Run, watch: Watch, actor: Actor): Broken[] {
+function broughtToRules(run: ChaosRun, watch: Watch, actor: Actor): Broken[] {
   const evidence = evidenceOf(run, watch, actor);
   return checkEvidence(evidence, constants({ ...times, ...run.scenario.constants })).map(({ rule, what }) => ({
     what: `${rule}: ${what}`,
@@ -161,7 +161,7 @@ function broughtToRules(run: Run, watch: Watch, actor: Actor): Broken[] {
 }
 
 /** Starts all kinds of jobs on all nodes, and waits until they run. */
-async function load(run: Run): Promise<void> {
+async function load(run: ChaosRun): Promise<void> {
   const { lab, scenario, requests, args, incarnations } = run;
   if (scenario.objects === true) await lab.startObjectServer();
   incarnations.add((await lab.startCoordinator()).incarnation);
@@ -185,7 +185,7 @@ function runs(node: NodeProcess, job: string): boolean {
 }
 
 /** Finds an actor on the affected node by trying keys, and keeps it busy. */
-async function dwell(run: Run): Promise<Begun> {
+async function dwell(run: ChaosRun): Promise<Begun> {
   const { lab, victim, args } = run;
   for (let i = 0; ; i += 1) {
     const key = `resident ${i}`;

@@ -2,7 +2,7 @@ import type { Span } from '../lab/timeline.ts';
 import { jobSpans } from '../lab/timeline.ts';
 import type { LabEvent } from '../lab/timeline.ts';
 import type { ProxyEvent } from '../proxy/proxy.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 import type { Watch } from './watch.ts';
 
 /** The events of a run for a visualisation. Times are in ms since the epoch. */
@@ -22,7 +22,7 @@ export interface Story {
   readonly links: readonly (ProxyEvent & { readonly node: string })[];
 }
 
-export function storyOf({ lab, scenario }: Run, { deaths, guardians }: Watch, blow: number, to: number): Story {
+export function storyOf({ lab, scenario }: ChaosRun, { deaths, guardians }: Watch, blow: number, to: number): Story {
   const { dead, within } = scenario.expect;
   const events = [...lab.timeline.events].sort((a, b) => a.at - b.at);
   return {

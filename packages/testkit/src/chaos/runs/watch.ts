@@ -3,7 +3,7 @@ import { changedAt, filesBelow, isAlive } from '../process/machine.ts';
 import type { Orphan } from '../lab/orphans.ts';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { GuardianEvidence } from './history.ts';
-import type { Run } from './run-state.ts';
+import type { ChaosRun } from './run-state.ts';
 
 /** Interval between two checks in ms. */
 const looks = 10;
@@ -19,9 +19,9 @@ export class Watch {
   /** When the latest check with orphans started. */
   #seen = 0;
   #over = false;
-  readonly #run: Run;
+  readonly #run: ChaosRun;
 
-  constructor(run: Run) {
+  constructor(run: ChaosRun) {
     this.#run = run;
   }
 
