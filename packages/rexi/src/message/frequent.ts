@@ -27,8 +27,8 @@ const parts = list<Cast['parts'][number]>(
 
 /**
  * The messages that every job or batch needs, spelled out. V8 compiles this to a few instructions, while a loop over the names of all
- * layouts has to look up each field. Together with `writeAtOnce`, it gains about 3 % of a call. That keeps calls and scatters
- * within 15 % of the release that polled. Tests compare every message with its layout.
+ * layouts has to look up each field. Together with `writeAtOnce`, it saves about 3 % of a call's time.
+ * Tests compare every message with its layout.
  */
 export const frequent: Forms = {
   cast: {
