@@ -22,7 +22,7 @@ import { layouts, type Layout } from './message/layouts.ts';
 import type { Identity } from './seams.ts';
 import { golden, messageOf, vectors, type Vector } from './testing/golden.ts';
 import { values } from './testing/golden-values.ts';
-import { ValueCodec } from './value/index.ts';
+import { ValueCodec } from './value/value-codec.ts';
 
 const hex = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString('hex');
 const raw = (text: string): Buffer => Buffer.from(text, 'hex');

@@ -32,7 +32,6 @@ export { readMemory } from './read-memory.ts';
 export { ownFile } from './build/bundled.ts';
 export { KeptBuild } from './build/kept-build.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
-export { SerialMap } from './deprecated/serial-map.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';
@@ -119,23 +118,19 @@ export { checkRole, decodeMessage, encodeMessage, trafficOf as laneOf, readMessa
 export { Channel } from './channel/channel.ts';
 export type { ChannelHandler, ChannelOptions } from './channel/channel.ts';
 export { FrameMemory } from './channel/frame-memory.ts';
-export { LendingReads } from './deprecated/lending-reads.ts';
 export { Liveness } from './channel/liveness.ts';
 export { resume } from './channel/resume.ts';
 export type { ResumeAnswer, ResumeOptions } from './channel/resume.ts';
 
-export {
-  BatchWriter,
-  firstRows,
-  guard,
-  isShortAscii,
-  KnownTexts,
-  ValueCodec,
-  valueLimits,
-  writeAscii,
-  hasEscapedKeys,
-} from './value/index.ts';
-export type { RefHook, Snapshot, ValueCodecOptions, ValueLimits } from './value/index.ts';
+export { BatchWriter } from './value/batch-writer.ts';
+export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
+export { ValueCodec } from './value/value-codec.ts';
+export type { ValueCodecOptions } from './value/value-codec.ts';
+export type { RefHook, Snapshot } from './value/snapshot.ts';
+export { firstRows, guard } from './value/guard.ts';
+export { hasEscapedKeys } from './value/wire.ts';
+export { valueLimits } from './value/limits.ts';
+export type { ValueLimits } from './value/limits.ts';
 
 export { backoff, lateAttempts } from './backoff.ts';
 export { acceptNodes } from './reverse-dial/accept-nodes.ts';

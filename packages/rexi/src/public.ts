@@ -39,8 +39,8 @@ export type {
   AcceptOptions,
   Ack,
   ActorFacts,
-  Answer,
   Ask,
+  AskAnswer as Answer,
   Build,
   Capability,
   Cast,
@@ -196,7 +196,6 @@ export {
   /** @deprecated */ KeptBuild,
   /** @deprecated */ KnownTexts,
   /** @deprecated */ lateAttempts,
-  /** @deprecated */ LendingReads,
   /** @deprecated */ Liveness,
   /** @deprecated */ logLevels,
   /** @deprecated */ looksLikeRoleKey,
@@ -240,7 +239,6 @@ export {
   /** @deprecated */ type RowSource,
   /** @deprecated */ type Rule,
   /** @deprecated */ type Rules,
-  /** @deprecated */ SerialMap,
   /** @deprecated */ shown,
   /** @deprecated */ shownJobs,
   /** @deprecated */ shownName,
@@ -260,3 +258,5 @@ export {
   /** @deprecated */ writeAtOnce,
   /** @deprecated */ Writer,
 } from './index.ts';
+export { /** @deprecated */ LendingReads } from './deprecated/lending-reads.ts';
+export { /** @deprecated */ SerialMap } from './deprecated/serial-map.ts';

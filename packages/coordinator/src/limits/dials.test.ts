@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { Dials, maxDials, urgency } from './dials.ts';
 
 /** A transport whose dials end when the test decides. */
-class Waiting {
+class HeldDials {
   readonly begun: string[] = [];
   readonly #ends: (() => void)[] = [];
 
@@ -28,7 +28,7 @@ const options: DialOptions = { identity, secret: new Uint8Array(32), timeout: 1_
 
 describe('Dials', () => {
   it('run 32 at a time, and sessions that wait for another link come first', async () => {
-    const waiting = new Waiting();
+    const waiting = new HeldDials();
     const dials = new Dials(waiting.transport);
     const dial = (address: string, priority?: number): void =>
       void dials.dial(address, options, priority).catch(() => undefined);
@@ -42,7 +42,7 @@ describe('Dials', () => {
   });
 
   it('that were cancelled in the queue never start', async () => {
-    const waiting = new Waiting();
+    const waiting = new HeldDials();
     const dials = new Dials(waiting.transport);
     for (let i = 0; i < maxDials; i += 1) void dials.dial(`${i}`, options).catch(() => undefined);
     const stop = new AbortController();

@@ -9,7 +9,7 @@ const MiB = 2 ** 20;
 const bitsPerSecond = 10_000_000;
 const total = 64 * MiB;
 
-interface Run {
+interface Measured {
   /** The longest delay of a control frame in either direction, including acks. */
   readonly slowest: number;
   /** The delay of each kill and heartbeat from the call to the handler, in ms. */
@@ -22,7 +22,7 @@ interface Run {
 }
 
 /** 64 MiB in each direction and a kill every 250 ms, over 10 Mbit/s. */
-function run(table: Partial<Constants>, kernel: number): Run {
+function run(table: Partial<Constants>, kernel: number): Measured {
   const clock = virtualClock();
   const [near, far] = slowLinks({ clock, bitsPerSecond, kernel }, ['coordinator', 'worker']);
   const kills: number[] = [];

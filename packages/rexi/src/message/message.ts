@@ -355,7 +355,7 @@ export interface Ask {
 }
 
 /** Answers an `ask`: a head, and a packed value or rows. */
-export interface Answer {
+export interface AskAnswer {
   readonly type: 'answer';
   readonly counter: number;
   readonly id: number;
@@ -401,7 +401,7 @@ export type Message =
   | SessionResumed
   | JobsChanged
   | Ask
-  | Answer
+  | AskAnswer
   | CastArgs
   | DrainTime;
 

@@ -1,6 +1,6 @@
 import { ClusterError, JobError } from '@muster/base';
 import { describe, expect, it } from 'vitest';
-import { ValueCodec } from '../value/index.ts';
+import { ValueCodec } from '../value/value-codec.ts';
 import { errorHook } from './error-hook.ts';
 
 const codec = new ValueCodec({ refs: errorHook({ encode: () => undefined, decode: (key) => `ref ${key}` }) });

@@ -1,7 +1,9 @@
 import { ClusterError, codes, JobError } from '@muster/base';
 import type { ErrorCode } from '@muster/base';
-import type { RefHook, ValueLimits } from '../value/index.ts';
-import { ValueCodec, valueLimits } from '../value/index.ts';
+import type { ValueLimits } from '../value/limits.ts';
+import { valueLimits } from '../value/limits.ts';
+import type { RefHook } from '../value/snapshot.ts';
+import { ValueCodec } from '../value/value-codec.ts';
 
 /** The first character of an error's key. References never start with it. */
 const mark = '!';

@@ -1,4 +1,4 @@
-import type { Answer, Message } from '@muster/rexi';
+import type { AskAnswer, Message } from '@muster/rexi';
 import { ClusterError, guard, valueLimits } from '@muster/rexi';
 import { InvalidMessage } from '../../wire/inbox.ts';
 import type { AskFrame } from '../../nested/pieces.ts';
@@ -68,7 +68,7 @@ export class Asks {
     return nothing;
   }
 
-  answered({ id, head, body }: Answer): void {
+  answered({ id, head, body }: AskAnswer): void {
     const open = this.#open.get(id);
     if (open === undefined) return; // The job has ended.
     this.#forget(id, open.job.task.id);
