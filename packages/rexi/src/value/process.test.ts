@@ -14,7 +14,7 @@ beforeAll(async () => {
   const msgpackr = createRequire(import.meta.url).resolve('msgpackr');
   await symlink(msgpackr.slice(0, msgpackr.lastIndexOf('msgpackr')), join(folder, 'node_modules'));
   await build({
-    entryPoints: [join(import.meta.dirname, 'index.ts')],
+    entryPoints: [join(import.meta.dirname, 'value-codec.ts')],
     outfile: join(folder, 'value.mjs'),
     bundle: true,
     external: ['msgpackr'],
