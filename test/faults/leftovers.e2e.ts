@@ -20,6 +20,13 @@ const servers = {
   http: createHttpServer(({ url }, response) => (url === '/endless' ? pour(response) : url === '/' && response.end())),
   http2: createHttp2Server((_, response) => pour(response)),
   echo: createServer((socket) => socket.on('error', () => undefined).on('data', () => socket.write('!'))),
+  slow: createServer((socket) =>
+    socket.on('error', () => undefined).on('data', () => setTimeout(() => socket.write('!'), 10)),
+  ),
+  // It answers GET, and has nothing for BLPOP.
+  redis: createServer((socket) =>
+    socket.on('error', () => undefined).on('data', (data) => data.includes('get') && socket.write('$-1\r\n')),
+  ),
 };
 const lab = new Lab();
 let ports: Record<string, number>;
@@ -98,6 +105,30 @@ describe.concurrent('Work that goes on after its job', () => {
     for (const way of all) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
+    }
+  });
+
+  it.each(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command on a kept connection'])(
+    'ends although Node does not list it (%s)',
+    async (way) => {
+      const { cluster } = await start();
+      const pid = await cluster.call('leaves', { way, ports });
+      await until('the process has ended', () => hasEnded(pid));
+    },
+  );
+
+  it('ends after a failure, although other jobs keep coming to that process', async () => {
+    const { cluster } = await start();
+    for (const way of [
+      'a loop of crypto',
+      'queries in the queue of a kept client',
+      'a blocking command behind one that is answered',
+    ]) {
+      const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
+        cause: { pid: number };
+      };
+      expect(cause.pid).toBeGreaterThan(0);
+      await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== cause.pid);
     }
   });
 
@@ -202,6 +233,7 @@ describe.concurrent('Work that goes on after its job', () => {
 describe.concurrent('A process is used again', () => {
   const habits = [
     'query a pool that they share',
+    'wait in the queue of a kept client',
     'fetch over connections that stay open',
     'abort a download',
     'send a report after their end',

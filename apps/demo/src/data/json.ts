@@ -20,7 +20,8 @@ function listIn(value: unknown, file: string, key: string | undefined): readonly
   const lists = Object.entries(object).filter(([, field]) => Array.isArray(field) && typeof field[0] === 'object');
   const [only, ...others] = lists;
   if (only !== undefined && others.length === 0) return only[1] as readonly unknown[];
-  if (key !== undefined && nameAmong(Object.keys(object), key) !== undefined) return [object];
+  const isRow = key === undefined ? lists.length === 0 : nameAmong(Object.keys(object), key) !== undefined;
+  if (isRow) return [object];
   const found =
     lists.length === 0 ? 'has no list of rows' : `has ${lists.length} lists: ${lists.map(([name]) => name).join(', ')}`;
   throw new UsageError(`${file} is a JSON object that ${found}. Save the rows as one list, or one object a line.`);
@@ -36,6 +37,8 @@ function checked(value: unknown, key: string | undefined, where: string): Row {
     throw new UsageError(`${where}: say with --key which field names a row; this one has ${fields}.`);
   const field = Object.hasOwn(row, key) ? key : nameAmong(Object.keys(row), key);
   const name = field === undefined ? undefined : row[field];
+  if (typeof name === 'number' && Math.abs(name) > Number.MAX_SAFE_INTEGER)
+    throw new UsageError(`${where}: the "${key}" of about ${name} has too many digits for a number. Put it in quotes.`);
   if (typeof name === 'string' || typeof name === 'number') return row;
   const has = name === undefined ? `no field "${key}"` : `${nameOf(name)} as its "${key}"`;
   throw new UsageError(`${where}: the row has ${has}. Name a field with a text or number in every row: ${fields}.`);

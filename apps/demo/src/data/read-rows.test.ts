@@ -29,6 +29,7 @@ describe('JSON rows', () => {
     ['a list', '[{"id":1},{"id":"two"}]'],
     ['a list that is spread over lines', '[\n  {\n "id": 1\n },\n {"id": "two"}\n]\n'],
     ['a list in an answer of a service', '{"next": null, "data": [{"id":1},{"id":"two"}]}'],
+    ['such an answer with an id and a newline', '{"id": "page", "data": [{"id":1},{"id":"two"}]}\n'],
   ])('are read from %s', async (_, text) => {
     expect(await read(text)).toEqual([{ id: 1 }, { id: 'two' }]);
   });
@@ -39,6 +40,7 @@ describe('JSON rows', () => {
 
   it.each([
     ['{"id":1}\n\n{"id":', /line 3: this is no JSON: /],
+    ['[{"id":1234567890123456789}]', /row 1: the "id" of about \d+ has too many digits/],
     ['{"id":1}\n[1]', /line 2: this is no JSON object, but an array\.$/],
     [
       '{"id":1}\n{"name":"x"}',
@@ -106,6 +108,11 @@ describe('a table', () => {
 
   it.each(['{"ID":1}\n', '[{"ID":1}]'])('has its key in any case, also as JSON: %s', async (text) => {
     expect(await read(text)).toEqual([{ ID: 1 }]);
+  });
+
+  it('rounds no amount that has too many digits for a number', async () => {
+    const rows = await read('id,price\n1,4\n2,"-12,345,678,901,234,567.89"\n3,6\n');
+    expect(rows[1]).toEqual({ id: 2, price: '-12,345,678,901,234,567.89' });
   });
 
   it('keeps a text that stands among numbers', async () => {
@@ -192,7 +199,7 @@ describe('a file whose key was not given', () => {
   it.each([
     ['Sales of 2025\nCity;Sales\nBern;1\n', /say with --key which column names a row; line 2 has City, Sales\.$/],
     ['Sales of 2025;\n;\nCity;Sales\nBern;1\n', /line 3 has City, Sales\.$/],
-    ['{"city":"Bern","sales":1}\n', /line 1: say with --key which field names a row; this one has city, sales\.$/],
+    ['{"city":"Bern","sales":1}\n', /row 1: say with --key which field names a row; this one has city, sales\.$/],
   ])('%j is refused with the names to choose from', async (text, sentence) => {
     await expect(read(text, { key: undefined })).rejects.toThrow(sentence);
   });

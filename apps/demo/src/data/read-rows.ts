@@ -44,8 +44,9 @@ const bracketedHeader = /^\s*\[[^"{[\]\n]+\][^\n]*[,;\t|]/;
 /** Characters; V8 has strings of about twice as many. */
 const longestText = 2 ** 28;
 
+/** A file of one line may be the answer of a service, with the rows inside. */
 function hasJsonLine(text: string): boolean {
-  const [, line] = /^\s*(\{.*\})[ \t]*\r?\n/.exec(text) ?? [];
+  const [, line] = /^\s*(\{.*\})[ \t]*\r?\n\s*\S/.exec(text) ?? [];
   if (line === undefined) return false;
   try {
     JSON.parse(line);

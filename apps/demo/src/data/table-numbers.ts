@@ -127,6 +127,6 @@ function unsignedIn(cell: string, mark: DecimalMark): number | null {
     ? cell.replaceAll(new RegExp(String.raw`[${group} '’\u00a0\u202f]`, 'g'), '')
     : cell;
   const number = Number(digits.replace(mark, '.'));
-  const isRounded = /^\d+$/.test(digits) && !Number.isSafeInteger(number);
+  const isRounded = /^[\d.,]+$/.test(digits) && number > Number.MAX_SAFE_INTEGER;
   return isRounded || !Number.isFinite(number) ? null : number;
 }

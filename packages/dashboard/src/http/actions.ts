@@ -60,7 +60,8 @@ function fieldsOf(body: string): Fields {
   } catch {
     // It is no JSON.
   }
-  throw new WrongAction('An action takes a JSON object.');
+  const advice = body === '' ? ' If your server has read the body, pass it on as `request.body`.' : '';
+  throw new WrongAction(`An action takes a JSON object.${advice}`);
 }
 
 function texts(name: string, value: unknown): readonly string[] {

@@ -25,10 +25,11 @@ export function askOf(
   };
 }
 
-/** A parser of the service may have read the body before. */
+/** A parser of the service may have read the body before. One that has not may still have set `body` to an empty object. */
 async function bodyOf(request: IncomingMessage & { readonly body?: unknown }): Promise<string> {
-  if (typeof request.body === 'string') return request.body;
-  if (typeof request.body === 'object' && request.body !== null) return JSON.stringify(request.body);
+  const { body = '' } = request;
+  if (request.readableDidRead)
+    return typeof body === 'string' || Buffer.isBuffer(body) ? body.toString() : JSON.stringify(body);
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {

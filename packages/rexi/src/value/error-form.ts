@@ -58,12 +58,12 @@ export function errorFields(error: Error, className: string): [string, unknown][
 const OWN = 'muster.own';
 
 /** Standard fields of errors. They are sent separately. */
-const common: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'code', 'cause', 'errors']);
+const common: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'code', 'cause']);
 
-/** The other fields of an error, e.g. `status` or `details`. Fields that cannot be read are left out. */
+/** The other fields of an error, e.g. `status`, or the `errors` of a validation. Fields that cannot be read are left out. */
 export function* ownFields(error: object): Generator<[string, unknown]> {
   for (const name of Object.keys(error)) {
-    if (common.has(name)) continue;
+    if (common.has(name) || (name === 'errors' && errorClass(error) === 'AggregateError')) continue;
     try {
       yield [name, (error as Record<string, unknown>)[name]];
     } catch {

@@ -167,6 +167,13 @@ describe('errors', () => {
     expect(errorTrip(AbortSignal.abort().reason)).toMatchObject({ name: 'AbortError', code: 20 });
   });
 
+  test.each([[['too short', 'no digit']], [{ name: { kind: 'required' } }], [[]]])(
+    'keep errors of a validation, such as %j',
+    (errors) => {
+      expect(errorTrip(errorTrip(Object.assign(new Error('invalid'), { errors })))).toHaveProperty('errors', errors);
+    },
+  );
+
   test('come back with their own fields, but for those that cannot travel', () => {
     const own = { status: 409, details: [{ field: 'amount', n: -0 }], inner: new RangeError('low') };
     const error: Error = Object.assign(new TypeError('bad'), own, { call: () => 1, deep: { call: () => 1 } });

@@ -1,3 +1,4 @@
+import { systemClock } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
 import type { JobContext } from '@muster/worker/jobs';
 import { internals } from '@muster/worker/testing';
@@ -9,7 +10,7 @@ type Given = Pick<JobContext, 'shard' | 'node' | 'part' | 'signal'>;
 /** The job context in this process. It has the same fields as on a node, as far as possible. */
 export function plainContext(given: Given): JobContext {
   const store = new Store({ name: 'plain', connector: new MemoryConnector() });
-  const locals = new internals.Locals();
+  const locals = new internals.Locals(systemClock);
   const user = { title: 'the job', isOver: false };
   return {
     ...given,

@@ -1,3 +1,4 @@
+import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it, vi } from 'vitest';
 import { Locals } from './locals.ts';
 
@@ -5,7 +6,8 @@ const job = () => ({ title: 'a job', isOver: false });
 
 function counting() {
   let loads = 0;
-  return { locals: new Locals(), load: async () => (loads += 1), close: vi.fn() };
+  const clock = virtualClock();
+  return { clock, locals: new Locals(clock), load: async () => (loads += 1), close: vi.fn() };
 }
 
 describe('A value of ctx.local', () => {
@@ -13,6 +15,18 @@ describe('A value of ctx.local', () => {
     const { locals, load } = counting();
     expect(await Promise.all([locals.get(job(), 'key', load), locals.get(job(), 'key', load)])).toEqual([1, 1]);
     expect(await locals.get(job(), 'key', load)).toBe(1);
+  });
+
+  it('is replaced after 5 s if its close never ends', async () => {
+    const { clock, locals, load } = counting();
+    const user = job();
+    await locals.get(user, 'key', load, { close: () => new Promise(() => undefined) });
+    const next = locals.get(user, 'key', load, { valid: () => false });
+    await new Promise((resolve) => setImmediate(resolve));
+    clock.advance(4_999);
+    expect(await Promise.race([next, new Promise((resolve) => setImmediate(resolve))])).toBeUndefined();
+    clock.advance(1);
+    expect([await next, locals.isClosing]).toEqual([2, false]);
   });
 
   it('is replaced once if several jobs find it invalid at the same time', async () => {

@@ -1,10 +1,14 @@
-import { aFunction, checkOptions } from '@muster/rexi';
+import type { Clock } from '@muster/base';
+import { aFunction, checkOptions } from '@muster/base';
 import type { LocalOptions } from '../job/context.ts';
 import type { Holder } from './job-contexts.ts';
-import { asLoaded } from './job-contexts.ts';
+import { asLoaded, outside } from './job-contexts.ts';
 
 const rules = { valid: aFunction, close: aFunction };
 const none = {};
+
+/** How long `close` may take, in ms. That of a pool waits for ever for a connection that a job has not released. */
+const closeMs = 5_000;
 
 type Keeping = <T>(load: () => Promise<T>, value: Holder) => Promise<T>;
 
@@ -29,6 +33,7 @@ interface Local extends Holder {
  * closed when the other jobs that have got it have ended.
  */
 export class Locals {
+  readonly #clock: Clock;
   readonly #keeping: Keeping;
   readonly #all: Map<string, Local> = new Map();
   readonly #used: Map<Holder, Set<Local>> = new Map();
@@ -36,7 +41,8 @@ export class Locals {
   #closing = 0;
 
   /** `keeping` runs each load, so that its open resources may stay. Default: no check. */
-  constructor(keeping: Keeping = (load) => load()) {
+  constructor(clock: Clock, keeping: Keeping = (load) => load()) {
+    this.#clock = clock;
     this.#keeping = keeping;
   }
 
@@ -115,12 +121,21 @@ export class Locals {
     this.#closing += 1;
     try {
       const value = await local.value;
-      await asLoaded(local, () => local.close?.(value as never));
+      await this.#bounded(asLoaded(local, () => local.close?.(value as never)));
     } catch {
       // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
     }
     local.isOver = true;
     this.#closing -= 1;
+  }
+
+  #bounded(closing: unknown): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const timer = outside(() => this.#clock.after(closeMs, () => resolve(undefined)));
+      void Promise.resolve(closing)
+        .then(resolve, reject)
+        .finally(() => timer.cancel());
+    });
   }
 }
 

@@ -144,7 +144,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.#jobs = jobs;
     this.#kinds = actorJobs(jobs.values());
     this.#quiet = quiet;
-    this.locals = new Locals((load, value) => quiet.keeping?.(load, value) ?? load());
+    this.locals = new Locals(clock, (load, value) => quiet.keeping?.(load, value) ?? load());
     this.#lazyValues = lazyValues;
     const connector = agentConnector(
       (operation, payload) => this.#ask(operation, payload),
@@ -267,7 +267,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.#counts.over();
     this.locals.ended(task);
     // What a message starts belongs to its actor.
-    if (task.actor === undefined) this.#quiet.ended?.(task.alone);
+    if (task.actor === undefined) this.#quiet.ended?.(task.alone, task.hasFailed);
     this.step(task);
     this.#turns = 0;
     if (this.contexts.wasUntracked(task)) this.#hasUntracked = true;

@@ -4,6 +4,7 @@ import type { Holder } from '../job-contexts.ts';
 import { currentHolder, onBehalfOf } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
+import { blockingCommandAt } from './redis-commands.ts';
 
 /** The handle of a socket or server. The types of Node do not contain it. */
 interface Handle {
@@ -15,6 +16,9 @@ interface Handle {
 /** How long a job that has returned may leave a command unanswered on a connection of its own, in ms. */
 const answerGrace = 1_000;
 
+/** A kept connection that waits longer for an answer is no longer working off the queries of a job that has returned. In ms. */
+const queueGapMs = 1_000;
+
 /** A holder of undefined is the jobs module. */
 interface Connection {
   readonly opener: Holder | undefined;
@@ -24,6 +28,12 @@ interface Connection {
   isShared: boolean;
   /** The last write, until anything arrives. */
   unanswered?: { readonly by: Holder } | undefined;
+  /** Whose blocking command was sent behind another command, so that an answer may be to either. */
+  blockedBy?: Holder;
+  /** Of a kept connection: the job that has written last, as long as only listeners have written since, and the time of the last write. */
+  queue?: { readonly of: Holder; at: number } | undefined;
+  /** Whether listeners of such a connection are handling data. */
+  isAnswering?: boolean;
 }
 
 /**
@@ -36,15 +46,17 @@ interface Connection {
 export class Connections {
   readonly #follower: Follower;
   readonly #anybody: Holder;
+  readonly #now: () => number;
   readonly #all: Map<Socket, Connection> = new Map();
   readonly #ignored: WeakSet<object> = new WeakSet();
   /** The sockets that were connected, unlike pipes to children. */
   readonly #connected: Set<Socket> = new Set();
 
   /** `anybody` has ended while no job runs. */
-  constructor(follower: Follower, anybody: Holder) {
+  constructor(follower: Follower, anybody: Holder, now: () => number) {
     this.#follower = follower;
     this.#anybody = anybody;
+    this.#now = now;
   }
 
   /** Whether a connection keeps the process alive. */
@@ -67,7 +79,7 @@ export class Connections {
   /** Follows all sockets of this process from now on. */
   follow(): void {
     around('connect', (socket, _args, call) => (this.#connecting(socket), call()));
-    around('write', (socket, _args, call) => (this.#writing(socket), call()));
+    around('write', (socket, [chunk], call) => (this.#writing(socket, chunk), call()));
     around('emit', (socket, [event], call) => this.#emitting(socket, event, call));
   }
 
@@ -78,28 +90,55 @@ export class Connections {
     if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
   }
 
-  #writing(socket: Socket): void {
+  #writing(socket: Socket, chunk: unknown): void {
     if (this.#ignored.has(socket)) return;
     const holder = this.#follower.holder();
     const connection = this.#of(socket, holder);
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
+    if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
+    const blocksAt = isJob(holder) ? blockingCommandAt(chunk) : -1;
     if (holder === undefined) connection.unanswered = undefined;
-    else if (holder !== connection.unanswered?.by) this.#awaitAnswer(socket, connection, holder);
+    else if (blocksAt > 0 || (blocksAt === 0 && connection.unanswered)) this.#mayBlock(socket, connection, holder);
+    if (holder !== undefined && (blocksAt >= 0 || holder !== connection.unanswered?.by))
+      this.#awaitAnswer(socket, connection, holder, blocksAt >= 0);
     // Heartbeats of an idle client go over an unreferenced socket. A pool may say goodbye before it closes a connection.
     if (holder?.isOver === true && hasRef(socket))
       this.#follower.note(holder, { what: 'writes to a connection', isTraffic: true, counts: () => socket.writable });
   }
 
+  /** A client such as pg queues the queries of jobs, and sends each from the listener that reads the answer to the one before. */
+  #followQueue(socket: Socket, connection: Connection, holder: Holder | undefined): void {
+    const now = this.#now();
+    if (holder !== undefined && isJob(holder)) return void (connection.queue = { of: holder, at: now });
+    const { queue } = connection;
+    if (queue === undefined) return;
+    const hasFailed = queue.of.hasFailed === true;
+    if (connection.isAnswering !== true || (!hasFailed && now - queue.at > queueGapMs))
+      return void (connection.queue = undefined);
+    queue.at = now;
+    // While other jobs run, the queries may be theirs.
+    const activity = { what: 'has queries in the queue of a connection', counts: () => hasRef(socket) };
+    this.#follower.note(hasFailed ? queue.of : this.#anybody, activity);
+  }
+
+  /** A job that fails on the answer to one command leaves the others waiting. */
+  #mayBlock(socket: Socket, connection: Connection, holder: Holder): void {
+    if (connection.blockedBy === holder) return;
+    connection.blockedBy = holder;
+    const isOpen = (): boolean => socket.writable && (!holder.isOver || holder.hasFailed === true);
+    this.#follower.add({ holder, what: 'a blocking command', isOpen });
+  }
+
   /**
    * A blocking command or a long query shows no traffic, and may take what is meant for others. But some protocols answer nothing. So it
-   * counts only if the job has failed, or has the connection to itself.
+   * counts only if the job has failed or has the connection to itself, or if the command is known to block.
    */
-  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder): void {
+  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder, blocks: boolean): void {
     const write = (connection.unanswered = { by: holder });
     // Neither the input of a child nor the connection of a logger ever answers.
-    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener)) return;
-    const isLate = holder.isOver;
+    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener && !blocks)) return;
+    const [isLate, { bytesRead }] = [holder.isOver, socket];
     this.#follower.add({
       holder,
       what: 'a command without an answer',
@@ -110,9 +149,10 @@ export class Connections {
         if (isLate) return lateGrace;
         return holder.hasFailed === true ? 0 : answerGrace;
       },
-      isOpen: () => connection.unanswered === write && socket.writable,
+      isOpen: () => (blocks ? socket.bytesRead === bytesRead : connection.unanswered === write) && socket.writable,
       counts: () =>
-        hasRef(socket) && (holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
+        hasRef(socket) &&
+        (blocks || holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
     });
   }
 
@@ -124,6 +164,7 @@ export class Connections {
     if (isData) connection.unanswered = undefined;
     this.#follower.step();
     const { opener } = connection;
+    if (isData && connection.queue !== undefined) return answering(connection, emit);
     if (opener?.isOver !== true) return emit();
     const user = connection.user === this.#anybody && !this.#mayBePooled(socket, connection) ? opener : connection.user;
     if (isData && user?.isOver === true)
@@ -150,6 +191,17 @@ export class Connections {
   #forget(socket: Socket): void {
     this.#all.delete(socket);
     this.#connected.delete(socket);
+  }
+}
+
+/** A pool passes a free connection on in the next tick. */
+function answering(connection: Connection, emit: () => unknown): unknown {
+  connection.isAnswering = true;
+  try {
+    return emit();
+  } finally {
+    // oxlint-disable-next-line no-restricted-globals -- it follows the callbacks of user code
+    process.nextTick(() => (connection.isAnswering = false));
   }
 }
 

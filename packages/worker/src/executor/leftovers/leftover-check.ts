@@ -15,6 +15,8 @@ import type { Open } from './open-resources.ts';
 import { OpenResources } from './open-resources.ts';
 import { Programs } from './programs.ts';
 import type { Surroundings } from './surroundings.ts';
+import type { Suspects } from './thread-pool.ts';
+import { ThreadPool } from './thread-pool.ts';
 import { followTimers } from './timers.ts';
 import { Watchers } from './watchers.ts';
 
@@ -26,6 +28,9 @@ const releaseMs = 10;
 
 /** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
 const lookMs = { soon: 100, idle: 1_000 };
+
+/** How long the thread pool is followed after a job has failed, while other jobs run. In ms. */
+const afterFailureMs = 3_000;
 
 /** A program that was told to end may be found by so many looks. */
 const maxProgramLooks = 3;
@@ -78,6 +83,9 @@ export class LeftoverCheck {
   readonly #programs: Programs;
   readonly #connections: Connections;
   readonly #follower: Follower;
+  /** Undefined: the process also runs other code than jobs. */
+  #threadPool: ThreadPool | undefined;
+  #failedAt = -Infinity;
   /** The holder of work that any job may have caused. */
   readonly #anybody: Holder;
   #look: { readonly timer: Timer; readonly ms: number } | undefined;
@@ -111,7 +119,7 @@ export class LeftoverCheck {
       step: () => tenants()?.step(),
     };
     this.#programs = new Programs(descendants);
-    this.#connections = new Connections(this.#follower, this.#anybody);
+    this.#connections = new Connections(this.#follower, this.#anybody, () => options.clock.now());
     subscribe('worker_threads', (made) => this.#followThread((made as { readonly worker: Worker }).worker));
   }
 
@@ -120,6 +128,7 @@ export class LeftoverCheck {
     const follower = this.#follower;
     for (const stream of ownStreams) this.#connections.ignore(stream);
     this.#connections.follow();
+    this.#threadPool = new ThreadPool(follower, () => this.#suspects);
     followRequests(follower);
     followTimers(follower, () => this.#connections.hasPool);
     this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
@@ -149,7 +158,8 @@ export class LeftoverCheck {
   }
 
   /** A job has ended. `isChecked`: `check` will be called for it. */
-  ended(isChecked: boolean): void {
+  ended(isChecked: boolean, hasFailed: boolean): void {
+    if (hasFailed) this.#failedAt = this.#options.clock.now();
     this.#ends += 1;
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
@@ -170,6 +180,11 @@ export class LeftoverCheck {
     clock.after(wait, () => {
       if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
     });
+  }
+
+  get #suspects(): Suspects {
+    if (this.#anybody.isOver) return 'ended';
+    return this.#options.clock.now() - this.#failedAt < afterFailureMs ? 'failed' : 'none';
   }
 
   /** Code without a context belongs to an untracked job, also after the job's end. While such a job is known to start things, it stays fast. */
@@ -204,6 +219,7 @@ export class LeftoverCheck {
     if (!isIdle || this.#received === undefined) this.#belongings.forgive(this.#anybody);
     const hasConnections = isIdle && this.#lookAtConnections();
     this.#look = undefined;
+    if (this.#suspects !== 'none') this.#threadPool?.follow();
     const why = this.#belongings.look(clock.now(), isIdle) ?? this.#lookAtPrograms();
     if (why !== undefined) return found(why);
     if (isIdle && this.#isUnchecked) this.#checkShared();

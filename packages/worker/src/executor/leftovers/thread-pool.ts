@@ -1,0 +1,36 @@
+import { createHook } from 'node:async_hooks';
+import { currentHolder } from '../job-contexts.ts';
+import type { Follower } from './belongings.ts';
+
+/** The kinds of async resources for files, zlib and crypto. Addons choose their own names, which unlike Node's have small letters. */
+const pooled = /^FSREQ|^ZLIB$|REQUEST$|[a-z]/;
+/** What that pattern takes in, but is none. */
+const others = /^(?:TickObject|Timeout|Immediate|Microtask|MusterJob|HTTPCLIENTREQUEST|UNDICI_\w+)$/;
+
+/** Whose work is followed: that of every ended job, only that of failed ones, or nobody's. */
+export type Suspects = 'ended' | 'failed' | 'none';
+
+/**
+ * Reports what ended jobs hand to Node's thread pool. Node does not list such work while it runs, so a loop over images or passwords
+ * looks idle. The hook slows promises down, so it turns itself off as soon as there are no suspects.
+ */
+export class ThreadPool {
+  readonly #hook: ReturnType<typeof createHook>;
+
+  constructor(follower: Pick<Follower, 'note'>, suspects: () => Suspects) {
+    this.#hook = createHook({
+      init: (_id, type) => {
+        const whose = suspects();
+        if (whose === 'none') return void this.#hook.disable();
+        if (!pooled.test(type) || others.test(type)) return;
+        const holder = currentHolder();
+        if (holder !== undefined && (whose === 'ended' || holder.hasFailed === true))
+          follower.note(holder, { what: 'works on files or in the thread pool', isTraffic: true });
+      },
+    });
+  }
+
+  follow(): void {
+    this.#hook.enable();
+  }
+}
