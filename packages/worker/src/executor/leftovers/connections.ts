@@ -4,6 +4,7 @@ import type { Holder } from '../job-contexts.ts';
 import { currentHolder, onBehalfOf } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
+import { ClientQueues } from './client-queues.ts';
 import { blockingCommandAt } from './redis-commands.ts';
 
 /** The handle of a socket or server. The types of Node do not contain it. */
@@ -16,9 +17,6 @@ interface Handle {
 /** How long a job that has returned may leave a command unanswered on a connection of its own, in ms. */
 const answerGrace = 1_000;
 
-/** A kept connection that waits longer for an answer is no longer working off the queries of a job that has returned. In ms. */
-const queueGapMs = 1_000;
-
 /** A holder of undefined is the jobs module. */
 interface Connection {
   readonly opener: Holder | undefined;
@@ -30,9 +28,7 @@ interface Connection {
   unanswered?: { readonly by: Holder } | undefined;
   /** Whose blocking command was sent behind another command, so that an answer may be to either. */
   blockedBy?: Holder;
-  /** Of a kept connection: the job that has written last, as long as only listeners have written since, and the time of the last write. */
-  queue?: { readonly of: Holder; at: number } | undefined;
-  /** Whether listeners of such a connection are handling data. */
+  /** Whether its listeners are handling data; only known while it may be working off a queue. */
   isAnswering?: boolean;
 }
 
@@ -48,6 +44,7 @@ export class Connections {
   readonly #anybody: Holder;
   readonly #now: () => number;
   readonly #all: Map<Socket, Connection> = new Map();
+  readonly #queues: ClientQueues = new ClientQueues();
   readonly #ignored: WeakSet<object> = new WeakSet();
   /** The sockets that were connected, unlike pipes to children. */
   readonly #connected: Set<Socket> = new Set();
@@ -86,7 +83,7 @@ export class Connections {
   #connecting(socket: Socket): void {
     const opener = this.#follower.holder();
     this.#connected.add(socket);
-    this.#all.set(socket, { opener, user: opener, isShared: false });
+    this.#add(socket, opener);
     if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
   }
 
@@ -107,19 +104,14 @@ export class Connections {
       this.#follower.note(holder, { what: 'writes to a connection', isTraffic: true, counts: () => socket.writable });
   }
 
-  /** A client such as pg queues the queries of jobs, and sends each from the listener that reads the answer to the one before. */
   #followQueue(socket: Socket, connection: Connection, holder: Holder | undefined): void {
-    const now = this.#now();
-    if (holder !== undefined && isJob(holder)) return void (connection.queue = { of: holder, at: now });
-    const { queue } = connection;
-    if (queue === undefined) return;
-    const hasFailed = queue.of.hasFailed === true;
-    if (connection.isAnswering !== true || (!hasFailed && now - queue.at > queueGapMs))
-      return void (connection.queue = undefined);
-    queue.at = now;
-    // While other jobs run, the queries may be theirs.
+    if (holder !== undefined && isJob(holder))
+      return this.#queues.writtenByJob(connection, connection.opener, holder, this.#now());
+    const job = this.#queues.writtenByClient(connection, connection.isAnswering === true, this.#now());
+    if (job === undefined) return;
     const activity = { what: 'has queries in the queue of a connection', counts: () => hasRef(socket) };
-    this.#follower.note(hasFailed ? queue.of : this.#anybody, activity);
+    // While other jobs run, the queries may be theirs.
+    this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
   }
 
   /** A job that fails on the answer to one command leaves the others waiting. */
@@ -164,7 +156,7 @@ export class Connections {
     if (isData) connection.unanswered = undefined;
     this.#follower.step();
     const { opener } = connection;
-    if (isData && connection.queue !== undefined) return answering(connection, emit);
+    if (isData && this.#queues.has(connection)) return answering(connection, emit);
     if (opener?.isOver !== true) return emit();
     const user = connection.user === this.#anybody && !this.#mayBePooled(socket, connection) ? opener : connection.user;
     if (isData && user?.isOver === true)
@@ -183,8 +175,13 @@ export class Connections {
 
   /** Some sockets are never connected: pipes to children, and TLS over another socket. */
   #of(socket: Socket, opener: Holder | undefined): Connection {
-    const connection = this.#all.get(socket) ?? { opener, user: opener, isShared: false };
-    if (!socket.destroyed) this.#all.set(socket, connection);
+    return this.#all.get(socket) ?? this.#add(socket, opener);
+  }
+
+  #add(socket: Socket, opener: Holder | undefined): Connection {
+    const connection = { opener, user: opener, isShared: false };
+    this.#queues.opened(connection, opener, this.#now());
+    if (!socket.destroyed || this.#connected.has(socket)) this.#all.set(socket, connection);
     return connection;
   }
 
