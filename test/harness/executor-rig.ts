@@ -17,6 +17,7 @@ import type {
 } from '../../packages/worker/dist/executor/executor.js';
 import type { PoolOptions } from '../../packages/worker/dist/pool/pool-options.js';
 import { startPool } from '../../packages/worker/dist/pool/pool.js';
+import { processesWith } from './machine.ts';
 
 /** References arrive as their keys. */
 export const codec = new ValueCodec({ refs: { encode: () => undefined, decode: (key) => ({ key }) } });
@@ -37,14 +38,7 @@ export async function eventually(what: string, isSo: () => boolean): Promise<voi
 
 /** Processes that carry the marker of a node's executors. */
 export function marked(node: string): number[] {
-  return readdirSync('/proc').flatMap((name) => {
-    if (!/^\d+$/.test(name)) return [];
-    try {
-      return readFileSync(`/proc/${name}/environ`, 'latin1').includes(`MUSTER_EXECUTOR=${node}/`) ? [Number(name)] : [];
-    } catch {
-      return [];
-    }
-  });
+  return processesWith(`MUSTER_EXECUTOR=${node}/`).map(({ pid }) => pid);
 }
 
 /** Living processes that work below a directory, also where it has been removed: the unmarked ones of a test. */

@@ -42,11 +42,14 @@ export function strays(lab: Started): string[] {
   // Nodes keep their jobs modules as they were loaded, and the addon and compiled code of their executors.
   const scratch = files.filter((file) => !/\/imprint-|\/compiled\/|\/executor\.node$/.test(file));
   const ports = [...lab.workers.filter(({ ending }) => ending === undefined), ...lab.proxies].map(({ port }) => port);
-  const crowded = ports.filter((port) => socketsOn(new Set([port])).length !== lab.socketsAt(port));
+  // The kernel takes milliseconds to list its sockets.
+  const sockets = socketsOn(new Set(ports));
+  const socketsAt = (port: number): string[] =>
+    sockets.filter((socket) => socket.includes(`:${port.toString(16).toUpperCase().padStart(4, '0')} `));
+  const crowded = ports.filter((port) => socketsAt(port).length !== lab.socketsAt(port));
   return [
     ...crowded.map(
-      (port) =>
-        `sockets at ${port}, where ${lab.socketsAt(port)} are expected: ${socketsOn(new Set([port])).join(', ')}`,
+      (port) => `sockets at ${port}, where ${lab.socketsAt(port)} are expected: ${socketsAt(port).join(', ')}`,
     ),
     ...processes.map(({ pid, command }) => `process ${pid} ${isExecutors(pid) ? 'of a job: ' : ''}${command}`),
     ...[...filesBelow(lab.temporary), ...scratch].map((file) => `file ${file}`),

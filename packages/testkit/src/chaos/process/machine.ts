@@ -1,5 +1,5 @@
 /** Facts about processes and sockets, as reported by the kernel. */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 export interface ProcessFacts {
@@ -123,14 +123,26 @@ export function changedAt(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs;
 }
 
+/** Without kernel threads, which are most of the processes of a small machine. Containers do not show them. */
 function pids(): number[] {
-  return readdirSync('/proc').flatMap((name) => (/^[1-9]/.test(name) ? [Number(name)] : []));
+  const showsKernel = read('/proc/2/stat')?.startsWith('2 (kthreadd) ') === true;
+  const ofKernel = new Set(showsKernel ? read('/proc/2/task/2/children')?.split(' ') : []);
+  return readdirSync('/proc').flatMap((name) => (/^[1-9]/.test(name) && !ofKernel.has(name) ? [Number(name)] : []));
 }
 
+/** Tests poll these files, and `readFileSync` would allocate as much for each of them. */
+const chunk = Buffer.allocUnsafe(65_536);
+
 function read(path: string): string | undefined {
+  let file: number | undefined;
   try {
-    return readFileSync(path, 'latin1');
+    file = openSync(path, 'r');
+    let text = '';
+    for (let length; (length = readSync(file, chunk)) > 0;) text += chunk.toString('latin1', 0, length);
+    return text;
   } catch {
     return undefined;
+  } finally {
+    if (file !== undefined) closeSync(file);
   }
 }
