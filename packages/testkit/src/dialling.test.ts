@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulationResult } from './simulate.ts';
@@ -17,7 +18,7 @@ function lone({ history }: SimulationResult): number {
 
 it('Nodes that dial run no orphans, although a guardian gets no connection after the death of its coordinator', async () => {
   let [left, others] = [0, 0];
-  for (let seed = 1; seed <= 4; seed += 1) {
+  for (let seed = 1; seed <= rounds(2); seed += 1) {
     const result = await run(seed);
     expect(result.violations).toEqual([]);
     left += lone(result);

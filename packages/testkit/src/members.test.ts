@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulateOptions, SimulationResult } from './simulate.ts';
@@ -10,7 +11,7 @@ const run = (seed: number, options: Partial<SimulateOptions> = {}): Promise<Simu
 describe('A cluster whose lists of nodes are late, partial, empty, stale or reordered', () => {
   it('loses no node that answers, and leaves nothing running, whatever other faults occur', async () => {
     const seen = new Set<string>();
-    for (const seed of [1, 2, 3]) {
+    for (let seed = 1; seed <= rounds(2); seed += 1) {
       const { violations, history } = await run(seed, { faults: seed === 1 ? [] : { kinds: ['kill-agent', 'reset'] } });
       expect(violations).toEqual([]);
       for (const { event } of history.events) seen.add(event);

@@ -1,3 +1,4 @@
+import { rounds } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { plantedBug } from './planted/planted.ts';
 import type { SimulateOptions, SimulationResult } from './simulate.ts';
@@ -8,12 +9,12 @@ const run = (seed: number, options: Partial<SimulateOptions> = {}): Promise<Simu
 
 it('Coordinators whose sessions end between requests leave nothing running, whatever faults occur', async () => {
   let rested = 0;
-  for (let seed = 1; seed <= 6; seed += 1) {
+  for (let seed = 1; seed <= rounds(3); seed += 1) {
     const { violations, history } = await run(seed, seed % 3 === 0 ? { faults: [] } : {});
     expect(violations).toEqual([]);
     rested += history.events.filter(({ event }) => event === 'node-rests').length;
   }
-  expect(rested).toBeGreaterThan(10);
+  expect(rested).toBeGreaterThan(rounds(5));
 });
 
 it.each([

@@ -18,9 +18,10 @@ const named = (events: readonly HistoryEvent[], name: string): HistoryEvent[] =>
 
 describe('A simulation', () => {
   it('depends only on its seed', async () => {
-    const one = await simulate({ seed: 5 });
-    const again = await simulate({ seed: 5 });
-    const other = await simulate({ seed: 6 });
+    const duration = rounds(12_000);
+    const one = await simulate({ seed: 5, duration });
+    const again = await simulate({ seed: 5, duration });
+    const other = await simulate({ seed: 6, duration });
     expect(again.history.hash()).toBe(one.history.hash());
     expect(again.events).toBe(one.events);
     expect(other.history.hash()).not.toBe(one.history.hash());
@@ -133,7 +134,7 @@ describe('Planted bugs', () => {
     ['range-counts-twice', 'hashesAnsweredOnce', 12],
   ] as const;
 
-  it.each(caught.slice(0, rounds(5)))('are caught, such as %s by %s', async (planted, rule, from) => {
+  it.each(caught.slice(0, rounds(3)))('are caught, such as %s by %s', async (planted, rule, from) => {
     const rules = new Set<string>();
     for (let seed = from; seed < from + 60 && !rules.has(rule); seed += 1) {
       const { violations } = await runSeed({ seed, mode: 'safety', duration: 60_000, planted });

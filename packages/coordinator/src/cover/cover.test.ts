@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { ClusterError } from '@muster/rexi';
-import { seededEntropy } from '@muster/rexi/testing';
+import { rounds, seededEntropy } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { CoverEffect, CoverOptions } from './cover.ts';
 import { Cover } from './cover.ts';
@@ -323,18 +323,18 @@ function places(sum: number, { range: [first, last] }: Asked): number {
   return sum + last - first + 1;
 }
 
-describe('20,000 random rings whose replicas fail at random steps', () => {
+describe('Random rings whose replicas fail at random steps', () => {
   it.each(modes)('are covered exactly if that is possible, and no hash twice: %j', (mode) => {
     const bytes = Buffer.from(seededEntropy(`rings ${JSON.stringify(mode)}`).bytes(2 ** 20));
     let at = 0;
     const random = (): number => bytes.readUInt32BE((at = (at + 4) % bytes.length)) / 2 ** 32;
     let missed = 0;
-    for (let i = 0; i < 5_000; i += 1) {
+    for (let i = 0; i < rounds(1_000); i += 1) {
       const trial = new Trial(random, mode);
       trial.run();
       if (trial.missed) missed += 1;
     }
-    expect(missed).toBeGreaterThan(500);
-    expect(missed).toBeLessThan(4_900);
+    expect(missed).toBeGreaterThan(rounds(100));
+    expect(missed).toBeLessThan(rounds(980));
   });
 });

@@ -1,4 +1,4 @@
-import { seededEntropy } from '@muster/rexi/testing';
+import { rounds, seededEntropy } from '@muster/rexi/testing';
 import type { Script, Step } from '@muster/worker/testing';
 import { expect, it } from 'vitest';
 import { up } from '../../test/up.ts';
@@ -63,7 +63,7 @@ function sorted(below: Below, fate: { readonly fails: boolean }, ranged: boolean
   return { stream: true, isolation: 'shared', resumable: true, ranged, steps };
 }
 
-it.each(Array.from({ length: 16 }, (_, seed) => seed))(
+it.each(Array.from({ length: rounds(4) }, (_, seed) => seed))(
   'delivers each row once page by page, whatever fails or is split in between: ring %i',
   async (seed) => {
     const below = randomly(`pages ${seed}`);

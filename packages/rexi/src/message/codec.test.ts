@@ -1,6 +1,7 @@
 import { ProtocolError } from '@muster/base';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { rounds } from '../testing/rounds.ts';
 import { CloseCode } from '../close-code.ts';
 import { decodeMessage, encodeMessage } from './codec.ts';
 import { mostListed } from './layout.ts';
@@ -141,7 +142,7 @@ describe('An invalid message', () => {
           expect(error).toEqual(badMessage);
         }
       }),
-      { ...bounded, numRuns: 5_000 },
+      { ...bounded, numRuns: rounds(1_000) },
     );
   });
 });

@@ -23,13 +23,15 @@ linkSuite('wss', () => wsBench({}, certificates), { describe, it, expect });
 const worker = { id: 'w', role: 'worker', roles: ['worker'] } as const;
 const client = { id: 'c', role: 'coordinator', roles: ['coordinator'] } as const;
 const stranger = Authority.create(days(100));
+/** For certificates whose key does not matter: a new one takes a quarter of a second. */
+const { key: anyKey } = stranger;
 const foreign = {
-  worker: stranger.issue({ ...worker, hosts }, days(10)),
-  coordinator: stranger.issue(client, days(10)),
+  worker: stranger.issue({ ...worker, hosts }, days(10), anyKey),
+  coordinator: stranger.issue(client, days(10), anyKey),
 };
 const old = {
-  worker: authority().issue({ ...worker, hosts }, days(-1)),
-  coordinator: authority().issue(client, days(-1)),
+  worker: authority().issue({ ...worker, hosts }, days(-1), anyKey),
+  coordinator: authority().issue(client, days(-1), anyKey),
 };
 
 /** A bench with separate certificates for the listener or the dialler. */
@@ -143,7 +145,7 @@ describe("The listener's certificate", () => {
   });
 
   it('is rejected if it does not cover the dialled host', async () => {
-    const elsewhere = authority().issue({ ...worker, hosts: ['localhost'] }, days(10));
+    const elsewhere = authority().issue({ ...worker, hosts: ['localhost'] }, days(10), anyKey);
     const error = await refused(bench({ worker: elsewhere }));
     expect(error).toEqual(unauthorized('server certified-name', 'dial one of them'));
   });
@@ -318,7 +320,7 @@ describe('Certificates in files', () => {
     const on = bench({ worker: paths });
     const { listener, accepted } = await listen(on);
     const before = await dial(on, listener.address);
-    const renewed = authority().issue({ ...worker, hosts }, days(20));
+    const renewed = authority().issue({ ...worker, hosts }, days(20), anyKey);
     write({ ca: authority().cert, ...renewed });
     expect(await shown(listener.address)).toBe(pinOfCertificate(certificates(worker).cert));
     await listener.reload?.();
@@ -341,7 +343,7 @@ describe('Certificates in files', () => {
     for (let minute = 0; minute < 5; minute += 1) await on.quiet().then(() => on.advance(60_000));
     // The last check has read the files once this later one has. They must not change meanwhile.
     await expect(listener.reload?.()).rejects.toMatchObject({ detail: 'tlsKey' });
-    const renewed = authority().issue({ ...worker, hosts }, days(20));
+    const renewed = authority().issue({ ...worker, hosts }, days(20), anyKey);
     write({ ca: authority().cert, ...renewed });
     await minutesUntil(2);
     expect(told).toEqual(['tlsKey', undefined]);

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { rounds } from '../testing/rounds.ts';
 import { BatchWriter } from './batch-writer.ts';
 import { valueLimits } from './limits.ts';
 import { anyValue } from './testing/arbitraries.ts';
@@ -56,7 +57,7 @@ describe('A batch writer', () => {
       }
       expect(arrived(writer)).toEqual(added.map(throughCodec));
     });
-    fc.assert(property, { numRuns: 1_000 });
+    fc.assert(property, { numRuns: rounds(200) });
   });
 
   it('leaves to the codec what only that can say, or refuse', () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { ProtocolError } from '@muster/base';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { rounds } from '../testing/rounds.ts';
 import { guard } from './guard.ts';
 import { valueLimits } from './limits.ts';
 import type { ValueLimits } from './limits.ts';
@@ -62,7 +63,7 @@ describe('values', () => {
   test('arrive as they were', () => {
     fc.assert(
       fc.property(anyValue, (value) => same(codec.unpack(codec.pack(value)), value)),
-      { numRuns: 2_000 },
+      { numRuns: rounds(400) },
     );
   });
 
@@ -150,8 +151,8 @@ describe('the guard lets in exactly what the naive decoder accepts', () => {
     const holds = (value: unknown, edits: Parameters<typeof edited>[1]): void => {
       if (bothAgree(edited(loose.pack(value), edits), small) === 'in') entered++;
     };
-    fc.assert(fc.property(anyValue, fc.array(edit, { minLength: 1, maxLength: 3 }), holds), { numRuns: 5_000 });
-    expect(entered).toBeGreaterThan(100);
+    fc.assert(fc.property(anyValue, fc.array(edit, { minLength: 1, maxLength: 3 }), holds), { numRuns: rounds(1_000) });
+    expect(entered).toBeGreaterThan(rounds(20));
   });
 
   test('of tokens put together at random', () => {
@@ -202,7 +203,9 @@ describe('the guard lets in exactly what the naive decoder accepts', () => {
     const holds = (header: number, tokens: Iterable<number>[]): void => {
       if (bothAgree(Uint8Array.from([header, ...tokens.flatMap((bytes) => [...bytes])]), small) === 'in') entered++;
     };
-    fc.assert(fc.property(fc.constantFrom(0x10, 0x11), fc.array(token, { maxLength: 12 }), holds), { numRuns: 10_000 });
-    expect(entered).toBeGreaterThan(100);
+    fc.assert(fc.property(fc.constantFrom(0x10, 0x11), fc.array(token, { maxLength: 12 }), holds), {
+      numRuns: rounds(2_000),
+    });
+    expect(entered).toBeGreaterThan(rounds(20));
   });
 });

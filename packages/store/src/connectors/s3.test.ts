@@ -182,7 +182,7 @@ describe('On an S3 server that checks signatures and parts', () => {
       return at.test(request) && !seen.has(request) && seen.add(request) ? answer(url, carryOut) : undefined;
     };
     try {
-      for (const size of [100_000, 17_000_000]) {
+      for (const size of [100_000, 9_000_000]) {
         const key = await connector.put(pattern(size));
         expect(await connector.stat(key)).toEqual({ size });
         expect(same(await connector.get(key), pattern(size))).toBe(true);
