@@ -33,7 +33,9 @@ export default defineConfig({
     sequence: { sequencer: PlantedFirst },
     projects: [
       { test: { ...endToEnd, name: 'long', include: ['test/long/*.long.ts'], testTimeout: 3_600_000 } },
-      { test: { ...endToEnd, ...again, name: 'behaviour', include: withRounds('test/behaviour') } },
+      ...['behaviour', 'faults'].map((name) => ({
+        test: { ...endToEnd, ...again, name, include: withRounds(`test/${name}`) },
+      })),
       unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),
     ],
   },

@@ -62,9 +62,9 @@ it.each([
   ['aborts', 'done'],
   ['throws', 'job_failed'],
   ['exits', 'executor_lost'],
-  ['spins', 'deadline'],
+  ['blocks', 'deadline'],
 ])('a child ends when its parent %s', async (how, end) => {
-  const over = cluster.call('leaves', { how }, { timeout: how === 'spins' ? 5_000 : 40_000 }).then(
+  const over = cluster.call('leaves', { how }, { timeout: how === 'blocks' ? 5_000 : 40_000 }).then(
     () => 'done',
     ({ code }: ClusterError) => code,
   );

@@ -15,7 +15,7 @@ import { root } from '../harness/pages.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const program = join(root, 'packages/muster/dist/bin/muster.js');
 const started: Child[] = [];
 let [a, b]: (Worker | undefined)[] = [];
@@ -74,30 +74,30 @@ afterAll(async () => {
   await lab.close();
 });
 
-/** A job that spins for ever at a node, as it is seen there. */
-async function spinning(node: string): Promise<{ beat: string; failed: Promise<Error & { code?: string }> }> {
+/** A job that holds its process for ever at a node, as it is seen there. */
+async function holding(node: string): Promise<{ beat: string; failed: Promise<Error & { code?: string }> }> {
   const beat = lab.beat();
-  const failed = failureOf(cluster.call('spin', { beat }, { node }));
+  const failed = failureOf(cluster.call('hold', { beat }, { node }));
   await beating(beat, 1);
   return { beat, failed };
 }
 
 describe('muster looks', () => {
   it('at jobs: for people as a table, for scripts as JSON, with the key of an observer too', async () => {
-    const { failed } = await spinning('a');
+    const { failed } = await holding('a');
     const [table, document, keyed, none] = await Promise.all([
       muster('ps', ...there()),
-      muster('ps', ...there(), '--json', '--job', 'spin'),
+      muster('ps', ...there(), '--json', '--job', 'hold'),
       muster('ps', '--nodes', nodes(), '--role-key', observerKey, '--json'),
       muster('ps', ...there(), '--job', 'nothing'),
     ]);
     expect(codes([table, document, keyed, none])).toEqual([0, 0, 0, 0]);
     expect(table.output).toMatch(/^REF +JOB +NODE +COORDINATOR +STATE +AGE +ROWS +QUEUE\n/);
     expect(table.output).toMatch(
-      new RegExp(`^${cluster.incarnation}-\\w+ +spin +a +report +(?:running|sent) +\\S+ +0 +default$`, 'm'),
+      new RegExp(`^${cluster.incarnation}-\\w+ +hold +a +report +(?:running|sent) +\\S+ +0 +default$`, 'm'),
     );
     expect(json(document)).toMatchObject({
-      jobs: [{ node: 'a', job: 'spin', coordinator: cluster.incarnation, name: 'report', rows: 0 }],
+      jobs: [{ node: 'a', job: 'hold', coordinator: cluster.incarnation, name: 'report', rows: 0 }],
       more: { a: 0, b: 0 },
       failures: [],
     });
@@ -163,13 +163,13 @@ describe('muster looks', () => {
   it('on, and draws what changes until Ctrl-C, or says it line by line', async () => {
     const drawn = start(['watch', ...there(), '--every', '200']);
     const said = start(['watch', ...there(), '--every', '200', '--json']);
-    const { failed } = await spinning('b');
-    await until('both have seen the job', () => /spin +b/.test(drawn.output) && said.output.includes('"spin"'));
+    const { failed } = await holding('b');
+    await until('both have seen the job', () => /hold +b/.test(drawn.output) && said.output.includes('"hold"'));
     await muster('kill', '--coordinator', cluster.incarnation, ...there());
     expect((await failed).code).toBe('killed');
     await until('both have seen it go', () => {
       const last = said.output.trim().split('\n').at(-1) ?? '';
-      return drawn.output.endsWith('No jobs.\n\n') && !last.includes('"spin"');
+      return drawn.output.endsWith('No jobs.\n\n') && !last.includes('"hold"');
     });
     drawn.signal('SIGINT');
     said.signal('SIGTERM');
@@ -265,7 +265,7 @@ describe('muster kills', () => {
   it('all of a coordinator at all nodes; what another has runs on', async () => {
     const other = await lab.cluster([a?.address ?? '', b?.address ?? '']);
     const otherBeat = lab.beat();
-    const kept = failureOf(other.call('spin', { beat: otherBeat }, { node: 'a' }));
+    const kept = failureOf(other.call('hold', { beat: otherBeat }, { node: 'a' }));
     await beating(otherBeat, 1);
     const beat = lab.beat();
     const failed = ['a', 'a', 'b', 'b'].map((node) => failureOf(cluster.call('fork', { beat }, { node })));
@@ -289,7 +289,7 @@ describe('muster kills', () => {
   });
 
   it('nothing with the key of an observer, whatever its file says; nor does that key connect or cast', async () => {
-    const { beat, failed } = await spinning('a');
+    const { beat, failed } = await holding('a');
     const order = ['--coordinator', cluster.incarnation, '--nodes', nodes()];
     const forged = fileWith('forged.key', readFileSync(observerKey, 'utf8').replace('observer', 'operator'));
     const [own, other, secret] = await Promise.all([
@@ -357,7 +357,7 @@ describe('muster drain', () => {
     const d = await lab.node('d');
     const user = await lab.cluster([d.address]);
     const beat = lab.beat();
-    const failed = failureOf(user.call('spin', { beat }));
+    const failed = failureOf(user.call('hold', { beat }));
     await beating(beat, 1);
     const args = ['--all', '--nodes', d.address, '--secret', lab.secretFile, '--json'];
     const first = await muster('drain', ...args, '--no-wait');

@@ -4,7 +4,7 @@ import { afterAll, expect, it } from 'vitest';
 import { statOf } from '../../packages/worker/dist/reaper/processes.js';
 import { Lab } from '../harness/lab.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 it.each([

@@ -75,7 +75,7 @@ describe('A cluster over wss', () => {
     const coordinator = lab.coordinator();
     const incarnation = await coordinator.connect({ ...lab.options(addresses()), tls });
     const beat = lab.beat();
-    for (const job of ['spin', 'fork', 'tick'])
+    for (const job of ['hold', 'fork', 'tick'])
       await coordinator.begin(job, 'scatter', job, { beat }, { over: 'nodes' });
     await beating(beat, 8);
     const [guardian] = guardiansIn(lab);
@@ -156,7 +156,9 @@ describe('A cluster over wss', () => {
     expect(misled).toMatchObject({ code: 'unauthorized' });
     expect(misled.message).toContain('from another authority than `ca`');
     const plain = addresses().map((address) => address.replace('wss:', 'ws:'));
-    expect(await failureOf(lab.cluster(plain))).toMatchObject({ code: 'unreachable' });
+    expect(await failureOf(lab.cluster(plain, { constants: { connect: 1_000 } }))).toMatchObject({
+      code: 'unreachable',
+    });
     const named = await failureOf(lab.cluster(addresses(), { tls, id: 'somebody' }));
     expect(named.message).toContain('for coordinator "coordinator", and this is coordinator "somebody"');
   });

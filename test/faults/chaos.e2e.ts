@@ -20,7 +20,7 @@ describe('A chaos lab', () => {
     await using lab = await chaosLab({ nodes: 2, jobs: jobsFile, constants: { ...constants, lease } });
     const beat = join(lab.dir, 'beats');
     mkdirSync(beat);
-    for (const job of ['spin', 'fork']) await lab.begin('scatter', job, { beat }, { over: 'nodes' });
+    for (const job of ['hold', 'fork']) await lab.begin('scatter', job, { beat }, { over: 'nodes' });
     await lab.untilRunning(4);
     expect(lab.orphans()).toEqual([]);
     // Held links: nobody can fence, and the lease is not over.

@@ -9,6 +9,8 @@ import { throughout, until } from '../harness/wait.ts';
 const lab = new Lab({ spares: 0 });
 /** The guardian vouches for 2 s instead of 30: what takes 40 s by default takes 4. */
 const impatient = { vouch: 2_000, lease: 1_500, heartbeat: 300 };
+/** Milliseconds between two beats of a job. These jobs live long, and each beat wakes three processes. */
+const every = 40;
 let patientNodes: string[];
 let impatientNodes: string[];
 
@@ -30,8 +32,8 @@ async function streaming(nodes: readonly string[], constants: Partial<Constants>
   const coordinator = lab.coordinator();
   const incarnation = await coordinator.connect({ ...lab.options(nodes), constants });
   const beat = lab.beat();
-  await coordinator.begin('tick', 'scatter', 'tick', { beat }, { over: 'nodes' });
-  await coordinator.begin('hold', 'scatter', 'hold', { beat }, { over: 'nodes' });
+  await coordinator.begin('tick', 'scatter', 'tick', { beat, every }, { over: 'nodes' });
+  await coordinator.begin('hold', 'scatter', 'hold', { beat, every }, { over: 'nodes' });
   await beating(beat, 4);
   await until('rows arrive', async () => (await coordinator.state('tick')).rows > 5);
   return { coordinator, incarnation, beat, alive: runners(lab.workers, incarnation) };

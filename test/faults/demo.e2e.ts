@@ -15,6 +15,9 @@ afterAll(() => {
   return lab.close();
 });
 
+writeFileSync(join(lab.dir, 'few.ndjson'), '{"sku":"A","name":"lamp","price":4}\n');
+const oneRow = ['--data', 'few.ndjson', '--key', 'sku', '--nodes', '2'];
+
 function run(program: string, ...args: string[]): Child {
   const child = runDemo(lab, program, ...args);
   started.push(child);
@@ -31,9 +34,7 @@ describe('The demo', () => {
   });
 
   it('kills a coordinator in three ways, and leaves nothing', { timeout: 120_000 }, async () => {
-    writeFileSync(join(lab.dir, 'few.ndjson'), '{"sku":"A","name":"lamp","price":4}\n');
-    const data = ['--data', 'few.ndjson', '--key', 'sku', '--nodes', '2'];
-    const demo = run('main.js', ...data, '--lease', '2000', '--jobs', '4');
+    const demo = run('main.js', ...oneRow, '--lease', '2000', '--jobs', '4');
     const { code } = await within('the demo has ended', 110_000, demo.ended);
     expect([demo.errors, code]).toEqual(['', 0]);
     expect(nodesOf(lab, demo)).toHaveLength(2);
@@ -133,15 +134,7 @@ describe('The demo', () => {
   });
 
   it('with --dashboard shows its nodes in a browser, and goes on asking until Ctrl-C', async () => {
-    writeFileSync(join(lab.dir, 'shown.ndjson'), '{"sku":"A","name":"lamp","price":4}\n');
-    const demo = run(
-      'main.js',
-      ...['--data', 'shown.ndjson', '--key', 'sku'],
-      '--nodes',
-      '2',
-      '--no-kill',
-      '--dashboard',
-    );
+    const demo = run('main.js', ...oneRow, '--no-kill', '--dashboard');
     const [, url = ''] = await until('it has an address', () => /Open (\S+) in a browser/.exec(demo.output), 50_000);
     expect(nodesOf(lab, demo)).toHaveLength(2);
     await until('the queries go on', () => demo.output.includes('The queries go on'), 50_000);
@@ -152,7 +145,7 @@ describe('The demo', () => {
   });
 
   it('that is killed takes its nodes with it', async () => {
-    const demo = run('main.js', '--nodes', '2', '--no-kill', '--keep');
+    const demo = run('main.js', ...oneRow, '--no-kill', '--keep');
     const nodes = await until('its nodes are up', () => nodesOf(lab, demo).length === 2 && nodesOf(lab, demo), 30_000);
     demo.signal('SIGKILL');
     await until('its nodes have gone', () => nodes.every(({ pid }) => !isAlive(pid)), 10_000);

@@ -1,3 +1,4 @@
+import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +25,7 @@ describe('A node that dials a service', () => {
     await until('both are up', () => cluster.nodes().filter(({ state }) => state === 'up').length === 2);
     expect(cluster.nodes().map(({ id }) => id)).toEqual(['a', 'b']);
     let next = 0;
-    for await (const { i } of cluster.stream<{ i: number }>('count', { n: 20_000, size: 100 })) expect(i).toBe(next++);
+    for await (const { i } of cluster.stream<{ i: number }>('count', { n: 20_000, size: 100 })) equal(i, next++);
     expect(next).toBe(20_000);
   });
 
@@ -86,7 +87,7 @@ describe('An operator who cannot reach the nodes of a service', () => {
     await edge(lab, port, ['a', 'b']);
     const cluster = await lab.cluster([], { accept, minNodes: 2 });
     await using operator = operate({ nodes: [], through: accept.listen, secret: lab.secret, role: 'operator' });
-    const call = failureOf(cluster.call('spin', { beat: lab.beat() }));
+    const call = failureOf(cluster.call('hold', { beat: lab.beat() }));
     const { ref } = await until('the job is seen', async () => {
       const { answers } = await operator.jobs();
       return answers.length === 2 && answers.flatMap(({ value }) => value.jobs)[0];

@@ -6,6 +6,7 @@ import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
 import { createServer } from 'node:net';
 import type { Writable } from 'node:stream';
+import type { TestContext } from 'vitest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
@@ -45,10 +46,13 @@ afterAll(async () => {
 });
 
 /** A node with one executor, so that every job comes to the same process for as long as that is used. */
-async function start() {
+async function start(test: TestContext) {
   const args = ['--spares', '1', '--executors', '1'];
   const node = await lab.node(`n${(nodes += 1)}`, { args, jobs: jobsFile('leftovers.mjs') });
-  return { node, cluster: await lab.cluster([node.address], { constants: { connect: 30_000 } }) };
+  const cluster = await lab.cluster([node.address], { constants: { connect: 30_000 } });
+  // Dozens of nodes that only wait for the end of the file would cost as much as its tests.
+  test.onTestFinished(() => cluster.close().finally(() => void node.signal('SIGTERM')));
+  return { node, cluster };
 }
 
 const hasEnded = (pid: unknown): boolean => !existsSync(`/proc/${String(pid)}`);
@@ -89,36 +93,36 @@ const standing = [
 ];
 
 describe.concurrent('Work that goes on after its job', () => {
-  it('ends with the process of an exclusive job', async () => {
-    const { cluster } = await start();
+  it('ends with the process of an exclusive job', async (test) => {
+    const { cluster } = await start(test);
     for (const way of [...inUse, 'a stream of HTTP/2']) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
   });
 
-  it.each([
+  it.for([
     ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'a directory beside a load'],
     ['a timer that refreshes itself beside a connection', 'fs.watch beside a load', 'fs.watchFile beside a load'],
-  ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (...all) => {
-    const { cluster } = await start();
+  ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (all, test) => {
+    const { cluster } = await start(test);
     for (const way of all) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
   });
 
-  it.each(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command on a kept connection'])(
+  it.for(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command on a kept connection'])(
     'ends although Node does not list it (%s)',
-    async (way) => {
-      const { cluster } = await start();
+    async (way, test) => {
+      const { cluster } = await start(test);
       const pid = await cluster.call('leaves', { way, ports });
       await until('the process has ended', () => hasEnded(pid));
     },
   );
 
-  it('ends after a failure, although other jobs keep coming to that process', async () => {
-    const { cluster } = await start();
+  it('ends after a failure, although other jobs keep coming to that process', async (test) => {
+    const { cluster } = await start(test);
     for (const way of [
       'a loop of crypto',
       'queries in the queue of a kept client',
@@ -132,8 +136,8 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it('ends although other jobs keep coming to that process', async () => {
-    const { cluster } = await start();
+  it('ends although other jobs keep coming to that process', async (test) => {
+    const { cluster } = await start(test);
     for (const way of [
       'queries between timers',
       'a download over a plain socket',
@@ -144,24 +148,24 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it('ends with a shared process that has no other job', async () => {
-    const { cluster } = await start();
+  it('ends with a shared process that has no other job', async (test) => {
+    const { cluster } = await start(test);
     for (const way of ['an interval', 'a late timer', 'a daemon', 'a stream of HTTP/2']) {
       const pid = await cluster.call('leavesShared', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
   });
 
-  it('ends if a stream has started it after many rows', async () => {
-    const { cluster } = await start();
+  it('ends if a stream has started it after many rows', async (test) => {
+    const { cluster } = await start(test);
     for (const way of ['a download', 'queries between timers', 'queries over a connection of ctx.local']) {
       const pid = (await cluster.stream('leavesAfterRows', { way, ports }).toArray()).at(-1);
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
     }
   });
 
-  it('does not move an actor whose snapshot fails', async () => {
-    const { cluster } = await start();
+  it('does not move an actor whose snapshot fails', async (test) => {
+    const { cluster } = await start(test);
     const actors = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const add = (at: number) => actors[at]!.call('add') as Promise<{ count: number; pid: number }>;
     const [{ pid }] = await Promise.all([add(0), add(1)]);
@@ -172,8 +176,8 @@ describe.concurrent('Work that goes on after its job', () => {
     expect(await add(0)).toEqual({ count: 2, pid });
   });
 
-  it('does not move an actor whose snapshot has begun to fail while a stream kept it there', async () => {
-    const { cluster } = await start();
+  it('does not move an actor whose snapshot has begun to fail while a stream kept it there', async (test) => {
+    const { cluster } = await start(test);
     const [stays, moves, crashes] = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const watching = stays!.stream('watch');
     const { value: pid } = await watching.next();
@@ -190,18 +194,18 @@ describe.concurrent('Work that goes on after its job', () => {
     expect(hasEnded(pid)).toBe(false);
   });
 
-  it('is not kept alive by an actor that starts next', async () => {
-    const { cluster } = await start();
+  it('is not kept alive by an actor that starts next', async (test) => {
+    const { cluster } = await start(test);
     const pid = await cluster.call('leaves', { way: 'queries between timers', ports });
     expect(await cluster.actor('counter', 'next').call('add')).not.toMatchObject({ pid });
     await until('the process has ended', () => hasEnded(pid));
   });
 
-  it.each([
+  it.for<[string, string[]]>([
     ['a connection', inUse],
     ['anything else', standing],
-  ])('with %s makes a shared process take no new job, and end with its last one', async (_, ways) => {
-    const { cluster, node } = await start();
+  ])('with %s makes a shared process take no new job, and end with its last one', async ([, ways], test) => {
+    const { cluster, node } = await start(test);
     for (const way of ways) {
       const neighbour = await follow(cluster);
       expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
@@ -212,8 +216,8 @@ describe.concurrent('Work that goes on after its job', () => {
     expect(node.errors).toContain('leavesShared');
   });
 
-  it('moves the other actors of a shared process, with their state, when the actor that started it has ended', async () => {
-    const { cluster } = await start();
+  it('moves the other actors of a shared process, with their state, when the actor that started it has ended', async (test) => {
+    const { cluster } = await start(test);
     const [one, other] = [cluster.actor('counter', 'one'), cluster.actor('counter', 'other')];
     const add = () => one.call('add') as Promise<{ count: number; pid: number }>;
     const { pid } = await add();
@@ -248,8 +252,8 @@ describe.concurrent('A process is used again', () => {
     'load a library that starts a daemon',
   ];
 
-  it.each(['behaves', 'behavesShared'])('by jobs that keep only what they may keep (%s)', async (job) => {
-    const { cluster, node } = await start();
+  it.for(['behaves', 'behavesShared'])('by jobs that keep only what they may keep (%s)', async (job, test) => {
+    const { cluster, node } = await start(test);
     const processes = new Set<unknown>();
     // Longer than any grace.
     const end = performance.now() + 3_000;
@@ -262,14 +266,14 @@ describe.concurrent('A process is used again', () => {
     expect(processes.size).toBe(1);
   });
 
-  it('but not with a variable that a job has set before it loaded a library', async () => {
-    const { cluster } = await start();
+  it('but not with a variable that a job has set before it loaded a library', async (test) => {
+    const { cluster } = await start(test);
     const pid = await cluster.call('setsBeforeLoading');
     expect(await cluster.call('pid')).not.toBe(pid);
   });
 
-  it('after a value of ctx.local was replaced or dropped, unless its program goes on', async () => {
-    const { cluster } = await start();
+  it('after a value of ctx.local was replaced or dropped, unless its program goes on', async (test) => {
+    const { cluster } = await start(test);
     const use = (args: object) => cluster.call('usesVersion', args) as Promise<{ executor: number; program: number }>;
     const first = await use({ version: 1 });
     expect(await use({ version: 1 })).toEqual(first);
@@ -285,18 +289,18 @@ describe.concurrent('A process is used again', () => {
 });
 
 describe.concurrent('A timer of an actor', () => {
-  it('ends before the last snapshot is taken', async () => {
-    const { cluster } = await start();
+  it('ends before the last snapshot is taken', async (test) => {
+    const { cluster } = await start(test);
     const look = () => cluster.actor('bank', 'one').call('look') as Promise<{ sum: number; pid: number }>;
     const { pid } = await look();
     await until('the idle actor has ended', () => hasEnded(pid));
     expect((await look()).sum).toBe(100);
   });
 
-  it.each(['waitForEnd', 'waitInBackground'])(
+  it.for(['waitForEnd', 'waitInBackground'])(
     'does not cost the last snapshot if the end aborts work (%s)',
-    async (how) => {
-      const actor = (await start()).cluster.actor('patient', 'one');
+    async (how, test) => {
+      const actor = (await start(test)).cluster.actor('patient', 'one');
       const { pid } = (await actor.call('add')) as { pid: number };
       await actor.call(how);
       await until('the idle actor has ended', () => hasEnded(pid));
@@ -304,8 +308,8 @@ describe.concurrent('A timer of an actor', () => {
     },
   );
 
-  it('keeps its actor in a process that others leave', async () => {
-    const { cluster } = await start();
+  it('keeps its actor in a process that others leave', async (test) => {
+    const { cluster } = await start(test);
     const [actor, moves, crashes] = ['waits', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const { pid } = (await actor!.call('add')) as { pid: number };
     await Promise.all([crashes!.call('startInterval'), actor!.call('addLater', 2_000), moves!.call('add')]);
@@ -315,21 +319,21 @@ describe.concurrent('A timer of an actor', () => {
     expect(await actor!.call('add')).toMatchObject({ pid });
   });
 
-  it('keeps messages waiting even if it cancels itself', async () => {
-    const actor = (await start()).cluster.actor('patient', 'one');
+  it('keeps messages waiting even if it cancels itself', async (test) => {
+    const actor = (await start(test)).cluster.actor('patient', 'one');
     await actor.call('debounce');
     expect(await actor.call('isFlushing')).toBe(false);
   });
 
-  it('waits until the log was replayed', async () => {
-    const { cluster } = await start();
+  it('waits until the log was replayed', async (test) => {
+    const { cluster } = await start(test);
     const starts = () => cluster.actor('early', 'one').call('starts');
     expect(await until('it has recorded', starts)).toBe(1);
   });
 });
 
-it('Work that the end of an actor aborts costs its neighbours nothing, even if nobody catches its error', async () => {
-  const { cluster, node } = await start();
+it('Work that the end of an actor aborts costs its neighbours nothing, even if nobody catches its error', async (test) => {
+  const { cluster, node } = await start(test);
   const [stays, ends] = ['stays', 'ends'].map((key) => cluster.actor('careless', key));
   const watching = stays!.stream('watch');
   const { value: pid } = await watching.next();
@@ -340,8 +344,8 @@ it('Work that the end of an actor aborts costs its neighbours nothing, even if n
   await watching.return();
 });
 
-it('An actor starts on a full node under a steady load of jobs', async () => {
-  const { cluster } = await start();
+it('An actor starts on a full node under a steady load of jobs', async (test) => {
+  const { cluster } = await start(test);
   const up = new AbortController();
   const load = async (): Promise<void> => {
     while (!up.signal.aborted) await cluster.call('naps');
@@ -353,8 +357,8 @@ it('An actor starts on a full node under a steady load of jobs', async () => {
   await callers;
 });
 
-it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async () => {
-  const { cluster } = await start();
+it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async (test) => {
+  const { cluster } = await start(test);
   const add = () => cluster.actor('slowToPack', 'one').call('add') as Promise<{ count: number; pid: number }>;
   const { pid } = await add();
   await until('the idle actor has ended', () => hasEnded(pid));
@@ -362,17 +366,20 @@ it('An actor keeps its state if its last snapshot takes longer to pack than it h
 });
 
 describe('A shared process with a cancelled job', () => {
-  it.each([false, true])('is not killed while it is only busy (with files and without rows: %s)', async (isQuiet) => {
-    const { cluster } = await start();
-    const read = async (_: unknown, reader: number): Promise<void> => {
-      for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
-    };
-    const ends = await Promise.allSettled(Array.from({ length: 80 }, read));
-    expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
-  });
+  it.for([false, true])(
+    'is not killed while it is only busy (with files and without rows: %s)',
+    async (isQuiet, test) => {
+      const { cluster } = await start(test);
+      const read = async (_: unknown, reader: number): Promise<void> => {
+        for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
+      };
+      const ends = await Promise.allSettled(Array.from({ length: 80 }, read));
+      expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
+    },
+  );
 
-  it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async () => {
-    const { cluster } = await start();
+  it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
+    const { cluster } = await start(test);
     const neighbour = cluster.stream('readsFiles');
     const { value: pid } = await neighbour.next();
     for await (const _ of cluster.stream('ignoresItsSignal')) break;

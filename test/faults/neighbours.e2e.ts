@@ -1,9 +1,10 @@
 import type { Cluster } from '@muster/coordinator';
+import { rounds } from '@muster/rexi/testing';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { throughout } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 /** Leaves a stream of a job that does not hear it, and whose executor therefore is killed after the grace. */
@@ -19,7 +20,7 @@ it('Streams that begin after a neighbour was left are not lost with its executor
   const node = await lab.node('a', { args: ['--spares', '1'] });
   const cluster = await lab.cluster([node.address]);
   const ends: string[] = [];
-  for (let round = 0; round < 8; round += 1) {
+  for (let round = 0; round < rounds(4); round += 1) {
     const begun: Promise<unknown>[] = [];
     let leaving: Promise<void> = Promise.resolve();
     await new Promise<void>((left) => void (leaving = leaveSulking(cluster, left)));
@@ -36,7 +37,7 @@ it('Streams that begin after a neighbour was left are not lost with its executor
     });
     await Promise.all([leaving, ...begun]);
   }
-  expect(ends.length).toBeGreaterThan(80);
+  expect(ends.length).toBeGreaterThan(rounds(40));
   expect(new Set(ends)).toEqual(new Set(['20 rows']));
   expect(node.errors).not.toContain('An executor');
   await cluster.close();

@@ -1,5 +1,6 @@
 import type { Cluster } from '@muster/coordinator';
 import { now } from './child.ts';
+import type { Coordinator } from './coordinator.ts';
 import { strays } from './leftovers.ts';
 import type { Lab } from './lab.ts';
 import { changedAt, filesBelow, isAlive } from './machine.ts';
@@ -49,6 +50,26 @@ export function lastBeat(dir: string): number {
 /** Waits until `count` jobs have beaten in a directory. */
 export async function beating(dir: string, count: number): Promise<void> {
   await until(`${count} jobs are alive in ${dir}`, () => filesBelow(dir).length >= count);
+}
+
+/**
+ * Begins a blocked, a forking, a streaming and a busy job at each node, and waits until all are alive. The busy one comes last: it
+ * would take a processor from the others while they start.
+ */
+export async function beginBadJobs(
+  begin: (job: string) => unknown,
+  { beat, nodes = 1, busy = 'spin' }: { beat: string; nodes?: number; busy?: 'spin' | 'hold' },
+): Promise<void> {
+  for (const job of ['block', 'fork', 'tick']) await begin(job);
+  // A forking job has two files.
+  await beating(beat, 4 * nodes);
+  await begin(busy);
+  await beating(beat, 5 * nodes);
+}
+
+/** For `beginBadJobs`: a coordinator begins a job at all of its nodes, under the job's name. */
+export function scatterBy(coordinator: Coordinator, beat: string): (job: string) => Promise<void> {
+  return (job) => coordinator.begin(job, 'scatter', job, { beat }, { over: 'nodes' });
 }
 
 /**

@@ -3,14 +3,12 @@ import { join } from 'node:path';
 import type { Lab } from './lab.ts';
 import type { Proxy } from './proxy.ts';
 import type { Build } from './released-build.ts';
-import { Service, type Tally } from './service.ts';
+import { Service, type ServiceOptions, type Tally } from './service.ts';
 import type { Worker } from './worker.ts';
 
 type Id = 'a' | 'b';
 
-export interface RollingOptions {
-  /** Whose programs the services run. */
-  readonly release: string;
+export interface RollingOptions extends Pick<ServiceOptions, 'release' | 'rest'> {
   /** What both nodes begin with. */
   readonly first: Build;
   /** The builds of the services, one each. */
@@ -39,12 +37,13 @@ export class Rolling {
     this.services = services;
   }
 
-  static async start(lab: Lab, { release, first, services: builds }: RollingOptions): Promise<Rolling> {
+  static async start(lab: Lab, { first, services: builds, ...common }: RollingOptions): Promise<Rolling> {
+    const { release } = common;
     const doors = { a: await lab.proxy(), b: await lab.proxy() };
     const node = (id: Id): Promise<Worker> => startNode(lab, id, doors[id], first, release);
     const [a, b] = await Promise.all([node('a'), node('b')]);
     const nodes = [doors.a.address, doors.b.address];
-    const services = await Promise.all(builds.map((build) => Service.start(lab, { build, release, nodes })));
+    const services = await Promise.all(builds.map((build) => Service.start(lab, { ...common, build, nodes })));
     return new Rolling(lab, release, doors, { a, b }, services);
   }
 

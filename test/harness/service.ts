@@ -21,6 +21,8 @@ export interface ServiceOptions {
   /** Whose programs it runs. */
   readonly release: string;
   readonly nodes: readonly string[];
+  /** Milliseconds between two programs of a service. Default: 0, which takes all of a small machine. */
+  readonly rest?: number;
 }
 
 /** A user's service in a process of its own. It runs all programs of a release, over and over. */
@@ -32,8 +34,9 @@ export class Service extends Child {
     this.#process = child;
   }
 
-  static async start(lab: Lab, { build, release, nodes }: ServiceOptions): Promise<Service> {
-    const child = fork(main, [build.muster, release, lab.secretFile, ...nodes], { env: lab.env, silent: true });
+  static async start(lab: Lab, { build, release, nodes, rest = 0 }: ServiceOptions): Promise<Service> {
+    const words = [build.muster, release, String(rest), lab.secretFile, ...nodes];
+    const child = fork(main, words, { env: lab.env, silent: true });
     const service = new Service(child);
     const up = once(child, 'message');
     const why = (): Error => new Error(`A service of ${build.name} has ended: ${service.errors}`);

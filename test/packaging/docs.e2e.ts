@@ -107,8 +107,11 @@ describe('A program prints what its page says', () => {
 });
 
 describe('The program in', () => {
+  /** Two nodes with the jobs of the README, which most guides assume. */
+  let addresses: string[];
+  beforeAll(async () => void (addresses = await nodes('a b', printed.path('README.md', 'jobs.mjs'))));
+
   it('README.md prints the sum of two nodes that somebody has started', async () => {
-    const addresses = await nodes('a b', printed.path('README.md', 'jobs.mjs'));
     expect(await outputOf('README.md', 'service.mjs', ...addresses)).toEqual(['3']);
     expect(await outputOf('packages/muster/README.md', 'main.mjs', ...addresses)).toEqual(['3']);
   });
@@ -127,7 +130,6 @@ describe('The program in', () => {
   });
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
-    const addresses = await nodes('shown', printed.path('README.md', 'jobs.mjs'));
     const port = await freePort();
     const service = start([printed.path('docs/guides/dashboard.md', 'service.mjs'), ...addresses], {
       PORT: String(port),
@@ -137,6 +139,7 @@ describe('The program in', () => {
     expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
     expect(await (await fetch(`${url}api/jobs`)).json()).toMatchObject({ list: [], missing: [] });
     expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe('This is the service.\n');
+    service.signal('SIGKILL');
   });
 
   it('a guide that shows only a module shows one that loads', async () => {
@@ -215,19 +218,19 @@ describe('The program in', () => {
   });
 
   it('the guide to operators tells what runs, and what it cannot reach', async () => {
-    const [address = ''] = await nodes('looked', printed.path('README.md', 'jobs.mjs'));
+    const [address = ''] = addresses;
     using held = await holdPort();
     const gone = `ws://127.0.0.1:${held.port}`;
     expect(await outputOf('docs/guides/look-into-a-cluster.md', 'look.mjs', address, gone)).toEqual([
-      'looked 0 jobs, and 0 more',
+      'a 0 jobs, and 0 more',
       `${gone} unreachable`,
     ]);
   });
 
   it('the guide to nodes that join and leave reads them from a file', async () => {
-    const [address = ''] = await nodes('listed', printed.path('README.md', 'jobs.mjs'));
+    const [address = ''] = addresses;
     writeFileSync(join(lab.dir, 'nodes.txt'), `${address} # a comment\n`);
-    expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.mjs')).toEqual(["[ 'listed' ]"]);
+    expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.mjs')).toEqual(["[ 'a' ]"]);
   });
 
   it('the guide to nodes that dial has a service that such a node reaches', async () => {

@@ -1,3 +1,4 @@
+import { equal } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -34,7 +35,7 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
     try {
       await other.next();
       await work();
-      for (let n = 1; n < 20_000; n += 1) expect((await other.next()).value).toBe(n);
+      for (let n = 1; n < 20_000; n += 1) equal((await other.next()).value, n);
     } finally {
       await other.return?.();
       await cluster.close();

@@ -26,12 +26,12 @@ const isMissing = lacksRelease(release);
 
 // All releases, and more of everything: test/long/upgrade.long.ts.
 describe.skipIf(isMissing)(`A cluster of ${release} and this build`, () => {
-  const lab = new Lab();
+  const lab = new Lab({ spares: 0 });
   afterAll(() => lab.close());
 
   it('answers services of both builds as the release did, while a node is upgraded and goes back', async () => {
     const old = await releasedBuild(release);
-    const rolling = await Rolling.start(lab, { release, first: old, services: [old, ownBuild] });
+    const rolling = await Rolling.start(lab, { release, first: old, services: [old, ownBuild], rest: 200 });
     const counted = new Counted(await lab.cluster(rolling.addresses), 4);
     await rolling.replace('a', ownBuild);
     expect(await versionsIn(rolling.addresses, lab.secretFile)).toEqual({ a: own.version, b: undefined });

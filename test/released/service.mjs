@@ -1,9 +1,10 @@
 // A user's service in a process of its own: runs the programs of a release over and over, until it is told to stop.
-//   node service.mjs MUSTER RELEASE SECRET-FILE ADDRESS…      MUSTER: the file of the module `muster` that it uses
+//   node service.mjs MUSTER RELEASE REST SECRET-FILE ADDRESS…
+// MUSTER: the file of the module `muster` that it uses. REST: milliseconds between two programs, unless a round is asked for.
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
-const [muster, release, secretFile, ...nodes] = process.argv.slice(2);
+const [muster, release, rest, secretFile, ...nodes] = process.argv.slice(2);
 const { connect } = await import(pathToFileURL(muster).href);
 const programs = await import(new URL(`${release}/programs.mjs`, import.meta.url).href);
 const shards = { version: 1, shards: ['s', 't', 'u'].map((id) => ({ id, nodes: ['a', 'b'] })) };
@@ -25,7 +26,7 @@ const cluster = await connected();
 /** By program, how often it has given which answer. */
 const answers = {};
 const retried = {};
-const state = { goes: true, answered: 0, longest: 0 };
+const state = { goes: true, answered: 0, wanted: 0, longest: 0 };
 
 /** Asks again what may be asked again, as services do while nodes are replaced. An object is lost with its node. */
 async function run(program) {
@@ -51,13 +52,14 @@ async function work() {
       const known = (answers[name] ??= {});
       known[answer] = (known[answer] ?? 0) + 1;
       state.answered += 1;
+      if (rest > 0 && state.goes && state.answered >= state.wanted) await pause(Number(rest));
     }
 }
 
 const verbs = {
   async round() {
-    const wanted = state.answered + Object.keys(programs).length;
-    while (state.answered < wanted) await pause(5);
+    state.wanted = state.answered + Object.keys(programs).length;
+    while (state.answered < state.wanted) await pause(5);
   },
   async stop() {
     state.goes = false;

@@ -1,14 +1,14 @@
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
-import { beating, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beating, beginBadJobs, deathsAfter, quiet, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const constants = { lease: 1_500, heartbeat: 300 };
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let b: Worker;
 
 beforeAll(async () => {
@@ -27,13 +27,14 @@ const once = { retry: { down: 0 } };
 
 /** Jobs of every bad kind at one node; each promise is for the code of its end, and when it came. */
 async function begin(cluster: Cluster, node: string, beat: string): Promise<Promise<{ code: string; at: number }>[]> {
-  const jobs = ['spin', 'block', 'fork'].map((job) => cluster.call(job, { beat }, { node, ...once }));
-  const stream = cluster.stream('tick', { beat }, { node, ...once }).toArray();
-  const ends = [...jobs, stream].map(async (end: Promise<unknown>) => {
-    const { code = '' } = await failureOf(end);
-    return { code, at: now() };
-  });
-  await beating(beat, 5);
+  const options = { node, ...once };
+  const ends: Promise<{ code: string; at: number }>[] = [];
+  const one = (job: string): void => {
+    const end =
+      job === 'tick' ? cluster.stream(job, { beat }, options).toArray() : cluster.call(job, { beat }, options);
+    ends.push(failureOf(end).then(({ code = '' }) => ({ code, at: now() })));
+  };
+  await beginBadJobs(one, { beat });
   return ends;
 }
 

@@ -34,7 +34,7 @@ afterAll(() => lab.close());
 
 /** Casts by ones and by twos, chooses streams, reads, cancels, closes: passes every point at least once. */
 async function live(coordinator: Coordinator, beat: string): Promise<void> {
-  await coordinator.begin('spinning', 'scatter', 'spin', { beat }, { over: 'nodes' });
+  await coordinator.begin('held', 'scatter', 'hold', { beat }, { over: 'nodes' });
   await beating(beat, 2);
   for (const name of ['one', 'two', 'three'])
     await coordinator.begin(name, 'scatter', 'tick', { beat }, { over: 'nodes' });

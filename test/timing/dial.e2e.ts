@@ -1,3 +1,4 @@
+import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Cluster } from '@muster/coordinator';
@@ -7,7 +8,7 @@ import { Child, now } from '../harness/child.ts';
 import type { Coordinator } from '../harness/coordinator.ts';
 import { edge, place } from '../harness/edge.ts';
 import type { Scene } from '../harness/evidence.ts';
-import { beating, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beginBadJobs, deathsAfter, quiet, scatterBy, tell } from '../harness/evidence.ts';
 import { guardiansIn, type Lab } from '../harness/lab.ts';
 import type { Proxy } from '../harness/proxy.ts';
 import { root } from '../harness/root.ts';
@@ -34,10 +35,9 @@ async function killed(
   const coordinator = lab.coordinator();
   const incarnation = await coordinator.connect({ ...lab.options([]), minNodes: workers.length, ...options });
   const beat = lab.beat();
-  for (const job of ['spin', 'block', 'fork', 'tick'])
-    await coordinator.begin(job, 'scatter', job, { beat }, { over: 'nodes' });
-  // A forking job has two files.
-  await beating(beat, 5 * workers.length);
+  // What comes before the death takes a while, in which a job would spin in vain.
+  const busy = before === undefined ? 'spin' : 'hold';
+  await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: workers.length, busy });
   await before?.(coordinator);
   // Stopped first: a busy machine lets a coordinator start another guardian between two signals.
   if (both) coordinator.signal('SIGSTOP');
@@ -120,7 +120,7 @@ describe('A session of a node that dials through a network', () => {
   async function readAcross(cluster: Cluster, act: () => void): Promise<number> {
     let [next, last, longest] = [0, now(), 0];
     for await (const { i } of cluster.stream<{ i: number }>('count', { n: 60_000, size: 100 })) {
-      expect(i).toBe(next++);
+      equal(i, next++);
       if (i === 1_000) act();
       longest = Math.max(longest, now() - last);
       last = now();

@@ -9,7 +9,7 @@ import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let proxy: Proxy;
 let node: Worker;
 
@@ -109,23 +109,23 @@ describe('Behind a load balancer that closes connections on which nothing passes
 describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s and the node is never suspect', () => {
   const rate = 1_250_000;
 
-  /** A cluster whose node runs a busy job, behind a link that is slow from then on. */
-  async function spinning(): Promise<{ cluster: Cluster; states: string[]; kill: () => Promise<number> }> {
+  /** A cluster whose node runs a job that only a kill can end, behind a link that is slow from then on. */
+  async function holding(): Promise<{ cluster: Cluster; states: string[]; kill: () => Promise<number> }> {
     const cluster = await lab.cluster([proxy.address]);
     const states: string[] = [];
     const abort = new AbortController();
-    const spun = failureOf(cluster.call('spin', { beat: lab.beat() }, { signal: abort.signal }));
-    const alive = (): number => runners([node], cluster.incarnation).filter((pid) => pid === spinner).length;
-    const line = await until('it spins', () => startOf('spin', cluster.incarnation));
-    const spinner = Number(line['pid']);
+    const held = failureOf(cluster.call('hold', { beat: lab.beat() }, { signal: abort.signal }));
+    const alive = (): number => runners([node], cluster.incarnation).filter((pid) => pid === holder).length;
+    const line = await until('it runs', () => startOf('hold', cluster.incarnation));
+    const holder = Number(line['pid']);
     wire().limit(rate);
     cluster.on('node', ({ state }) => states.push(state));
     const kill = async (): Promise<number> => {
       const since = now();
       abort.abort();
-      await until('the busy job is dead', () => alive() === 0, 5_000);
+      await until('the job is dead', () => alive() === 0, 5_000);
       const ms = now() - since;
-      expect((await spun).code).toBe('cancelled');
+      expect((await held).code).toBe('cancelled');
       return ms;
     };
     return { cluster, states, kill };
@@ -136,7 +136,7 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
   }
 
   it('behind 64 MiB of rows', async () => {
-    const { cluster, states, kill } = await spinning();
+    const { cluster, states, kill } = await holding();
     const streams = Array.from({ length: 64 }, () => cluster.stream('count', { n: 1_000, size: 16_384 }));
     const read = streams.map((stream) => stream.toArray().catch(() => 0));
     const slow = wire();
@@ -153,7 +153,7 @@ describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s
   });
 
   it('behind 64 MiB of casts, which never start', async () => {
-    const { cluster, states, kill } = await spinning();
+    const { cluster, states, kill } = await holding();
     const bytes = new Uint8Array(11 << 20);
     const casts = Array.from({ length: 6 }, () => failureOf(cluster.call('size', { bytes })));
     const slow = wire();

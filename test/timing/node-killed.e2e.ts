@@ -3,14 +3,15 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { jobsFile } from '../harness/executor-rig.ts';
-import { beating, deathsAfter, tell } from '../harness/evidence.ts';
+import { beginBadJobs, deathsAfter, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 /** An agent that dies together with the reaper that would have cleaned up behind it. */
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
+const withSpares = { args: ['--spares', '2'] };
 afterAll(() => lab.close());
 
 interface Scene {
@@ -22,12 +23,12 @@ interface Scene {
 
 /** A node with a job that spins, one that is blocked in native code, one that has forked, and a stream. */
 async function busy(id: string): Promise<Scene> {
-  const node = await lab.node(id);
+  const node = await lab.node(id, withSpares);
   const cluster = await lab.cluster([node.address]);
   const beat = lab.beat();
-  for (const job of ['spin', 'block', 'fork']) void failureOf(cluster.call(job, { beat }));
-  void failureOf(cluster.stream('tick', { beat }).toArray());
-  await beating(beat, 5);
+  const begin = (job: string): void =>
+    void failureOf(job === 'tick' ? cluster.stream(job, { beat }).toArray() : cluster.call(job, { beat }));
+  await beginBadJobs(begin, { beat });
   return { node, reaper: node.reaper ?? 0, cluster, beat };
 }
 
@@ -79,7 +80,7 @@ describe('A node whose agent and reaper are killed', () => {
     scene.node.signal('SIGKILL');
     await scene.node.ended;
     // One of the same name, elsewhere.
-    const other = await lab.node('a3', { dataDir: join(lab.dir, 'elsewhere') });
+    const other = await lab.node('a3', { ...withSpares, dataDir: join(lab.dir, 'elsewhere') });
     await throughout('they are there', 200, () => stopped.every(isAlive));
     const others = childrenOf(other.pid).map(({ pid }) => pid);
     const again = await lab.node('a3');
@@ -129,7 +130,7 @@ describe('The data directory of a node that runs', () => {
 
 describe('The pipe by which an executor learns that its agent is gone', () => {
   it('is held by the agent alone, at its end', async () => {
-    const node = await lab.node('c1');
+    const node = await lab.node('c1', withSpares);
     // While one is being started, some are still in both.
     await until('two executors and a reaper are there, each with sockets that nobody else has', () => {
       const children = childrenOf(node.pid).map(({ pid }) => pid);

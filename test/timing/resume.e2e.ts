@@ -1,4 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
+import { equal } from 'node:assert/strict';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
 import { lastBeat, quiet, runners, tell } from '../harness/evidence.ts';
@@ -8,7 +9,7 @@ import { failureOf, until } from '../harness/wait.ts';
 import type { Wire } from '../harness/wire.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let proxy: Proxy;
 let node: Worker;
 
@@ -45,7 +46,7 @@ describe('A link that is half-open', () => {
     let last = now();
     let next = 0;
     for await (const { i } of cluster.stream<{ i: number }>('count', { n: 60_000, size: 100 })) {
-      expect(i).toBe(next);
+      equal(i, next);
       next += 1;
       if (i === 1_000) (own.of('coordinator').at(-1) as Wire).blackHole(way);
       longest = Math.max(longest, now() - last);

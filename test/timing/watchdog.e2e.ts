@@ -7,7 +7,7 @@ import { Lab } from '../harness/lab.ts';
 import { isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 const jobs = jobsFile('misbehaving.mjs');
