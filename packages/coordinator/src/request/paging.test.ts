@@ -77,8 +77,9 @@ it.each(Array.from({ length: rounds(4) }, (_, seed) => seed))(
       expect(page).toBeLessThan(60);
       fate.fails = page < 20;
       if (below(8) === 0) {
-        map = splitShard(map, map.shards[below(map.shards.length)]?.id ?? '');
-        cluster.reshard(map);
+        const split = splitShard(map, map.shards[below(map.shards.length)]?.id ?? '');
+        // Shards overlap here, so a half may be there already, and a map must not have it twice.
+        if (new Set(split.shards.map(({ id }) => id)).size === split.shards.length) cluster.reshard((map = split));
       }
       const stream = cluster[below(2) === 0 ? 'cover' : 'scatter']<Row>('rows', undefined, {
         merge: { compare: order },

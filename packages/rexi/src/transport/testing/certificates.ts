@@ -12,7 +12,8 @@ export function days(count: number): { from: Date; until: Date } {
 
 export const hosts: readonly string[] = ['localhost', '127.0.0.1', '::1', '0.0.0.0'];
 
-/** Keys take a while to make: each is made once per test file, and an authority once for all its tests. */
+/** Keys take a while to make: there is one for each role, and one authority for all tests. */
+const keys = new Map<Role, string>();
 const made = new Map<string, Issued>();
 let first: Authority | undefined;
 
@@ -28,7 +29,8 @@ export function certificates(
 ): TlsOptions {
   const holder: Holder = { id: who.id, roles: [certifiedRole(who.role) as CertifiedRole], hosts };
   const name = `${who.role} ${who.id}`;
-  const own = made.get(name) ?? authority().issue(holder, days(10));
+  const own = made.get(name) ?? authority().issue(holder, days(10), keys.get(who.role));
+  keys.set(who.role, own.key);
   made.set(name, own);
   return { ca: authority().cert, cert: own.cert, key: own.key, ...changes };
 }
