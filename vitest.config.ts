@@ -31,8 +31,8 @@ export const unitTests = (options: ProjectConfig) => ({
     hookTimeout: 90_000,
     // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
     isolate: false,
-    // Room for short-lived objects from the start: fewer collections.
-    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32'],
+    // Room for short-lived objects from the start: fewer collections. No processor is free to help with them.
+    execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'],
     ...options,
   },
 });
