@@ -53,6 +53,7 @@ export const bugsOfLinks: readonly Planted[] = [
   {
     name: 'frames-out-of-order-on-resume',
     breaks: 'Repeated frames keep their order.',
+    showsIn: { mixed: false, duration: 20_000, faults: { kinds: ['reset'], every: 100 } },
     plant: () =>
       swap(
         resending,
