@@ -112,7 +112,7 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it.for(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command on a kept connection'])(
+  it.for(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command behind one that is answered'])(
     'ends although Node does not list it (%s)',
     async (way, test) => {
       const { cluster } = await start(test);
@@ -126,7 +126,7 @@ describe.concurrent('Work that goes on after its job', () => {
     for (const way of [
       'a loop of crypto',
       'queries in the queue of a kept client',
-      'a blocking command behind one that is answered',
+      'a blocking command that a loading client sends',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };
@@ -238,6 +238,7 @@ describe.concurrent('A process is used again', () => {
   const habits = [
     'query a pool that they share',
     'wait in the queue of a kept client',
+    'take the replies of Redis with onread',
     'fetch over connections that stay open',
     'abort a download',
     'send a report after their end',

@@ -3,7 +3,7 @@ export { onAbort } from './abort.ts';
 export { ClusterError, codes, JobError, ProtocolError } from './cluster-error.ts';
 export type { ErrorCode, ErrorContext, Trace } from './cluster-error.ts';
 export { Heap } from './heap.ts';
-export { explained, MusterError } from './muster-error.ts';
+export { explained, hideRetryable, MusterError } from './muster-error.ts';
 export { encodeName, hasLoneSurrogate } from './names.ts';
 export { backoffDelay, pause, retry } from './retry.ts';
 export type { BackoffPolicy, RetryOptions } from './retry.ts';

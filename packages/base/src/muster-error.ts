@@ -2,16 +2,18 @@
 export abstract class MusterError<Code extends string = string> extends Error {
   override readonly name: string = 'MusterError';
   readonly code: Code;
-  /**
-   * Whether the same call may well succeed later, or at another node. The own fields of an error travel with it, so a
-   * class that was released without this one has a getter.
-   */
+  /** Whether the same call may well succeed later, or at another node. */
   abstract readonly retryable: boolean;
 
   constructor(code: Code, message: string, context: { readonly cause?: unknown }) {
     super(message, 'cause' in context ? { cause: context.cause } : undefined);
     this.code = code;
   }
+}
+
+/** For classes that were released without `retryable`: enumerable fields travel with an error, and would change what is sent. */
+export function hideRetryable(error: MusterError, value: boolean): void {
+  Object.defineProperty(error, 'retryable', { value, writable: true, configurable: true });
 }
 
 /** The message for a code: `What happened: detail. What to do. (about, about)` */

@@ -1,4 +1,4 @@
-import { explained, MusterError } from '@muster/base';
+import { explained, hideRetryable, MusterError } from '@muster/base';
 import { StoreError } from '@muster/store';
 
 /** How a call of a batch can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
@@ -30,15 +30,13 @@ export function reasonOf(error: unknown): string {
 /** Every failure of a batch. */
 export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';
+  declare readonly retryable: boolean;
   /** What exactly was found. */
   readonly detail: string | undefined;
 
   constructor(code: BatchErrorCode, detail?: string, context: { readonly cause?: unknown } = {}) {
     super(code, explained(batchCodes[code], detail?.replace(/\.$/, '')), context);
+    hideRetryable(this, retryable.has(code));
     this.detail = detail;
-  }
-
-  get retryable(): boolean {
-    return retryable.has(this.code);
   }
 }

@@ -1,4 +1,4 @@
-import { MusterError } from '@muster/base';
+import { hideRetryable, MusterError } from '@muster/base';
 
 /** All errors of the engine and its document: a closed list. `says` describes the error, and `todo` is advice. */
 export const engineCodes = {
@@ -54,6 +54,7 @@ export interface EngineErrorContext {
 /** Every failure of the engine. */
 export class EngineError extends MusterError<EngineErrorCode> {
   override readonly name: string = 'EngineError';
+  declare readonly retryable: boolean;
   readonly detail: string | undefined;
   /** The fields that could not be merged. */
   readonly conflicts: readonly Conflict[];
@@ -71,13 +72,10 @@ export class EngineError extends MusterError<EngineErrorCode> {
     const sentence = isWhole ? detail : `${says}${detail === undefined ? '' : `: ${detail}`}`;
     const text = `${sentence[0]?.toUpperCase()}${sentence.slice(1)}`;
     super(code, isWhole ? `${text}.` : `${text}. ${todo}`, context);
+    hideRetryable(this, retryable.has(code));
     this.text = text;
     this.todo = todo;
     this.detail = detail;
     this.conflicts = conflicts;
-  }
-
-  get retryable(): boolean {
-    return retryable.has(this.code);
   }
 }

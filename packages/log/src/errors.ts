@@ -1,4 +1,4 @@
-import { explained, MusterError } from '@muster/base';
+import { explained, hideRetryable, MusterError } from '@muster/base';
 
 /** How a log operation can fail: a closed list. `says` is what happened, `todo` what the reader of the error can do. */
 export const logCodes = {
@@ -39,6 +39,7 @@ export interface LogErrorContext {
 /** Every failure of a log. */
 export class LogError extends MusterError<LogErrorCode> {
   override readonly name: string = 'LogError';
+  declare readonly retryable: boolean;
   readonly log: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;
@@ -47,12 +48,9 @@ export class LogError extends MusterError<LogErrorCode> {
     const { log, store, detail } = context;
     const about = [log && `log ${JSON.stringify(log)}`, store && `store ${store}`];
     super(code, explained(logCodes[code], detail, about), context);
+    hideRetryable(this, retryable.has(code));
     this.log = log;
     this.store = store;
     this.detail = detail;
-  }
-
-  get retryable(): boolean {
-    return retryable.has(this.code);
   }
 }

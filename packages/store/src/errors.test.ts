@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { isStoreErrorCode, StoreError, storeCodes } from './errors.ts';
 
+it('A store error can be marked as retryable, and does not send its own mark along', () => {
+  const error = new StoreError('lost');
+  expect([error.retryable, Object.keys(error).includes('retryable')]).toEqual([true, false]);
+  expect(Object.assign(error, { retryable: false }).retryable).toBe(false);
+});
+
 describe('StoreError', () => {
   it('says what is wrong and what to do, and names key and store', () => {
     const error = new StoreError('evicted', { key: 'k1', store: 'node-1' });

@@ -1,4 +1,4 @@
-import { explained, MusterError } from '@muster/base';
+import { explained, hideRetryable, MusterError } from '@muster/base';
 
 /** How a store operation can fail: a closed list. `says` is what happened, `todo` what to do about it. */
 export const storeCodes = {
@@ -80,19 +80,17 @@ export interface StoreErrorContext {
 /** Every failure of a store. */
 export class StoreError extends MusterError<StoreErrorCode> {
   override readonly name: string = 'StoreError';
+  declare readonly retryable: boolean;
   readonly key: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;
 
   constructor(code: StoreErrorCode, context: StoreErrorContext = {}) {
     super(code, sentence(code, context), context);
+    hideRetryable(this, retryable.has(code));
     this.key = context.key;
     this.store = context.store;
     this.detail = context.detail;
-  }
-
-  get retryable(): boolean {
-    return retryable.has(this.code);
   }
 }
 

@@ -24,6 +24,8 @@ import { maxArgs, staysInOrder } from '../session/casts.ts';
 //   Call.value    gets the reply from the session, and resolves
 //
 // If anything else happens, the call hands over to a `Request`, so that failures, replicas and plans have one implementation.
+// Its `inherited` is the attempt that continues this call's cast, and gets what the session reports from then on.
+// The `Coordinator` lives as long as the cluster's handle. Its `Incarnation` owns the sessions, and is replaced when nodes have fenced it.
 
 /** Runs a job and returns its value. @throws ClusterError at once if the call cannot be made */
 export function call(coordinator: Coordinator, job: string, args: unknown, options: CallOptions): Promise<unknown> {
@@ -103,6 +105,7 @@ class Call implements OpenRequest, CastHandler {
     const { guardian, clock, metrics } = this.#incarnation;
     const [part] = parts;
     const node = this.#incarnation.node(part?.nodes[0] ?? '');
+    // No job is cast before the guardian knows of it, or it could outlive a killed service.
     if (part === undefined || node?.takesJobs !== true || !guardian.has(1)) return void this.#handOver();
     const cast = { job, args, inlineUpTo, trace: undefined, priority, deadline: this.#began + timeout };
     const at = clock.now();

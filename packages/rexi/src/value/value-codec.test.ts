@@ -174,6 +174,13 @@ describe('errors', () => {
     },
   );
 
+  test('keep the errors in their fields, but for what cannot travel of those', () => {
+    const name = Object.assign(new Error('required'), { path: 'name', validator: () => false });
+    const arrived = errorTrip(Object.assign(new Error('invalid'), { errors: { name } }));
+    expect(arrived).toHaveProperty('errors.name.path', 'name');
+    expect(arrived).not.toHaveProperty('errors.name.validator');
+  });
+
   test('come back with their own fields, but for those that cannot travel', () => {
     const own = { status: 409, details: [{ field: 'amount', n: -0 }], inner: new RangeError('low') };
     const error: Error = Object.assign(new TypeError('bad'), own, { call: () => 1, deep: { call: () => 1 } });

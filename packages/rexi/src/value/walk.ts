@@ -42,7 +42,8 @@ export class Walk implements Snapshot {
   readonly #id: number;
   #trail: Trail = NO_TRAIL;
   /** Whether the walk is within the other fields of an error. */
-  #isInOwn = false;
+  /** The own fields of errors that are being converted, from the outside in. */
+  #inOwn: readonly string[] = NONE;
 
   constructor(context: WalkContext) {
     this.#context = context;
@@ -251,19 +252,19 @@ export class Walk implements Snapshot {
     for (const [name, value] of ownFields(error)) {
       const { items, bytes, escapes, refs } = this;
       const count = refs.length;
-      const isOutermost = !this.#isInOwn;
-      this.#isInOwn = true;
+      const outer = this.#inOwn;
+      this.#inOwn = [...outer, name];
       try {
         // The field is nested in two lists, which also count.
         this.weigh(4, name.length, depth);
         own.push(...[name, value].map((item) => (this.plain(item) ? item : this.#inLists(item, name, depth))));
       } catch (refusal) {
-        // Within a nested error, the whole outer field is left out. Trying each field at every depth would take too
-        // long.
-        if (!isOutermost) throw refusal;
+        // Within a nested error, the whole outer field is left out, unless that is the `errors` of a validation. Trying
+        // each field at every depth would take too long.
+        if (outer.length > (outer[0] === 'errors' ? 1 : 0)) throw refusal;
         Object.assign(this, { items, bytes, escapes, refs: count === 0 ? NONE : refs.slice(0, count) });
       } finally {
-        if (isOutermost) this.#isInOwn = false;
+        this.#inOwn = outer;
       }
     }
     return own;

@@ -9,6 +9,8 @@ export interface Holder {
   readonly hasFailed?: boolean;
   /** It stays loaded between jobs. Default: no. */
   readonly isKept?: boolean;
+  /** The job that has loaded such a value. */
+  readonly loader?: Holder;
 }
 
 /** The job that code runs for. */

@@ -82,11 +82,10 @@ export class Locals {
   }
 
   #load<T>(loader: User, key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
-    const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false };
+    const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false, loader };
     const value = this.#keeping(() => asLoaded(holder, async () => load()), holder);
     const local: Local = Object.assign(holder, {
       value,
-      loader,
       close,
       users: new Set<Holder>(),
       state: 'current' as const,

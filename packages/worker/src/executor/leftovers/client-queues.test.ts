@@ -10,9 +10,18 @@ function afterWrite(hasFailed: boolean) {
 }
 
 describe('What a kept client writes after a job', () => {
-  it("is that job's as long as it follows answers", () => {
+  it("is that job's as long as it follows the answer to the last write", () => {
     const { queues, connection, job } = afterWrite(false);
-    for (const now of [900, 1_800, 2_700]) expect(queues.writtenByClient(connection, true, now)).toBe(job);
+    for (const now of [3_000, 6_000, 9_000, 12_000]) {
+      expect([queues.received(connection, now), queues.received(connection, now + 5)]).toEqual([job, job]);
+      expect(queues.writtenByClient(connection, true, now + 5)).toBe(job);
+    }
+  });
+
+  it('is its own once an answer was followed by no query', () => {
+    const { queues, connection, job } = afterWrite(true);
+    expect([queues.received(connection, 5), queues.received(connection, 500)]).toEqual([job, undefined]);
+    expect(queues.writtenByClient(connection, true, 500)).toBeUndefined();
   });
 
   it('is its own from the first heartbeat on', () => {
@@ -23,6 +32,7 @@ describe('What a kept client writes after a job', () => {
 
   it.each([false, true])("is that job's after a long silence only if it has failed (%s)", (hasFailed) => {
     const { queues, connection, job } = afterWrite(hasFailed);
+    queues.received(connection, 25_000);
     expect(queues.writtenByClient(connection, true, 25_000)).toBe(hasFailed ? job : undefined);
   });
 

@@ -1,50 +1,61 @@
 import type { Holder } from '../job-contexts.ts';
 
-/** A connection that waits longer for an answer is no longer working off the queries of a job that has returned. In ms. */
-const gapMs = 1_000;
+/** Later data is no answer to the query of a job that has returned, but a heartbeat or the like. In ms. */
+const answerMs = 10_000;
 
-/** So long after its start, a connection may be logging in, which is no answer to anything. In ms. */
+/** A client with a queue sends the next query within this time after an answer, unless more answers come. In ms. */
+const nextMs = 250;
+
+/** So long after its start, a connection may be logging in, with writes that follow no answer at once. In ms. */
 const loginMs = 1_000;
 
 interface Chain {
   /** The job that has written last. */
   readonly job: Holder;
   readonly opener: Holder | undefined;
-  /** The time of the last write. */
-  at: number;
   readonly loginEnd: number;
+  writtenAt: number;
+  /** Undefined: nothing has arrived since the last write. */
+  answeredAt?: number | undefined;
 }
 
 /**
- * A client such as pg queues the queries of jobs, and sends each from the listener that reads the answer to the one before. On a kept
- * connection, these writes seem to be the client's own. They count as a job's for as long as each follows an answer.
+ * A client such as pg queues the queries of jobs, and sends each when it reads the answer to the one before. On a kept connection,
+ * these writes seem to be the client's own. They count as a job's for as long as each follows the answer to the last.
  */
 export class ClientQueues {
   readonly #chains: WeakMap<object, Chain> = new WeakMap();
   #last: Chain | undefined;
 
-  has(connection: object): boolean {
-    return this.#chains.has(connection);
-  }
-
   /** A pool replaces a connection after an error, and goes on with its queue there. */
   opened(connection: object, opener: Holder | undefined, now: number): void {
     const last = this.#last;
-    if (last !== undefined && last.opener === opener && now - last.at <= gapMs)
-      this.#chains.set(connection, { ...last, at: now, loginEnd: now + loginMs });
+    if (last !== undefined && last.opener === opener && now - last.writtenAt <= loginMs)
+      this.#chains.set(connection, { job: last.job, opener, writtenAt: now, loginEnd: now + loginMs });
   }
 
   writtenByJob(connection: object, opener: Holder | undefined, job: Holder, now: number): void {
-    this.#chains.set(connection, (this.#last = { job, opener, at: now, loginEnd: -Infinity }));
+    this.#chains.set(connection, (this.#last = { job, opener, writtenAt: now, loginEnd: -Infinity }));
   }
 
-  /** Returns the job whose query it may be. */
-  writtenByClient(connection: object, followsAnswer: boolean, now: number): Holder | undefined {
+  /** Returns the job whose queries it may answer. */
+  received(connection: object, now: number): Holder | undefined {
     const chain = this.#chains.get(connection);
     if (chain === undefined) return undefined;
-    const goesOn = followsAnswer ? chain.job.hasFailed === true || now - chain.at <= gapMs : now < chain.loginEnd;
-    if (!goesOn) return void this.#chains.delete(connection);
-    chain.at = now;
+    const { job, writtenAt, answeredAt } = chain;
+    const isAnswer =
+      answeredAt === undefined ? job.hasFailed === true || now - writtenAt <= answerMs : now - answeredAt <= nextMs;
+    chain.answeredAt = now;
+    if (!isAnswer) this.#chains.delete(connection);
+    return isAnswer ? job : undefined;
+  }
+
+  /** Returns the job whose query it may be. `followsData`: it is in the turn of the event loop in which data has arrived. */
+  writtenByClient(connection: object, followsData: boolean, now: number): Holder | undefined {
+    const chain = this.#chains.get(connection);
+    if (chain === undefined) return undefined;
+    if (!followsData && now >= chain.loginEnd) return void this.#chains.delete(connection);
+    [chain.writtenAt, chain.answeredAt] = [now, undefined];
     this.#last = chain;
     return chain.job;
   }

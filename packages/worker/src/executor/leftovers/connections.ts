@@ -5,7 +5,10 @@ import { currentHolder, onBehalfOf } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
 import { ClientQueues } from './client-queues.ts';
-import { blockingCommandAt } from './redis-commands.ts';
+import { RedisCommands } from './redis-commands.ts';
+
+// oxlint-disable-next-line no-restricted-globals -- Node's own, from before the timers of user code are followed
+const atEndOfTurn = setImmediate;
 
 /** The handle of a socket or server. The types of Node do not contain it. */
 interface Handle {
@@ -26,9 +29,10 @@ interface Connection {
   isShared: boolean;
   /** The last write, until anything arrives. */
   unanswered?: { readonly by: Holder } | undefined;
-  /** Whose blocking command was sent behind another command, so that an answer may be to either. */
-  blockedBy?: Holder;
-  /** Whether its listeners are handling data; only known while it may be working off a queue. */
+  /** Undefined: it speaks another protocol, or has not written yet. */
+  redis?: RedisCommands | undefined;
+  hasWritten?: boolean;
+  /** Whether data has arrived in this turn of the event loop; only known while it may be working off a queue. */
   isAnswering?: boolean;
 }
 
@@ -77,13 +81,14 @@ export class Connections {
   follow(): void {
     around('connect', (socket, _args, call) => (this.#connecting(socket), call()));
     around('write', (socket, [chunk], call) => (this.#writing(socket, chunk), call()));
-    around('emit', (socket, [event], call) => this.#emitting(socket, event, call));
+    around('emit', (socket, [event, chunk], call) => this.#emitting(socket, event, chunk, call));
   }
 
   #connecting(socket: Socket): void {
     const opener = this.#follower.holder();
     this.#connected.add(socket);
     this.#add(socket, opener);
+    aroundOnread(socket, (chunk, call) => this.#emitting(socket, 'data', chunk, call));
     if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
   }
 
@@ -94,11 +99,11 @@ export class Connections {
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
     if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
-    const blocksAt = isJob(holder) ? blockingCommandAt(chunk) : -1;
-    if (holder === undefined) connection.unanswered = undefined;
-    else if (blocksAt > 0 || (blocksAt === 0 && connection.unanswered)) this.#mayBlock(socket, connection, holder);
-    if (holder !== undefined && (blocksAt >= 0 || holder !== connection.unanswered?.by))
-      this.#awaitAnswer(socket, connection, holder, blocksAt >= 0);
+    if (connection.hasWritten !== true) connection.redis = RedisCommands.beginningWith(chunk);
+    connection.hasWritten = true;
+    if (connection.redis !== undefined) this.#awaitReply(socket, connection, connection.redis, chunk);
+    else if (holder === undefined) connection.unanswered = undefined;
+    else if (holder !== connection.unanswered?.by) this.#awaitAnswer(socket, connection, holder);
     // Heartbeats of an idle client go over an unreferenced socket. A pool may say goodbye before it closes a connection.
     if (holder?.isOver === true && hasRef(socket))
       this.#follower.note(holder, { what: 'writes to a connection', isTraffic: true, counts: () => socket.writable });
@@ -114,23 +119,29 @@ export class Connections {
     this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
   }
 
-  /** A job that fails on the answer to one command leaves the others waiting. */
-  #mayBlock(socket: Socket, connection: Connection, holder: Holder): void {
-    if (connection.blockedBy === holder) return;
-    connection.blockedBy = holder;
-    const isOpen = (): boolean => socket.writable && (!holder.isOver || holder.hasFailed === true);
-    this.#follower.add({ holder, what: 'a blocking command', isOpen });
+  /** What was asked of a client before it was ready is sent as its own. So that counts if the job that loaded it has failed. */
+  #awaitReply(socket: Socket, { user, isShared }: Connection, redis: RedisCommands, chunk: unknown): void {
+    const command = redis.sent(chunk);
+    const holder = isJob(user) ? user : isShared ? undefined : user?.loader;
+    if (holder === undefined || (holder !== user && holder.isOver && holder.hasFailed !== true)) return;
+    const counts = (): boolean => holder === user || holder.hasFailed === true;
+    this.#unanswered(socket, holder, () => !redis.isAnswered(command), counts);
   }
 
   /**
    * A blocking command or a long query shows no traffic, and may take what is meant for others. But some protocols answer nothing. So it
-   * counts only if the job has failed or has the connection to itself, or if the command is known to block.
+   * counts only if the job has failed, or has the connection to itself.
    */
-  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder, blocks: boolean): void {
+  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder): void {
     const write = (connection.unanswered = { by: holder });
     // Neither the input of a child nor the connection of a logger ever answers.
-    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener && !blocks)) return;
-    const [isLate, { bytesRead }] = [holder.isOver, socket];
+    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener)) return;
+    const counts = (): boolean => holder.hasFailed === true || (holder === connection.opener && !connection.isShared);
+    this.#unanswered(socket, holder, () => connection.unanswered === write, counts);
+  }
+
+  #unanswered(socket: Socket, holder: Holder, isOpen: () => boolean, counts: () => boolean): void {
+    const isLate = holder.isOver;
     this.#follower.add({
       holder,
       what: 'a command without an answer',
@@ -141,22 +152,24 @@ export class Connections {
         if (isLate) return lateGrace;
         return holder.hasFailed === true ? 0 : answerGrace;
       },
-      isOpen: () => (blocks ? socket.bytesRead === bytesRead : connection.unanswered === write) && socket.writable,
-      counts: () =>
-        hasRef(socket) &&
-        (blocks || holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
+      isOpen: () => isOpen() && socket.writable,
+      counts: () => hasRef(socket) && counts(),
     });
   }
 
-  #emitting(socket: Socket, event: unknown, emit: () => unknown): unknown {
+  #emitting(socket: Socket, event: unknown, chunk: unknown, emit: () => unknown): unknown {
     const isData = event === 'data' || event === 'readable';
     const connection = isData && !this.#ignored.has(socket) ? this.#of(socket, currentHolder()) : this.#all.get(socket);
     if (event === 'close') this.#forget(socket);
     if (connection === undefined) return emit();
     if (isData) connection.unanswered = undefined;
+    if (event === 'data') connection.redis?.received(chunk);
     this.#follower.step();
     const { opener } = connection;
-    if (isData && this.#queues.has(connection)) return answering(connection, emit);
+    const asker = isData && !isJob(opener) ? this.#queues.received(connection, this.#now()) : undefined;
+    // A client may have sent all queries at once. After a return, steady data is more likely a subscription of its own.
+    if (asker?.hasFailed === true) this.#follower.note(asker, { what: 'gets answers', counts: () => hasRef(socket) });
+    if (asker !== undefined) return answering(connection, emit);
     if (opener?.isOver !== true) return emit();
     const user = connection.user === this.#anybody && !this.#mayBePooled(socket, connection) ? opener : connection.user;
     if (isData && user?.isOver === true)
@@ -191,14 +204,13 @@ export class Connections {
   }
 }
 
-/** A pool passes a free connection on in the next tick. */
+/** Clients send their next query at once, in the next tick, or at the end of this turn of the event loop. */
 function answering(connection: Connection, emit: () => unknown): unknown {
   connection.isAnswering = true;
   try {
     return emit();
   } finally {
-    // oxlint-disable-next-line no-restricted-globals -- it follows the callbacks of user code
-    process.nextTick(() => (connection.isAnswering = false));
+    atEndOfTurn(() => (connection.isAnswering = false)).unref();
   }
 }
 
@@ -218,6 +230,16 @@ function around(
   methods[name] = function method(this: Socket, ...args): unknown {
     return wrap(this, args, () => Reflect.apply(own ?? inherited[name], this, args));
   };
+}
+
+/** A socket with the option `onread` emits no data. Node keeps its callback under a symbol. */
+function aroundOnread(socket: Socket, wrap: (chunk: Uint8Array, call: () => unknown) => unknown): void {
+  const key = Object.getOwnPropertySymbols(socket).find(({ description }) => description === 'kBufferCb');
+  const read: unknown = key && Reflect.get(socket, key);
+  if (key === undefined || typeof read !== 'function') return;
+  const followed = (size: number, buffer: Uint8Array): unknown =>
+    wrap(buffer.subarray(0, size), () => read.call(socket, size, buffer));
+  Reflect.set(socket, key, followed);
 }
 
 /** Libraries unreference what is idle, and what only serves in the background. */

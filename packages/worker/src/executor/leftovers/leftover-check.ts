@@ -29,7 +29,7 @@ const releaseMs = 10;
 /** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
 const lookMs = { soon: 100, idle: 1_000 };
 
-/** How long the thread pool is followed after a job has failed, while other jobs run. In ms. */
+/** How long the thread pool is followed after the last sign of a failed job, while other jobs run. In ms. */
 const afterFailureMs = 3_000;
 
 /** A program that was told to end may be found by so many looks. */
@@ -113,6 +113,7 @@ export class LeftoverCheck {
       add: (belonging) => this.#belongings.add(belonging),
       note: (holder, activity) => {
         if (!holder.isOver) return;
+        if (holder.hasFailed === true) this.#failedAt = options.clock.now();
         this.#belongings.note(holder, activity);
         this.#lookAfter(lookMs.soon);
       },
@@ -128,7 +129,11 @@ export class LeftoverCheck {
     const follower = this.#follower;
     for (const stream of ownStreams) this.#connections.ignore(stream);
     this.#connections.follow();
-    this.#threadPool = new ThreadPool(follower, () => this.#suspects);
+    this.#threadPool = new ThreadPool(
+      follower,
+      () => this.#suspects,
+      () => this.#options.clock.now(),
+    );
     followRequests(follower);
     followTimers(follower, () => this.#connections.hasPool);
     this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));

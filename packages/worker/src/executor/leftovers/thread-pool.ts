@@ -1,4 +1,5 @@
-import { createHook } from 'node:async_hooks';
+import { createHook, executionAsyncResource } from 'node:async_hooks';
+import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 
@@ -6,6 +7,9 @@ import type { Follower } from './belongings.ts';
 const pooled = /^FSREQ|^ZLIB$|REQUEST$|[a-z]/;
 /** What that pattern takes in, but is none. */
 const others = /^(?:TickObject|Timeout|Immediate|Microtask|MusterJob|HTTPCLIENTREQUEST|UNDICI_\w+)$/;
+
+/** So long after an unreferenced timer has started such work, more of it counts as that timer's. In ms. */
+const timerMs = 1_000;
 
 /** Whose work is followed: that of every ended job, only that of failed ones, or nobody's. */
 export type Suspects = 'ended' | 'failed' | 'none';
@@ -17,14 +21,20 @@ export type Suspects = 'ended' | 'failed' | 'none';
 export class ThreadPool {
   readonly #hook: ReturnType<typeof createHook>;
 
-  constructor(follower: Pick<Follower, 'note'>, suspects: () => Suspects) {
+  readonly #timedAt: WeakMap<Holder, number> = new WeakMap();
+
+  constructor(follower: Pick<Follower, 'note'>, suspects: () => Suspects, now: () => number) {
     this.#hook = createHook({
       init: (_id, type) => {
         const whose = suspects();
         if (whose === 'none') return void this.#hook.disable();
         if (!pooled.test(type) || others.test(type)) return;
         const holder = currentHolder();
-        if (holder !== undefined && (whose === 'ended' || holder.hasFailed === true))
+        if (holder === undefined || (whose === 'failed' && holder.hasFailed !== true)) return;
+        // Libraries poll a file or refresh an id from such timers.
+        const running = executionAsyncResource() as Partial<NodeJS.Timeout>;
+        if (running.refresh !== undefined && running.hasRef?.() === false) this.#timedAt.set(holder, now());
+        if (now() - (this.#timedAt.get(holder) ?? -Infinity) > timerMs)
           follower.note(holder, { what: 'works on files or in the thread pool', isTraffic: true });
       },
     });
