@@ -76,7 +76,8 @@ describe('muster-worker asked to end', () => {
     };
     expect(await probe('/readyz')).toEqual([200, { ready: true, why: [] }]);
     const beat = lab.beat();
-    const nap = cluster.call('nap', { ms: 700, beat }, { node: 'a' });
+    const over = join(lab.dir, 'nap-is-over');
+    const nap = cluster.call('nap', { ms: 0, beat, until: over }, { node: 'a' });
     await beating(beat, 1);
     // One that has not heard of it yet casts all the same.
     const late = await lab.rawCoordinator(a?.address ?? '');
@@ -88,6 +89,7 @@ describe('muster-worker asked to end', () => {
     expect((await late.answer('exit')).code).toBe('maintenance');
     late.hangUp();
     expect(await cluster.call('where', {})).toMatchObject({ node: 'b' });
+    writeFileSync(over, '');
     expect(await nap).toBe('rested');
     expect(await within('the node has ended', 15_000, a?.ended ?? Promise.reject(new Error('no node')))).toMatchObject({
       code: 0,

@@ -106,7 +106,9 @@ describe('A peer that says what its role may not', () => {
     async (role) => {
       const wrong = types.filter((type) => !layouts[type].from.includes(role));
       expect(wrong.length).toBeGreaterThan(10);
-      const codes = await Promise.all(wrong.map((type) => closedFor(role, type)));
+      // One after the other: on a busy machine, dozens of handshakes at once outlast the patience of the node.
+      const codes: number[] = [];
+      for (const type of wrong) codes.push(await closedFor(role, type));
       expect(Object.fromEntries(wrong.map((type, i) => [type, codes[i]]))).toEqual(
         Object.fromEntries(wrong.map((type) => [type, CloseCode.forbidden])),
       );
