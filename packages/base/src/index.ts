@@ -19,6 +19,7 @@ export {
   isObject,
   oneOf,
   shown,
+  withoutSecrets,
 } from './rules.ts';
 export type { Rule, Rules } from './rules.ts';
 export type { Clock, Entropy, Keys, Timer } from './seams.ts';

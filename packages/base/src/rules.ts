@@ -79,11 +79,20 @@ function unknown(name: string, names: readonly string[], { of, within = '', cont
 
 /** Formats a value for a message, shortened if necessary. */
 export function shown(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.length > 60 ? `${value.slice(0, 60)}…` : value);
+  if (typeof value === 'string') return shownText(withoutSecrets(value));
   if (typeof value === 'function') return 'a function';
   if (Array.isArray(value)) return shownList(value);
   if (types.isDate(value)) return String(value);
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
+}
+
+/** A text without the logins of the addresses in it: `nats://***@host`. A password may hold `@` and `/`, and a user name may be a token. */
+export function withoutSecrets(text: string): string {
+  return text.replace(/(:\/\/)\S*@/g, '$1***@');
+}
+
+function shownText(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
 }
 
 function shownList(list: readonly unknown[]): string {

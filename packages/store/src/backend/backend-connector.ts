@@ -1,4 +1,4 @@
-import { isFullDisk, reasonOf } from '@muster/backends';
+import { isFullDisk, Outage, reasonOf } from '@muster/backends';
 import { types } from 'node:util';
 import { ClusterError, shown, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { after, settleEach, type MaybePromise, type Backend, type BackendItem } from './backend.ts';
@@ -14,7 +14,6 @@ import type {
 import { StoreError, type StoreErrorContext } from '../errors.ts';
 import { IdSource } from '../id-source.ts';
 import { nobodyLeaves, refuseOver, waitFor } from '../single-flight.ts';
-import { Outage } from './outage.ts';
 import { SteadyCalls, type BackendCalls } from './steady-calls.ts';
 import { Undoing } from './undoing.ts';
 
@@ -102,7 +101,7 @@ export class BackendConnector implements Connector {
     this.#clock = clock;
     this.#ids = new IdSource(entropy);
     this.#timeout = timeout;
-    this.#outage = new Outage({ name: this.name, clock, report });
+    this.#outage = new Outage({ subject: `The store connector "${this.name}"`, clock, report });
     const isSteady = backend.isTemporary ?? backend.isUnprepared ?? backend.reconnect;
     this.#steady = isSteady && new SteadyCalls({ backend, clock, entropy, timeout });
     this.#calls = this.#steady ?? backend;

@@ -1,11 +1,11 @@
 import type { Clock } from '@muster/base';
-import type { StoreError } from '../errors.ts';
 
 /** Minimum time between two reports in ms, so that an unreliable backend does not fill the log. */
 const leastPause = 60_000;
 
 interface OutageOptions {
-  readonly name: string;
+  /** What fails, as the start of a sentence: `The store connector "redis"`. */
+  readonly subject: string;
   readonly clock: Clock;
   readonly report: (text: string) => void;
 }
@@ -20,16 +20,14 @@ export class Outage {
     this.#options = options;
   }
 
-  failed({ detail, code }: StoreError): void {
-    const { name, clock, report } = this.#options;
+  failed({ detail, code }: { readonly detail: string | undefined; readonly code: string }): void {
+    const { subject, clock, report } = this.#options;
     if (this.#isOn) return;
     this.#isOn = true;
     if (clock.now() - this.#last < leastPause) return;
     this.#last = clock.now();
     const why = detail ?? code;
-    report(
-      `The store connector "${name}" does not work: ${why}. It continues by itself as soon as the cause is fixed.`,
-    );
+    report(`${subject} does not work: ${why}. It continues by itself as soon as the cause is fixed.`);
   }
 
   worked(): void {
