@@ -4,6 +4,8 @@ import type { Holder } from '../job-contexts.ts';
 import { currentHolder, onBehalfOf } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
+import { ClientQueues } from './client-queues.ts';
+import { blockingCommandAt } from './redis-commands.ts';
 
 /** The handle of a socket or server. The types of Node do not contain it. */
 interface Handle {
@@ -24,6 +26,10 @@ interface Connection {
   isShared: boolean;
   /** The last write, until anything arrives. */
   unanswered?: { readonly by: Holder } | undefined;
+  /** Whose blocking command was sent behind another command, so that an answer may be to either. */
+  blockedBy?: Holder;
+  /** Whether its listeners are handling data; only known while it may be working off a queue. */
+  isAnswering?: boolean;
 }
 
 /**
@@ -36,15 +42,18 @@ interface Connection {
 export class Connections {
   readonly #follower: Follower;
   readonly #anybody: Holder;
+  readonly #now: () => number;
   readonly #all: Map<Socket, Connection> = new Map();
+  readonly #queues: ClientQueues = new ClientQueues();
   readonly #ignored: WeakSet<object> = new WeakSet();
   /** The sockets that were connected, unlike pipes to children. */
   readonly #connected: Set<Socket> = new Set();
 
   /** `anybody` has ended while no job runs. */
-  constructor(follower: Follower, anybody: Holder) {
+  constructor(follower: Follower, anybody: Holder, now: () => number) {
     this.#follower = follower;
     this.#anybody = anybody;
+    this.#now = now;
   }
 
   /** Whether a connection keeps the process alive. */
@@ -67,39 +76,61 @@ export class Connections {
   /** Follows all sockets of this process from now on. */
   follow(): void {
     around('connect', (socket, _args, call) => (this.#connecting(socket), call()));
-    around('write', (socket, _args, call) => (this.#writing(socket), call()));
+    around('write', (socket, [chunk], call) => (this.#writing(socket, chunk), call()));
     around('emit', (socket, [event], call) => this.#emitting(socket, event, call));
   }
 
   #connecting(socket: Socket): void {
     const opener = this.#follower.holder();
     this.#connected.add(socket);
-    this.#all.set(socket, { opener, user: opener, isShared: false });
+    this.#add(socket, opener);
     if (opener !== undefined) this.#follower.note(opener, { what: 'opens connections', isTraffic: true });
   }
 
-  #writing(socket: Socket): void {
+  #writing(socket: Socket, chunk: unknown): void {
     if (this.#ignored.has(socket)) return;
     const holder = this.#follower.holder();
     const connection = this.#of(socket, holder);
     connection.isShared ||= holder !== connection.opener && holder !== this.#anybody;
     connection.user = holder;
+    if (!isJob(connection.opener)) this.#followQueue(socket, connection, holder);
+    const blocksAt = isJob(holder) ? blockingCommandAt(chunk) : -1;
     if (holder === undefined) connection.unanswered = undefined;
-    else if (holder !== connection.unanswered?.by) this.#awaitAnswer(socket, connection, holder);
+    else if (blocksAt > 0 || (blocksAt === 0 && connection.unanswered)) this.#mayBlock(socket, connection, holder);
+    if (holder !== undefined && (blocksAt >= 0 || holder !== connection.unanswered?.by))
+      this.#awaitAnswer(socket, connection, holder, blocksAt >= 0);
     // Heartbeats of an idle client go over an unreferenced socket. A pool may say goodbye before it closes a connection.
     if (holder?.isOver === true && hasRef(socket))
       this.#follower.note(holder, { what: 'writes to a connection', isTraffic: true, counts: () => socket.writable });
   }
 
+  #followQueue(socket: Socket, connection: Connection, holder: Holder | undefined): void {
+    if (holder !== undefined && isJob(holder))
+      return this.#queues.writtenByJob(connection, connection.opener, holder, this.#now());
+    const job = this.#queues.writtenByClient(connection, connection.isAnswering === true, this.#now());
+    if (job === undefined) return;
+    const activity = { what: 'has queries in the queue of a connection', counts: () => hasRef(socket) };
+    // While other jobs run, the queries may be theirs.
+    this.#follower.note(job.hasFailed === true ? job : this.#anybody, activity);
+  }
+
+  /** A job that fails on the answer to one command leaves the others waiting. */
+  #mayBlock(socket: Socket, connection: Connection, holder: Holder): void {
+    if (connection.blockedBy === holder) return;
+    connection.blockedBy = holder;
+    const isOpen = (): boolean => socket.writable && (!holder.isOver || holder.hasFailed === true);
+    this.#follower.add({ holder, what: 'a blocking command', isOpen });
+  }
+
   /**
    * A blocking command or a long query shows no traffic, and may take what is meant for others. But some protocols answer nothing. So it
-   * counts only if the job has failed, or has the connection to itself.
+   * counts only if the job has failed or has the connection to itself, or if the command is known to block.
    */
-  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder): void {
+  #awaitAnswer(socket: Socket, connection: Connection, holder: Holder, blocks: boolean): void {
     const write = (connection.unanswered = { by: holder });
     // Neither the input of a child nor the connection of a logger ever answers.
-    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener)) return;
-    const isLate = holder.isOver;
+    if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener && !blocks)) return;
+    const [isLate, { bytesRead }] = [holder.isOver, socket];
     this.#follower.add({
       holder,
       what: 'a command without an answer',
@@ -110,9 +141,10 @@ export class Connections {
         if (isLate) return lateGrace;
         return holder.hasFailed === true ? 0 : answerGrace;
       },
-      isOpen: () => connection.unanswered === write && socket.writable,
+      isOpen: () => (blocks ? socket.bytesRead === bytesRead : connection.unanswered === write) && socket.writable,
       counts: () =>
-        hasRef(socket) && (holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
+        hasRef(socket) &&
+        (blocks || holder.hasFailed === true || (holder === connection.opener && !connection.isShared)),
     });
   }
 
@@ -124,6 +156,7 @@ export class Connections {
     if (isData) connection.unanswered = undefined;
     this.#follower.step();
     const { opener } = connection;
+    if (isData && this.#queues.has(connection)) return answering(connection, emit);
     if (opener?.isOver !== true) return emit();
     const user = connection.user === this.#anybody && !this.#mayBePooled(socket, connection) ? opener : connection.user;
     if (isData && user?.isOver === true)
@@ -142,14 +175,30 @@ export class Connections {
 
   /** Some sockets are never connected: pipes to children, and TLS over another socket. */
   #of(socket: Socket, opener: Holder | undefined): Connection {
-    const connection = this.#all.get(socket) ?? { opener, user: opener, isShared: false };
-    if (!socket.destroyed) this.#all.set(socket, connection);
+    return this.#all.get(socket) ?? this.#add(socket, opener);
+  }
+
+  #add(socket: Socket, opener: Holder | undefined): Connection {
+    const connection = { opener, user: opener, isShared: false };
+    this.#queues.opened(connection, opener, this.#now());
+    if (!socket.destroyed || this.#connected.has(socket)) this.#all.set(socket, connection);
     return connection;
   }
 
   #forget(socket: Socket): void {
     this.#all.delete(socket);
     this.#connected.delete(socket);
+  }
+}
+
+/** A pool passes a free connection on in the next tick. */
+function answering(connection: Connection, emit: () => unknown): unknown {
+  connection.isAnswering = true;
+  try {
+    return emit();
+  } finally {
+    // oxlint-disable-next-line no-restricted-globals -- it follows the callbacks of user code
+    process.nextTick(() => (connection.isAnswering = false));
   }
 }
 
