@@ -3,7 +3,9 @@
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
-  backends: {},
+  backends: {
+    lmdb: [],
+  },
   base: {},
   batch: {
     catalog: ['columns'], // upward: columns

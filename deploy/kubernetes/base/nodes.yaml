@@ -17,6 +17,7 @@ spec:
         runAsUser: 1000
         runAsGroup: 1000
         fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch # otherwise each mount opens the node's private directories to the group
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: muster

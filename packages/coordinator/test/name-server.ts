@@ -73,7 +73,10 @@ function headOf(type: string, { length }: Uint8Array): Buffer {
 function bytesOf(answer: Records): readonly Uint8Array[] {
   if (answer.type !== 'SRV') return answer.records;
   return answer.records.map(({ host, port }) => {
-    const labels = host.split('.').map((label) => Buffer.from([label.length, ...Buffer.from(label)]));
+    const labels = host
+      .split('.')
+      .filter(Boolean)
+      .map((label) => Buffer.from([label.length, ...Buffer.from(label)]));
     const head = Buffer.alloc(6);
     head.writeUInt16BE(port, 4);
     return Buffer.concat([head, ...labels, Buffer.from([0])]);

@@ -151,3 +151,4 @@ export { writeAtOnce } from './transport/fast/write-at-once.ts';
 export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
+export { privateDirectory } from './private-directory.ts';

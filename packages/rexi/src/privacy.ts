@@ -26,6 +26,11 @@ export function ownUser(): number | undefined {
   return process.geteuid?.();
 }
 
+/** Whether a directory looks as the kubelet leaves a private one at each mount: mode 2770, with a group of this process. */
+export function isOfFsGroup({ mode, gid }: Pick<Stats, 'mode' | 'gid'>): boolean {
+  return (mode & 0o7777) === 0o2770 && (process.getgroups?.().includes(gid) ?? false);
+}
+
 /** Sets the mode that the file has already: this fails where `chmod` would, on a read-only mount and for a file of another user. */
 function canChange(path: string, mode: number): boolean {
   try {

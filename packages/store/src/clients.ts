@@ -1,8 +1,6 @@
 // Only for other packages of this workspace that use the same servers: logs and streams.
 export { isAddressOf, isListOf, someBytes, someTime } from './backend/connector-rules.ts';
-export { closeDatabase, committed, isOutOfSpace, openDatabase } from './connectors/lmdb-database.ts';
 export { defined, holdNats, natsAddress, natsLibraries, openNats } from './connectors/nats-client.ts';
 export type { NatsPlace } from './connectors/nats-client.ts';
-export { privateDirectory } from './connectors/private-directory.ts';
 export { holdRedis, openRedis, redisAddress } from './connectors/redis-client.ts';
 export type { RedisClient, RedisPlace } from './connectors/redis-client.ts';

@@ -63,7 +63,10 @@ export function nodesFromDns(name: string, options: DnsSourceOptions = {}): Node
 
 async function services(resolver: promises.Resolver, name: string): Promise<string[]> {
   const records = await noneAsEmpty(resolver.resolveSrv(name));
-  return records.map(({ name: host, port }) => authority(host, port));
+  // The target ".", which Node gives as an empty name, says that there is no such service (RFC 2782).
+  return records
+    .filter(({ name: host }) => host !== '' && host !== '.')
+    .map(({ name: host, port }) => authority(host, port));
 }
 
 /** Uses only one kind, because a node with both would be listed twice. */

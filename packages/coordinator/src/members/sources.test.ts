@@ -47,6 +47,14 @@ describe('nodesFromDns', () => {
     await lists.return?.();
   });
 
+  it('takes the target "." for no node', async () => {
+    const none = { host: '', port: 7101 };
+    server.tell(name, { type: 'SRV', records: [none, { host: 'a.example.test', port: 7101 }] });
+    expect(await first(nodesFromDns(name, { servers: [server.address] }))).toEqual(['wss://a.example.test:7101']);
+    server.tell(name, { type: 'SRV', records: [none] });
+    expect(await first(nodesFromDns(name, { servers: [server.address] }))).toContain('it has no such records');
+  });
+
   it('lists A records with the port that it is given, and AAAA records where there are no others', async () => {
     const options = { servers: [server.address], port: 7101, secure: false };
     const six = new Uint8Array(16).fill(0, 0, 15).fill(1, 15);

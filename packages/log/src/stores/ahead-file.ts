@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
+import { hasLoneSurrogate } from '@muster/base';
 
 /** A record of a log on its way to the database. */
 export interface Frame {
@@ -16,8 +17,19 @@ const headBytes = 16;
 /** A file grows by so many bytes at a time. A write that makes it longer takes twice as long, since the disk notes the size. */
 const growth = 256 * 1024;
 
+/** No UTF-8 has this byte. It marks a name in UTF-16, because UTF-8 turns all lone surrogates into one character. */
+const wide = 0xff;
+
+function packName(log: string): Buffer {
+  return hasLoneSurrogate(log) ? Buffer.concat([Buffer.of(wide), Buffer.from(log, 'utf16le')]) : Buffer.from(log);
+}
+
+function readName(bytes: Buffer): string {
+  return bytes[0] === wide ? bytes.toString('utf16le', 1) : bytes.toString();
+}
+
 export function packFrame({ number, log, record }: Frame): Buffer {
-  const name = Buffer.from(log);
+  const name = packName(log);
   const frame = Buffer.allocUnsafe(headBytes + name.length + record.length);
   frame.writeUInt32BE(frame.length, 0);
   frame.writeUIntBE(number, 8, 6);
@@ -37,7 +49,7 @@ export function* unpackFrames(bytes: Buffer): Generator<Frame> {
     const number = frame.readUIntBE(8, 6);
     if (number <= last) return;
     const name = headBytes + frame.readUInt16BE(14);
-    yield { number, log: frame.toString('utf8', headBytes, name), record: frame.subarray(name) };
+    yield { number, log: readName(frame.subarray(headBytes, name)), record: frame.subarray(name) };
     last = number;
     at += length;
   }

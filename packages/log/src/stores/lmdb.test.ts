@@ -2,6 +2,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { open as openLmdb } from 'lmdb';
+import type { Log } from '../log.ts';
 import { logSuite } from '../testing/index.ts';
 import { lmdbLogs } from './lmdb.ts';
 
@@ -9,6 +11,22 @@ const root = mkdtempSync(join(tmpdir(), 'logs-'));
 let places = 0;
 const place = (): string => join(root, `${(places += 1)}`);
 afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+async function textsIn(log: Log): Promise<string[]> {
+  const texts: string[] = [];
+  for await (const { value } of log.read()) texts.push(String(value));
+  return texts;
+}
+
+const long = 'x'.repeat(64);
+/** UTF-8, or the keys of lmdb, would make one name of several. */
+const similar = [
+  ...['a', long].flatMap((start) =>
+    ['', '\ud83c', '\ud83d', '\ufffd', '\0', '\0b', '\0\u0014'].map((end) => start + end),
+  ),
+  '\u0001'.repeat(32),
+  '\u0004\u0001'.repeat(32),
+];
 
 const open = (): Promise<Awaited<ReturnType<typeof lmdbLogs>>> => lmdbLogs({ directory: place() });
 logSuite({ describe, it }, 'lmdbLogs', { open, again: () => lmdbLogs({ directory: join(root, `${places}`) }) });
@@ -25,8 +43,7 @@ describe('A process that has its logs for itself', () => {
   };
   const textsOf = async (directory: string, name: string): Promise<string[]> => {
     const store = await lmdbLogs({ directory, alone: true });
-    const texts: string[] = [];
-    for await (const { value } of store.open(name).read()) texts.push(String(value));
+    const texts = await textsIn(store.open(name));
     await store.close();
     return texts;
   };
@@ -69,6 +86,26 @@ describe('A process that has its logs for itself', () => {
     expect(await textsOf(later, 'b')).toEqual(['b', 'again']);
   });
 
+  it('keeps similar names apart, also through a crash', async () => {
+    const directory = place();
+    const store = await lmdbLogs({ directory, alone: true });
+    await Promise.all(similar.map((name, n) => store.open(name).append([Buffer.from(`${n}`)])));
+    const copy = killed(directory);
+    await store.close();
+    const again = await lmdbLogs({ directory: copy, alone: true });
+    for (const [n, name] of similar.entries()) {
+      expect(again.names()).toEqual(similar.slice(n).toSorted());
+      const log = again.open(name);
+      expect(await textsIn(log)).toEqual([`${n}`]);
+      await log.append([Buffer.from('last')], { after: 1 });
+      await log.trim(1);
+      expect(await textsIn(log)).toEqual(['last']);
+      await again.remove(name);
+      expect(await log.end()).toBe(0);
+    }
+    await again.close();
+  });
+
   it('does not bring back a log that was removed', async () => {
     const directory = place();
     const store = await lmdbLogs({ directory, alone: true });
@@ -92,4 +129,30 @@ it('keeps the entries of a closed store, and knows which logs there are', async 
   expect(again.names()).toEqual(['a', 'a\0b']);
   expect(await again.open('a').append([Buffer.from('more')], { after: 1 })).toBe(2);
   await again.close();
+});
+
+it('keeps names that met no other under the keys of released versions', async () => {
+  const directory = place();
+  const names = ['a\ud83c', 'room-🍎', `${long}🍎`, `${long}\ufffd`, `${long}\0b`, `${long}\u0004b`];
+  const store = await lmdbLogs({ directory });
+  for (const name of names) await store.open(name).append([Buffer.from('a')]);
+  await store.close();
+  const database = openLmdb({ path: join(directory, 'logs.mdb'), encoding: 'binary', useVersions: true });
+  expect(names.filter((name) => !database.doesExist(['log', name, 1]))).toEqual([]);
+  await database.close();
+});
+
+it('reads only a few MiB of a log ahead of its reader', async () => {
+  const store = await lmdbLogs({ directory: place(), fsync: false });
+  const log = store.open('large');
+  for (let n = 0; n < 12; n += 1) await log.append([Buffer.alloc(900_000)]);
+  expect(await textsIn(log)).toHaveLength(12);
+  const reading = log.read()[Symbol.asyncIterator]();
+  await reading.next();
+  // What it has read already, it still gives.
+  await store.remove('large');
+  let ahead = 0;
+  while ((await reading.next()).done !== true) ahead += 1;
+  expect(ahead).toBe(4);
+  await store.close();
 });

@@ -1,17 +1,19 @@
-import { importPeer } from '@muster/backends';
 import { watch, type FSWatcher } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Key, RootDatabase } from 'lmdb';
-import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
-import { closeDatabase, committed, isOutOfSpace, openDatabase, privateDirectory } from '@muster/store/clients';
+import type { Key } from 'lmdb';
+import { BackendError, isFullDisk, reasonOf } from '@muster/backends';
+import { LmdbConnection } from '@muster/backends/lmdb';
+import { aSwitch, aText, ClusterError, systemClock, type Clock } from '@muster/base';
+import { privateDirectory } from '@muster/rexi';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
 import { readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
-import type { LogErrorCode } from '../errors.ts';
+import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import type { Frame } from './ahead-file.ts';
+import { isPlain, keyOf, labelOf, nameOf } from './lmdb-names.ts';
 import { checkStore } from './options.ts';
 import { WriteAhead, type LateBackend } from './write-ahead.ts';
 
@@ -35,10 +37,8 @@ export interface LmdbLogs extends LogStore {
   names(): string[];
 }
 
-type Database = RootDatabase<Uint8Array, Key>;
-
-/** Records that are read at a time: reading them blocks this process. */
-const pageRecords = 256;
+/** A page ends with so many records, or as soon as it has so many bytes: reading it blocks this process. */
+const [pageRecords, pageBytes] = [256, 4 * 1024 * 1024];
 /** A database tells of a write a moment before others can read it. */
 const settleMs = 10;
 const nothing = new Uint8Array(0);
@@ -46,62 +46,76 @@ const nothing = new Uint8Array(0);
 /**
  * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. All processes of the machine may share
  * it. Needs the package `lmdb`.
- * @throws ClusterError `bad_options`, also for a directory that is open to others, or if `lmdb` is not installed
+ * @throws ClusterError `bad_options`, also for a directory that is open to others or that a process with the same id uses in
+ * another container, or if `lmdb` is not installed. LogError `full`.
  */
 export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   checkStore('lmdb', options, { directory: aText, fsync: aSwitch, alone: aSwitch }, 'directory');
   const { name = 'lmdb', fsync = true, alone = false, clock = systemClock } = options;
   const directory = resolve(options.directory);
-  const library = await importPeer('lmdb log', 'lmdb', () => import('lmdb'));
   await privateDirectory(directory);
-  const path = join(directory, 'logs.mdb');
-  const database = openDatabase(library, path, fsync, true) as unknown as Database;
-  const lmdb = new LmdbBackend(database, path, clock);
-  const backend = alone ? await WriteAhead.open(directory, { database: lmdb, clock, fsync }) : lmdb;
-  const logs = new BackedLogs({ ...options, name, reach: 'machine', backend });
-  return Object.assign(logs, { names: () => backend.names() });
+  let connection: LmdbConnection | undefined;
+  try {
+    const path = join(directory, 'logs.mdb');
+    connection = await LmdbConnection.open('lmdb log', { path, fsync, useVersions: true });
+    const lmdb = new LmdbBackend(connection, clock);
+    const backend = alone ? await WriteAhead.open(directory, { database: lmdb, clock, fsync }) : lmdb;
+    const logs = new BackedLogs({ ...options, name, reach: 'machine', backend });
+    return Object.assign(logs, { names: () => backend.names() });
+  } catch (cause) {
+    await connection?.close();
+    if (isFull(cause)) throw new LogError('full', { store: name, detail: reasonOf(cause), cause });
+    if (!(cause instanceof BackendError)) throw cause;
+    throw new ClusterError('bad_options', `The lmdb logs are refused: ${cause.detail}.`, { cause });
+  }
+}
+
+function isFull(error: unknown): boolean {
+  return error instanceof BackendError ? error.code === 'full' : isFullDisk(error);
 }
 
 /**
  * Each log has an entry for its end, whose version is the last position: a write is made only if that version is the expected one, which
- * the database checks in the transaction. Records lie behind it by their last position.
+ * the database checks in the transaction. Records lie behind it by their last position, which is their version too.
  */
 class LmdbBackend implements LateBackend {
-  readonly #database: Database;
-  readonly #path: string;
+  readonly #connection: LmdbConnection;
+  readonly #database: LmdbConnection['database'];
   readonly #clock: Clock;
   readonly #watchers: Watchers = new Watchers();
   /** Tells of writes of other processes, as long as anybody follows a log. */
   #files: FSWatcher | undefined;
 
-  constructor(database: Database, path: string, clock: Clock) {
-    this.#database = database;
-    this.#path = path;
+  constructor(connection: LmdbConnection, clock: Clock) {
+    this.#connection = connection;
+    this.#database = connection.database;
     this.#clock = clock;
   }
 
   names(): string[] {
-    return Array.from(
-      this.#database.getKeys({ start: ['end'], end: ['ene'] }),
-      (key) => (key as string[])[1] as string,
-    );
+    const ends = this.#database.getRange({ start: ['end'], end: ['ene'] });
+    return Array.from(ends, ({ key, value }) => nameOf((key as string[])[1] as string, value));
   }
 
   async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
     const database = this.#database;
-    const write = (): void => {
-      void database.put(['end', log], nothing, last);
-      void database.put(['log', log, last], record, last);
-    };
-    const end = ['end', log];
-    const writing = first === 1 ? database.ifNoExists(end, write) : database.ifVersion(end, first - 1, write);
-    const isWritten = await committed(writing);
+    const write = (): void => this.#put(log, record, last);
+    const end = ['end', keyOf(log)];
+    const isWritten = await this.#connection.commit({ entries: 2, bytes: record.length }, () =>
+      first === 1 ? database.ifNoExists(end, write) : database.ifVersion(end, first - 1, write),
+    );
     if (isWritten) this.#watchers.wake(log);
     return isWritten;
   }
 
+  #put(log: string, record: Uint8Array, last: number): void {
+    const key = keyOf(log);
+    void this.#database.put(['end', key], labelOf(log), last);
+    void this.#database.put(['log', key, last], record, last);
+  }
+
   endOf(log: string): number {
-    return this.#database.getEntry(['end', log])?.version ?? 0;
+    return this.#database.getEntry(['end', keyOf(log)])?.version ?? 0;
   }
 
   get taken(): number {
@@ -113,13 +127,10 @@ class LmdbBackend implements LateBackend {
     const newest = frames.at(-1);
     if (newest === undefined) return;
     const database = this.#database;
-    await committed(
+    const bytes = frames.reduce((sum, { record }) => sum + record.length, 0);
+    await this.#connection.commit({ entries: 2 * frames.length, bytes }, () =>
       database.batch(() => {
-        for (const { log, record } of frames) {
-          const { last } = readRecord(record);
-          void database.put(['end', log], nothing, last);
-          void database.put(['log', log, last], record, last);
-        }
+        for (const { log, record } of frames) this.#put(log, record, readRecord(record).last);
         void database.put(['taken'], nothing, newest.number);
       }),
     );
@@ -132,47 +143,56 @@ class LmdbBackend implements LateBackend {
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
-    const [newest] = this.#database.getRange({
-      start: ['log', log, Infinity],
-      end: ['log', log, 0],
-      reverse: true,
-      limit: 1,
-    });
+    const key = keyOf(log);
+    const [start, end] = [
+      ['log', key, Infinity],
+      ['log', key, 0],
+    ];
+    const [newest] = this.#database.getRange({ start, end, reverse: true, limit: 1 });
     return newest?.value;
   }
 
   async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+    const key = keyOf(log);
     for (let at = after; ;) {
-      const start = ['log', log, at + 1];
-      const page = Array.from(this.#database.getRange({ start, end: ['log', log, Infinity], limit: pageRecords }));
-      const newest = page.at(-1);
-      if (newest === undefined) return;
-      yield page.map(({ value }) => value);
-      at = positionOf(newest.key);
+      const page: Uint8Array[] = [];
+      let bytes = 0;
+      const range = { start: ['log', key, at + 1], end: ['log', key, Infinity], limit: pageRecords, versions: true };
+      for (const { value, version = Infinity } of this.#database.getRange(range)) {
+        page.push(value);
+        at = version;
+        bytes += value.length;
+        if (bytes >= pageBytes) break;
+      }
+      if (page.length === 0) return;
+      yield page;
     }
   }
 
   async trim(log: string, upTo: number): Promise<void> {
-    const [newest] = this.#database.getKeys({
-      start: ['log', log, Infinity],
-      end: ['log', log, 0],
-      reverse: true,
-      limit: 1,
-    });
-    if (newest === undefined) return;
-    const end = ['log', log, Math.min(upTo + 1, positionOf(newest))];
-    await this.#removeAll([...this.#database.getKeys({ start: ['log', log, 0], end })]);
+    await this.#removeAll(this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log))));
   }
 
   async remove(log: string): Promise<void> {
-    const records = this.#database.getKeys({ start: ['log', log, 0], end: ['log', log, Infinity] });
-    await this.#removeAll([['end', log], ...records]);
+    await this.#removeAll([['end', keyOf(log)], ...this.#recordsBefore(log, Infinity)]);
+  }
+
+  /** Their keys. Those that lmdb does not give back as they were are built again, which takes reading the records. */
+  #recordsBefore(log: string, position: number): Key[] {
+    const key = keyOf(log);
+    const range = { start: ['log', key, 0], end: ['log', key, position] };
+    if (isPlain(log)) return [...this.#database.getKeys(range)];
+    return Array.from(this.#database.getRange({ ...range, versions: true }), ({ version = 0 }) => [
+      'log',
+      key,
+      version,
+    ]);
   }
 
   /** In one transaction. */
   async #removeAll(keys: readonly Key[]): Promise<void> {
     const database = this.#database;
-    await committed(
+    await this.#connection.commit({ entries: keys.length }, () =>
       database.batch(() => {
         for (const key of keys) void database.remove(key);
       }),
@@ -180,7 +200,7 @@ class LmdbBackend implements LateBackend {
   }
 
   watch(log: string, wake: () => void): () => void {
-    this.#files ??= watch(this.#path, { persistent: false }, () => {
+    this.#files ??= watch(this.#connection.path, { persistent: false }, () => {
       this.#watchers.wakeAll();
       this.#clock.after(settleMs, () => this.#watchers.wakeAll());
     });
@@ -195,15 +215,10 @@ class LmdbBackend implements LateBackend {
 
   async close(): Promise<void> {
     this.#files?.close();
-    await closeDatabase(this.#database as never);
+    await this.#connection.close();
   }
 
   codeOf(error: unknown): LogErrorCode | undefined {
-    return isOutOfSpace(error) ? 'full' : undefined;
+    return isFull(error) ? 'full' : undefined;
   }
-}
-
-/** The last position of a record, by its key. */
-function positionOf(key: Key): number {
-  return (key as [string, string, number])[2];
 }

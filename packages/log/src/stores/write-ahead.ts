@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { flush } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogErrorCode } from '../errors.ts';
@@ -19,7 +20,6 @@ export interface LateBackend extends LogBackend {
 
 /** The database gets records after this time in ms, or when they have so many bytes. */
 const [lateMs, mostBytes] = [1_000, 4 * 1024 * 1024];
-const noSpace: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
 interface UnflushedFrame {
   readonly frame: Frame;
@@ -70,12 +70,18 @@ export class WriteAhead implements LogBackend {
     directory: string,
     { database, clock, fsync }: { readonly database: LateBackend; readonly clock: Clock; readonly fsync: boolean },
   ): Promise<WriteAhead> {
-    const file = (name: string): Promise<AheadFile> => AheadFile.open(join(directory, name), fsync);
-    const files = [await file('ahead-1'), await file('ahead-2')] as const;
-    const left = (await Promise.all(files.map((each) => each.frames()))).flat();
-    const missing = left.filter(({ number }) => number > database.taken).sort((a, b) => a.number - b.number);
-    if (missing.length > 0) await database.take(missing);
-    return new WriteAhead(database, clock, files);
+    const files: AheadFile[] = [];
+    try {
+      for (const name of ['ahead-1', 'ahead-2']) files.push(await AheadFile.open(join(directory, name), fsync));
+      if (fsync) await flush(directory);
+      const left = (await Promise.all(files.map((each) => each.frames()))).flat();
+      const missing = left.filter(({ number }) => number > database.taken).sort((a, b) => a.number - b.number);
+      if (missing.length > 0) await database.take(missing);
+      return new WriteAhead(database, clock, files as [AheadFile, AheadFile]);
+    } catch (error) {
+      await Promise.all(files.map((each) => each.close()));
+      throw error;
+    }
   }
 
   names(): string[] {
@@ -140,7 +146,7 @@ export class WriteAhead implements LogBackend {
   }
 
   codeOf(error: unknown): LogErrorCode | undefined {
-    return noSpace.has((error as { code?: unknown }).code) ? 'full' : this.#database.codeOf?.(error);
+    return this.#database.codeOf?.(error);
   }
 
   /** One write at a time. What comes meanwhile shares the next one. */

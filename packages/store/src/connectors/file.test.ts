@@ -56,6 +56,18 @@ describe('a file connector', () => {
     await expect(fileConnector({ directory })).rejects.toMatchObject({ code: 'bad_options' });
   });
 
+  it('accepts a directory that Kubernetes has opened to the group of its pod, with a warning', async () => {
+    const directory = fresh();
+    const key = await (await fileConnector({ directory })).put(pattern(10));
+    chmodSync(directory, 0o2770);
+    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    expect(same(await (await fileConnector({ directory })).get(key), pattern(10))).toBe(true);
+    expect(warned.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('OnRootMismatch')]);
+    warned.mockRestore();
+    chmodSync(directory, 0o2775);
+    await expect(fileConnector({ directory })).rejects.toMatchObject({ code: 'bad_options' });
+  });
+
   it('follows no link, neither to the directory nor to an object', async () => {
     const directory = fresh();
     const connector = await fileConnector({ directory });
@@ -145,6 +157,28 @@ describe('a file connector', () => {
     cpSync(directory, copy, { recursive: true });
     chmodSync(copy, 0o700);
     expect(same(await (await fileConnector({ directory: copy })).get(key), pattern(1_000))).toBe(true);
+  });
+
+  const cutAt = (date: string) => (time: number) => Math.min(time, Date.parse(date) / 1_000);
+  it.each([
+    ['cut at the last second of exFAT', cutAt('2107-12-31T23:59:58Z')],
+    ['cut at the last day of FAT, in Nepal', cutAt('2107-12-31T00:00:00+05:45')],
+    ['cut at the last second of ISO 9660', cutAt('2155-12-31T23:59:59Z')],
+    ['rounded to two seconds', (time: number) => time + (time % 2)],
+    ['rounded to a day', (time: number) => time - (time % 86_400)],
+    ['moved to another time zone', (time: number) => time + 9 * 3_600],
+    ['set to the last one of ext4', () => 2 ** 34 - 2 ** 31 - 1],
+  ])('reads intact files whose access times were %s', async (_, change) => {
+    const directory = fresh();
+    const connector = await fileConnector({ directory });
+    const objects = Array.from({ length: 20 }, (__, size) => pattern(size));
+    const keys = await Promise.all(objects.map((bytes) => connector.put(bytes)));
+    for (const path of files(directory).map((name) => join(directory, name))) {
+      const { atimeMs, mtime } = statSync(path);
+      utimesSync(path, change(atimeMs / 1_000), mtime);
+    }
+    const found = await Promise.all(keys.map((key) => connector.get(key)));
+    expect(found.every((bytes, size) => same(bytes, pattern(size)))).toBe(true);
   });
 
   it('keeps the usual access time of its files if checksums are off, and keeps this setting in its config', async () => {

@@ -1,10 +1,10 @@
-import { crc32 } from 'node:zlib';
-import type { Stats } from 'node:fs';
 import { hash } from 'node:crypto';
-import { constants, lstat as lookAt, rename, unlink } from 'node:fs';
-import { lstat, open, readdir, rm } from 'node:fs/promises';
+import { lstat as lookAt, rename, unlink } from 'node:fs';
+import { lstat, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { flush, flushPath } from '@muster/backends';
 import { aSwitch, aText, systemEntropy } from '@muster/base';
+import { privateDirectory } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
@@ -14,7 +14,7 @@ import { Checksum } from '../backend/checksum.ts';
 import { IdSource } from '../id-source.ts';
 import { CheckedFiles } from './checked-files.ts';
 import { limitTo } from '../backend/backend.ts';
-import { privateDirectory } from './private-directory.ts';
+import { checksumTime, fits, timeOf } from './checksum-time.ts';
 import {
   called,
   callsFor,
@@ -49,27 +49,6 @@ const withoutTimes: ReadonlySet<unknown> = new Set(['EPERM', 'ENOSYS', 'ENOTSUP'
 const maxOpenFiles = 32;
 
 /**
- * The checksum of each file is its access time: seconds after 2106-02-07, which no real access has. The file itself
- * contains only the object, because people and released versions read it. The time is set before the file gets its name,
- * and is stored with it. So after a power failure, the checksum exists whenever the name does, even if bytes are missing.
- *
- * Linux does not change access times that are in the future, unless a file system is mounted with `strictatime`. Files
- * without such a time have no checksum: those of released versions, copies, and those of file systems that end earlier.
- */
-const start = 2 ** 32;
-
-/** The access time in seconds that says a checksum. @param checksum as `Checksum` returns it */
-function timeOf(checksum: string): number {
-  return start + crc32(checksum);
-}
-
-/** The access time of a file in seconds, if it is a checksum. */
-function checksumTime({ atimeMs }: Stats): number | undefined {
-  const time = Math.floor(atimeMs / 1_000);
-  return time >= start ? time : undefined;
-}
-
-/**
  * Bytes as files of one directory, which any process of the machine may share. Files appear whole, by a rename, under the
  * hash of their id: who lists the directory learns no key. A disk or quota that is full refuses with `full`. Nothing bounds
  * the directory beside these; closing wipes nothing.
@@ -79,7 +58,7 @@ export async function fileConnector(options: FileConnectorOptions): Promise<Conn
   checkConnector('file', options, { directory: aText, fsync: aSwitch, checksums: aSwitch }, ['directory']);
   const { name = 'file', fsync = false, checksums = true, directory: given, clock, entropy, report } = options;
   const directory = resolve(given);
-  await privateDirectory(directory);
+  await prepare(directory, fsync);
   const backend = new FileBackend({ directory, fsync, checksums, calls: await callsFor(directory) });
   await backend.collect();
   return new BackendConnector({
@@ -92,6 +71,11 @@ export async function fileConnector(options: FileConnectorOptions): Promise<Conn
     // What one read of Node can take.
     capabilities: { reach: 'machine', durable: true, largest: 2 ** 31 - 1 },
   });
+}
+
+async function prepare(directory: string, fsync: boolean): Promise<void> {
+  await privateDirectory(directory);
+  if (fsync) await flushPath(directory);
 }
 
 interface FileBackendOptions {
@@ -137,8 +121,8 @@ class FileBackend implements Backend {
     const stored = this.#checksums && !this.#checked?.has(file) ? checksumTime(file) : undefined;
     const checksum = stored === undefined ? undefined : new Checksum(file.size);
     const bytes = await readStart(descriptor, { least: file.size, most: file.size, take: checksum?.add });
-    if (checksum === undefined) return bytes;
-    if (timeOf(checksum.end()) !== stored)
+    if (checksum === undefined || stored === undefined) return bytes;
+    if (!fits(stored, timeOf(checksum.end())))
       throw new StoreError('corrupt', { detail: `the ${bytes.length} stored bytes do not fit their checksum` });
     this.#checked?.add(file);
     return bytes;
@@ -154,7 +138,7 @@ class FileBackend implements Backend {
       await this.#writeFile(unfinished, bytes);
       signal.throwIfAborted();
       await called((done) => rename(unfinished, this.#pathOf(id), done));
-      if (this.#fsync) await this.#syncDirectory();
+      if (this.#fsync) await flush(this.#directory);
     } catch (error) {
       await rm(unfinished, { force: true }).catch(() => {}); // The next connector collects it.
       throw error;
@@ -209,7 +193,7 @@ class FileBackend implements Backend {
   }
 
   prepare(): Promise<void> {
-    return privateDirectory(this.#directory);
+    return prepare(this.#directory, this.#fsync);
   }
 
   /** The rest of the process has too many files open. */
@@ -251,15 +235,6 @@ class FileBackend implements Backend {
   async #mustBeThere(): Promise<undefined> {
     if ((await orNothing(lstat(this.#directory))) === undefined) {
       throw new Error(`the directory ${this.#directory} was removed`);
-    }
-  }
-
-  async #syncDirectory(): Promise<void> {
-    const handle = await open(this.#directory, constants.O_RDONLY);
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
     }
   }
 

@@ -1,13 +1,13 @@
-import { importPeer } from '@muster/backends';
 import { join, resolve } from 'node:path';
-import { aSwitch, aText, systemClock, type Clock } from '@muster/base';
+import { BackendError } from '@muster/backends';
+import { LmdbConnection } from '@muster/backends/lmdb';
+import { aSwitch, aText, ClusterError, systemClock, type Clock } from '@muster/base';
+import { privateDirectory } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, plainKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { checkConnector, someBytes } from '../backend/connector-rules.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
-import { closeDatabase, committed, isOutOfSpace, isRemoved, openDatabase, type Database } from './lmdb-database.ts';
-import { privateDirectory } from './private-directory.ts';
 
 export interface LmdbConnectorOptions extends ConnectorSeams {
   /** Where the database is: a directory of the caller's own, made with mode 0700 where there is none. */
@@ -24,23 +24,28 @@ export interface LmdbConnectorOptions extends ConnectorSeams {
  * Bytes in an embedded database on disk, which many processes of the machine may share. Needs the package `lmdb`. Reads
  * copy once out of the mapped file: there the bytes would change under their reader once the object has gone, unless a transaction
  * kept its pages, and with them all that go later, from being used again. Closing wipes nothing.
- * @throws ClusterError `bad_options`, also for a directory that is open to others, or where `lmdb` is not installed.
+ * @throws ClusterError `bad_options`, also for a directory that is open to others or that a process with the same id uses in
+ * another container, or where `lmdb` is not installed. StoreError `full`.
  */
 export async function lmdbConnector(options: LmdbConnectorOptions): Promise<Connector> {
   checkConnector('lmdb', options, { directory: aText, budget: someBytes, fsync: aSwitch }, ['directory']);
   const { name = 'lmdb', budget, fsync = true, directory: given, clock = systemClock, entropy, report } = options;
   const directory = resolve(given);
-  const library = await importPeer('lmdb connector', 'lmdb', () => import('lmdb'));
-  const open = async (): Promise<Database> => {
+  const open = async (): Promise<LmdbConnection> => {
     await privateDirectory(directory);
-    return openDatabase(library, join(directory, 'objects.mdb'), fsync);
+    return LmdbConnection.open('lmdb connector', { path: join(directory, 'objects.mdb'), fsync });
   };
+  const connection = await open().catch((cause: unknown) => {
+    if (!(cause instanceof BackendError)) throw cause;
+    if (cause.code === 'full') throw new StoreError('full', { store: name, detail: cause.detail, cause });
+    throw new ClusterError('bad_options', `The lmdb connector is refused: ${cause.detail}.`, { cause });
+  });
   return new BackendConnector({
     clock,
     entropy,
     report,
     keys: plainKeys,
-    backend: new LmdbBackend({ name, directory, database: await open(), open, budget, clock }),
+    backend: new LmdbBackend({ name, directory, connection, open, budget, clock }),
     config: { kind: 'lmdb', name, directory, fsync, ...(budget === undefined ? {} : { budget }) },
     capabilities: { reach: 'machine', durable: true, largest: Math.min(budget ?? 2 ** 30, 2 ** 30) },
   });
@@ -52,9 +57,9 @@ const lookEvery = 1_000;
 interface LmdbBackendOptions {
   readonly name: string;
   readonly directory: string;
-  readonly database: Database;
+  readonly connection: LmdbConnection;
   /** Opens the database again, in a new directory if necessary. */
-  readonly open: () => Promise<Database>;
+  readonly open: () => Promise<LmdbConnection>;
   readonly budget: number | undefined;
   readonly clock: Clock;
 }
@@ -63,7 +68,7 @@ class LmdbBackend implements Backend {
   readonly isUnstoppable = true;
   readonly #name: string;
   readonly #options: LmdbBackendOptions;
-  #database: Database;
+  #connection: LmdbConnection;
   readonly #budget: number | undefined;
   #nextLook = 0;
   #isRemoved = false;
@@ -74,42 +79,46 @@ class LmdbBackend implements Backend {
   constructor(options: LmdbBackendOptions) {
     this.#options = options;
     this.#name = options.name;
-    this.#database = options.database;
+    this.#connection = options.connection;
     this.#budget = options.budget;
   }
 
   read(id: string): Uint8Array | undefined {
     this.#mustBeThere();
-    return this.#database.getBinary(id);
+    return this.#connection.database.getBinary(id);
   }
 
   write(id: string, bytes: Uint8Array): Promise<unknown> {
     if (this.#isGone()) return this.#reopen().then(() => this.write(id, bytes));
     if (this.#budget !== undefined) return this.#writeWithin(this.#budget, id, bytes);
-    return committed(this.#database.put(id, bytes));
+    return this.#put(id, bytes);
   }
 
   async #writeWithin(budget: number, id: string, bytes: Uint8Array): Promise<void> {
     this.#refuseAbove(budget, bytes.length);
     this.#pending += bytes.length;
     try {
-      await committed(this.#database.put(id, bytes));
+      await this.#put(id, bytes);
     } finally {
       this.#pending -= bytes.length;
     }
   }
 
+  #put(id: string, bytes: Uint8Array): Promise<unknown> {
+    return this.#connection.commit({ entries: 1, bytes: bytes.length }, () => this.#connection.database.put(id, bytes));
+  }
+
   size(id: string): number | undefined {
     this.#mustBeThere();
-    return this.#database.getBinaryFast(id)?.length;
+    return this.#connection.database.getBinaryFast(id)?.length;
   }
 
   remove(id: string): Promise<unknown> {
-    return committed(this.#database.remove(id));
+    return this.#connection.commit({ entries: 1 }, () => this.#connection.database.remove(id));
   }
 
   async close(): Promise<void> {
-    await closeDatabase(this.#database);
+    await this.#connection.close();
   }
 
   /** Whether somebody has removed the directory while it was in use. */
@@ -117,7 +126,7 @@ class LmdbBackend implements Backend {
     const now = this.#options.clock.now();
     if (now >= this.#nextLook) {
       this.#nextLook = now + lookEvery;
-      this.#isRemoved ||= isRemoved(this.#database);
+      this.#isRemoved ||= this.#connection.isRemoved();
     }
     return this.#isRemoved;
   }
@@ -129,33 +138,22 @@ class LmdbBackend implements Backend {
   /** Simultaneous writes share it. */
   #reopen(): Promise<void> {
     this.#reopening ??= (async () => {
-      const gone = this.#database;
-      this.#database = await this.#options.open();
+      const gone = this.#connection;
+      this.#connection = await this.#options.open();
       this.#isRemoved = false;
-      await closeDatabase(gone);
+      await gone.close();
     })().finally(() => (this.#reopening = undefined));
     return this.#reopening;
   }
 
   codeOf(error: unknown): StoreErrorCode | undefined {
-    return isOutOfSpace(error) ? 'full' : undefined;
+    return error instanceof BackendError && error.code === 'full' ? 'full' : undefined;
   }
 
   #refuseAbove(budget: number, length: number): void {
-    const used = bytesOf(this.#database) + this.#pending;
+    const used = this.#connection.usedBytes() + this.#pending;
     if (used + length <= budget) return;
     const detail = `${length} bytes more than ${used} exceed the budget of ${budget}`;
     throw new StoreError('full', { store: this.#name, detail });
   }
-}
-
-/** What the pages of the objects take. */
-function bytesOf(database: Database): number {
-  const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = database.getStats() as {
-    pageSize: number;
-    treeBranchPageCount: number;
-    treeLeafPageCount: number;
-    overflowPages: number;
-  };
-  return (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize;
 }

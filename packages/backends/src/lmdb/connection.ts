@@ -1,0 +1,95 @@
+import { constants } from 'node:os';
+import { dirname } from 'node:path';
+import { BackendError } from '../backend-error.ts';
+import { flush, flushPath } from '../flush.ts';
+import { importPeer } from '../import-peer.ts';
+import { isFullDisk, reasonOf } from '../reason.ts';
+import { checkFile } from './check-file.ts';
+import type { Change, Pages } from './reserve.ts';
+import { fileAt, hold, release, type Database, type DatabaseOptions, type SharedDatabase } from './shared-database.ts';
+
+const { EDQUOT, EFBIG, EIO, ENOSPC } = constants.errno;
+/**
+ * LMDB's codes for a write without enough space. The first is MDB_MAP_FULL. LMDB reports EIO after writing only a part
+ * of a page.
+ */
+const noSpace: ReadonlySet<unknown> = new Set([-30_792, EDQUOT, EFBIG, EIO, ENOSPC]);
+
+/** One user's hold on an LMDB database. Users read `database` directly, and change it only within `commit`. */
+export class LmdbConnection {
+  readonly path: string;
+  readonly database: Database;
+  readonly #shared: SharedDatabase;
+  /** This user wants flushes, and shares the database with one who has opened it without. */
+  readonly #mustFlush: boolean;
+  #closed: Promise<void> | undefined;
+
+  private constructor(shared: SharedDatabase, { path, fsync }: DatabaseOptions) {
+    this.path = path;
+    this.database = shared.database;
+    this.#shared = shared;
+    this.#mustFlush = fsync && !shared.fsync;
+  }
+
+  /**
+   * @param user is named if the library is missing: `lmdb connector`
+   * @throws BackendError `full`, `refused`; ClusterError `bad_options` if `lmdb` is not installed
+   */
+  static async open(user: string, options: DatabaseOptions): Promise<LmdbConnection> {
+    const library = await importPeer(user, 'lmdb', () => import('lmdb'));
+    let connection: LmdbConnection | undefined;
+    try {
+      await checkFile(options.path);
+      connection = new LmdbConnection(await hold(library, options), options);
+      if (options.fsync) await flushPath(dirname(options.path));
+      return connection;
+    } catch (error) {
+      await connection?.close();
+      throw translated(error, `${options.path} cannot be opened`);
+    }
+  }
+
+  /**
+   * Starts a write if there is room for it, and waits for its transaction. False: its condition did not hold.
+   * @throws BackendError `full`, `refused`
+   */
+  async commit(change: Change, write: () => Promise<boolean>): Promise<boolean> {
+    if (this.#closed !== undefined) throw new BackendError('refused', `${this.path} is closed`);
+    const { reserve } = this.#shared;
+    try {
+      reserve.take(change);
+      const isWritten = await write();
+      if (this.#mustFlush) await flush(this.path);
+      return isWritten;
+    } catch (error) {
+      // The reason is in a promise, which would end the process if nobody handled it.
+      const { commitError } = error as { commitError?: Promise<never> };
+      const reason = await commitError?.catch((inner: unknown) => inner);
+      throw translated(reason ?? error, `${this.path} cannot be written`);
+    } finally {
+      reserve.done(change);
+    }
+  }
+
+  /** What the pages of the entries take. */
+  usedBytes(): number {
+    const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = this.database.getStats() as Pages;
+    return (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize;
+  }
+
+  /** Whether the file was removed. LMDB itself would continue in a file without a name. */
+  isRemoved(): boolean {
+    return fileAt(this.path) !== this.#shared.file;
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= release(this.#shared);
+    return this.#closed;
+  }
+}
+
+function translated(cause: unknown, what: string): BackendError {
+  if (cause instanceof BackendError) return cause;
+  const isFull = isFullDisk(cause) || noSpace.has((cause as { code?: unknown }).code);
+  return new BackendError(isFull ? 'full' : 'refused', `${what}: ${reasonOf(cause)}`, { cause });
+}

@@ -1,0 +1,1 @@
+export { LmdbConnection } from './connection.ts';

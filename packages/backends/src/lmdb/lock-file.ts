@@ -1,0 +1,47 @@
+// LMDB maps its lock file into memory without reserving room for it. If the disk is full when it first touches a page
+// there, the process gets SIGBUS. Nothing here opens a lock file in use: closing it would drop all locks of this process.
+import { linkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { systemEntropy } from '@muster/base';
+import { isFullDisk } from '../reason.ts';
+
+/** Maximum number of simultaneous reading threads of all processes. LMDB's default is 126. */
+export const maxReaders = 4_096;
+/** The lock file has a head of less than `headBytes`, and an entry for each reader. */
+const [headBytes, readerBytes] = [512, 64];
+/** The two first pages of a database, where pages are largest. */
+const emptyBytes = 2 * 65_536;
+
+/** Reserves the lock file, and checks the room for a new database. @throws the system's error */
+export function makeRoom(path: string): void {
+  const lock = `${path}-lock`;
+  if (statSync(lock, { throwIfNoEntry: false }) === undefined)
+    withZeros(path, maxReaders * readerBytes, (zeros) => giveName(zeros, lock));
+  checkRoomForReader(path, 0);
+  if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0) withZeros(path, emptyBytes);
+}
+
+/** Lock files of released versions, and copies, may have holes behind the entries in use. @throws the system's error */
+export function checkRoomForReader(path: string, others: number): void {
+  const reserved = (statSync(`${path}-lock`, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
+  if (reserved < headBytes + (others + 1) * readerBytes) withZeros(path, emptyBytes);
+}
+
+/** Really writes, because the free space of a file system says nothing about quotas. */
+function withZeros(beside: string, bytes: number, use?: (path: string) => void): void {
+  const path = `${beside}-new-${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
+  try {
+    writeFileSync(path, Buffer.alloc(bytes), { flag: 'wx', mode: 0o664 });
+    use?.(path);
+  } finally {
+    rmSync(path, { force: true });
+  }
+}
+
+/** A link never replaces the file of a process that was faster. File systems without links have no holes either. */
+function giveName(file: string, name: string): void {
+  try {
+    linkSync(file, name);
+  } catch (error) {
+    if (isFullDisk(error)) throw error;
+  }
+}

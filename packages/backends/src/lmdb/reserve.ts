@@ -1,0 +1,101 @@
+import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
+import { systemClock } from '@muster/base';
+
+/** What `getStats` of lmdb tells of the pages. */
+export interface Pages {
+  readonly pageSize: number;
+  readonly lastPageNumber: number;
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
+
+/** What a write changes. */
+export interface Change {
+  readonly entries: number;
+  /** Of the new values. Undefined: it only removes. */
+  readonly bytes?: number;
+}
+
+/** In bytes: what is left for removals and for LMDB's list of free pages, and how far the file grows beyond the need. */
+const [margin, step] = [256 * 1024, 256 * 1024];
+/** Milliseconds for which a look at the file counts, because other processes use the same reserve. */
+const trustMs = 10;
+/** The pages of its tree that LMDB copies for each changed entry, beside those that all share. */
+const pagesPerEntry = 2;
+let zeros: Buffer | undefined;
+
+/**
+ * Keeps zeros behind the last page of a database, so that a full disk refuses them and not LMDB's pages. If a page cannot
+ * be written, lmdb 3.5.6 prints its message beyond the end of a buffer, and the process aborts some time later. 3.5.9 has
+ * repaired that: this file can go once that is the least version.
+ */
+export class Reserve {
+  /** Only appends, which never overwrites what another process has written. */
+  readonly #file: number;
+  readonly #pages: () => Pages;
+  /** Of the writes that are not committed yet. */
+  #entries = 0;
+  #bytes = 0;
+  /** What the last look has found. */
+  #pageSize = 0;
+  #spare = 0;
+  #until = 0;
+
+  constructor(path: string, pages: () => Pages) {
+    this.#file = openSync(path, 'a');
+    this.#pages = pages;
+  }
+
+  /** Call `done` afterwards, also if this throws. Removals are never refused. @throws the system's error */
+  take({ entries, bytes }: Change): void {
+    this.#entries += entries;
+    this.#bytes += bytes ?? 0;
+    this.#spare -= (bytes ?? 0) + entries * (pagesPerEntry + 1) * this.#pageSize;
+    const now = systemClock.now();
+    if (this.#spare >= 0 && now < this.#until) return;
+    this.#until = 0;
+    const pages = this.#pages();
+    const { end, needed, free } = this.#measure(pages);
+    try {
+      this.#growTo(end + needed);
+    } catch (error) {
+      // A database never shrinks, so on a full disk it must be able to use what removals have freed.
+      if (bytes !== undefined && free < needed + margin) throw error;
+      return;
+    }
+    this.#pageSize = pages.pageSize;
+    this.#until = now + trustMs;
+  }
+
+  done({ entries, bytes = 0 }: Change): void {
+    this.#entries -= entries;
+    this.#bytes -= bytes;
+  }
+
+  close(): void {
+    closeSync(this.#file);
+  }
+
+  /** In bytes: where the pages end, the most that the uncommitted writes add, and the pages that hold nothing. */
+  #measure(pages: Pages): { end: number; needed: number; free: number } {
+    const { pageSize, lastPageNumber, treeBranchPageCount, treeLeafPageCount, overflowPages } = pages;
+    const tree = treeBranchPageCount + treeLeafPageCount;
+    const copied = Math.min(this.#entries * pagesPerEntry, tree) * pageSize;
+    // Large values are rounded up to pages; small ones have keys, and leave pages half empty.
+    const waste = Math.min(this.#entries * pageSize, this.#bytes + this.#entries * 256);
+    const end = (lastPageNumber + 1) * pageSize;
+    return { end, needed: this.#bytes + waste + copied + margin, free: end - (tree + overflowPages) * pageSize };
+  }
+
+  #growTo(least: number): void {
+    let { size } = fstatSync(this.#file);
+    const goal = size < least ? least + step : size;
+    try {
+      while (size < goal) size += writeSync(this.#file, (zeros ??= Buffer.alloc(step)));
+    } catch (error) {
+      if (size < least) throw error;
+    }
+    this.#spare = size - least;
+  }
+}

@@ -1,0 +1,42 @@
+import { crc32 } from 'node:zlib';
+
+/**
+ * The checksum of each file is its access time: seconds after 2106-02-07, which no real access has. The file itself
+ * contains only the object, because people and released versions read it. The time is set before the file gets its name,
+ * and is stored with it. So after a power failure, the checksum exists whenever the name does, even if bytes are missing.
+ *
+ * Linux does not change access times that are in the future, unless a file system is mounted with `strictatime`. Files
+ * without such a time have no checksum: those of c64b955, most copies, and those of file systems that end earlier.
+ */
+const start = 2 ** 32;
+/** In seconds: how far rounding to a day and another time zone can move a time together. */
+const drift = 2 * 86_400;
+/** In seconds. All time zones differ by multiples of it. */
+const quarterHour = 900;
+
+/** The access time in seconds that says a checksum. @param checksum as `Checksum` returns it */
+export function timeOf(checksum: string): number {
+  return start + crc32(checksum);
+}
+
+/** The access time of a file in seconds, if it can be a checksum. */
+export function checksumTime({ atimeMs }: { readonly atimeMs: number }): number | undefined {
+  const time = Math.floor(atimeMs / 1_000);
+  return time >= start && time < start + 2 ** 32 ? time : undefined;
+}
+
+/**
+ * Whether a file with the time `stored` is intact, if its bytes give the time `computed`. File systems and archives round
+ * times, move them to another zone, and cut them at their last year: FAT and exFAT at 2107. Damage gives a random time,
+ * which passes for one of these in 1 of 10,000 cases.
+ */
+export function fits(stored: number, computed: number): boolean {
+  return Math.abs(stored - computed) <= drift || (stored < computed && isEndOfYear(stored));
+}
+
+/** Whether it is the last day of a year, or one of its last two seconds, in any time zone. */
+function isEndOfYear(time: number): boolean {
+  // oxlint-disable-next-line no-restricted-globals -- only the calendar, not the clock
+  const yearOf = (seconds: number): number => new Date(seconds * 1_000).getUTCFullYear();
+  return (time + 2) % quarterHour <= 2 && yearOf(time - drift) !== yearOf(time + drift);
+}
