@@ -5,6 +5,7 @@
 const mayImport = {
   backends: {
     lmdb: [],
+    redis: [],
   },
   base: {},
   batch: {

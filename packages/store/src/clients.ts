@@ -2,5 +2,3 @@
 export { isAddressOf, isListOf, someBytes, someTime } from './backend/connector-rules.ts';
 export { defined, holdNats, natsAddress, natsLibraries, openNats } from './connectors/nats-client.ts';
 export type { NatsPlace } from './connectors/nats-client.ts';
-export { holdRedis, openRedis, redisAddress } from './connectors/redis-client.ts';
-export type { RedisClient, RedisPlace } from './connectors/redis-client.ts';

@@ -15,6 +15,7 @@ export class Inbox implements Subscription {
   #wake: (() => void) | undefined;
   #isClosed = false;
   #isFull = false;
+  #failure: Error | undefined;
 
   /** `end` stops the event system from sending more. */
   constructor(end: () => Promise<void>) {
@@ -29,11 +30,18 @@ export class Inbox implements Subscription {
     this.#wake?.();
   }
 
+  /** Nothing more will come: the reader gets this error after what has arrived. */
+  fail(error: Error): void {
+    this.#failure = error;
+    this.#wake?.();
+  }
+
   async read(most: number): Promise<readonly Delivery[] | undefined> {
-    while (this.#waiting.length === 0 && !this.#isClosed && !this.#isFull)
+    while (this.#waiting.length === 0 && !this.#isClosed && !this.#isFull && !this.#failure)
       await new Promise<void>((resolve) => (this.#wake = resolve));
     if (this.#isClosed) return undefined;
     if (this.#waiting.length === 0) {
+      if (this.#failure) throw this.#failure;
       const text = `More than ${room} bytes of events have waited for this consumer, and later ones are lost: subscribe again, or use an event system that stores events.`;
       throw new ClusterError('limit', text, { detail: 'inbox' });
     }

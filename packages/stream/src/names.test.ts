@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { lacks, startNats, startRedis, type TestServer } from '../../backends/src/testing/servers.ts';
 import type { DurablePublisher, Publisher, Subscriber } from './events.ts';
 import { jetStream, natsCore } from './nats/index.ts';
-import { RedisConnection } from './redis/connection.ts';
+import { EventsConnection } from './redis/connection.ts';
 import { redisPubSub, redisStreams } from './redis/index.ts';
 import { serverEvents } from './server/index.ts';
 import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
@@ -107,10 +107,10 @@ describe.skipIf(lacks('redis-server'))('On Redis,', () => {
     ['old-🍎', '~ann'],
     ['old-\ud83c', 'old-\udf4e'],
   ])('the topic %j and its group %j find what an earlier build stored', async (topic, group) => {
-    const redis = await RedisConnection.open({ url: server.url });
+    const redis = await EventsConnection.open({ url: server.url });
     onTestFinished(() => redis.close());
-    await redis.call('XGROUP', 'CREATE', `muster:{${topic}}`, group, '$', 'MKSTREAM');
-    await redis.call('XADD', `muster:{${topic}}`, '*', 'm', Buffer.of(7));
+    await redis.send('', ['XGROUP', 'CREATE', `muster:{${topic}}`, group, '$', 'MKSTREAM']);
+    await redis.send('', ['XADD', `muster:{${topic}}`, '*', 'm', Buffer.of(7)]);
     const reader = await (await opened(durable())).subscribe(topic, { group });
     expect(await reader.behind?.()).toBe(1);
     expect(bytesOf(await take(reader, 1))).toEqual([7]);

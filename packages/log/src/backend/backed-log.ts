@@ -5,7 +5,7 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { backOff, patiently, within } from './waiting.ts';
+import { backOff, isPassing, patiently, within } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. */
@@ -54,8 +54,13 @@ export class BackedLog implements Log {
     const { backend, clock, begin } = this.#options;
     const bell = new Bell();
     const over = begin();
-    const stop = backend.watch(this.name, () => bell.ring());
-    const signals = [this.#closing.signal, options.signal];
+    const refusal = new AbortController();
+    const stop = backend.watch(
+      this.name,
+      () => bell.ring(),
+      (error) => refusal.abort(this.#options.errorOf(error)),
+    );
+    const signals = [this.#closing.signal, options.signal, refusal.signal];
     let { after } = options;
     let isChecked = false;
     let attempt = 0;
@@ -72,7 +77,7 @@ export class BackedLog implements Log {
           }
           await within(rung, { clock, signals });
         } catch (error) {
-          if (this.#options.errorOf(error).code !== 'unavailable') throw error;
+          if (!isPassing(this.#options.errorOf(error))) throw error;
           await backOff((attempt += 1), { clock, signals });
         }
       }

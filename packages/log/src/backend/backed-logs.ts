@@ -1,3 +1,4 @@
+import { BackendError } from '@muster/backends';
 import { systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { LogError } from '../errors.ts';
 import { LogFigures } from '../log-figures.ts';
@@ -22,6 +23,11 @@ export interface BackedLogsOptions extends LogSeams, Pick<LogStore, 'name' | 're
   readonly timeout?: number | undefined;
   /** Default 1,000,000, which every bundled store can take. */
   readonly maxBytes?: number | undefined;
+}
+
+/** What the failure of a connection means for a log. */
+export function logErrorOf(cause: BackendError, store: string, log?: string): LogError {
+  return new LogError(cause.code === 'full' ? 'full' : 'unavailable', { log, store, detail: cause.detail, cause });
 }
 
 /** Logs over a backend. */
@@ -99,6 +105,7 @@ export class BackedLogs implements LogStore {
     if (error instanceof LogError && error.log !== undefined) return error;
     const { name: store } = this;
     if (error instanceof LogError) return new LogError(error.code, { log, store, detail: error.detail, cause: error });
+    if (error instanceof BackendError) return logErrorOf(error, store, log);
     const code = this.#backend.codeOf?.(error) ?? 'unavailable';
     return new LogError(code, {
       log,

@@ -25,9 +25,9 @@ export interface LogBackend {
   remove(log: string): Promise<unknown>;
   /**
    * Calls `wake` once it listens, after each append from then on, and whenever it may have missed one. Returns a function that ends
-   * that.
+   * that. `refused`: the server does not let it listen, so the follower fails.
    */
-  watch(log: string, wake: () => void): () => void;
+  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
   /** Calls or followers are under way: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;

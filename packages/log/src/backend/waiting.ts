@@ -1,3 +1,4 @@
+import { BackendError } from '@muster/backends';
 import { backoffDelay, onAbort, pause, type Clock } from '@muster/base';
 import { LogError } from '../errors.ts';
 
@@ -57,16 +58,25 @@ export interface Patience extends Bounds {
 export async function patiently<T>(work: (attempt: number) => Promise<T>, patience: Patience): Promise<T> {
   const { clock, timeout, errorOf } = patience;
   const until = timeout === undefined ? Infinity : clock.now() + timeout;
+  let known: LogError | undefined;
   for (let attempt = 0; ; attempt += 1) {
     try {
       const left = timeout === undefined ? undefined : Math.max(1, Math.round(until - clock.now()));
       return await within(work(attempt), { ...patience, timeout: left });
     } catch (error) {
       const failure = errorOf(error);
-      if (failure.code !== 'unavailable' || clock.now() + backoffDelay(backoff, attempt) >= until) throw failure;
+      if (!isPassing(failure)) throw failure;
+      // The last attempt may have had too little time to meet the cause.
+      if (failure.cause instanceof BackendError) known = failure;
+      if (clock.now() + backoffDelay(backoff, attempt) >= until) throw known ?? failure;
       await backOff(attempt, patience);
     }
   }
+}
+
+/** Whether another attempt may succeed. One that the server has refused will not. */
+export function isPassing({ code, cause }: LogError): boolean {
+  return code === 'unavailable' && !(cause instanceof BackendError && !cause.retryable);
 }
 
 function abortedBy({ reason }: AbortSignal): LogError {

@@ -1,20 +1,34 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
 import { lacks, openSockets, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';
-import { redisLogs } from './redis.ts';
+import type { LogStore } from '../log.ts';
+import { redisLogs, type RedisLogsOptions } from './redis.ts';
+
+async function opened(options: RedisLogsOptions): Promise<LogStore> {
+  const store = await redisLogs({ report: () => {}, ...options });
+  onTestFinished(() => store.close());
+  return store;
+}
 
 describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   let server: TestServer;
   let places = 0;
-  beforeAll(async () => void (server = await startRedis()));
+  /** With exactly the documented permissions. */
+  let url: string;
+  const lab = new RedisLab('redis-server');
+  beforeAll(async () => {
+    server = await startRedis(['--appendonly', 'yes', '--repl-diskless-sync-delay', '0']);
+    url = await userFor(server, ['redisLogs']);
+  });
   afterAll(() => server.stop());
 
   logSuite({ describe, it }, 'redisLogs', {
-    open: () => redisLogs({ url: server.url, prefix: `${(places += 1)}:` }),
-    again: () => redisLogs({ url: server.url, prefix: `${places}:` }),
+    open: () => redisLogs({ url, prefix: `muster:${(places += 1)}:` }),
+    again: () => redisLogs({ url, prefix: `muster:${places}:` }),
   });
 
   it('appends once and in order while connections are cut', async () => {
@@ -36,6 +50,48 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     expect(await both.open('b').append([Buffer.from('x')])).toBe(1);
     await both.close();
     await replica.stop();
+  });
+
+  it('lets a follower go on after its connections have fallen silent', async () => {
+    const address = await addressOf(server);
+    const writer = (await opened({ url })).open('silent');
+    const entries = (await opened({ url: address.url, timeout: 300 })).open('silent').follow()[Symbol.asyncIterator]();
+    await writer.append([Buffer.from('x')]);
+    await entries.next();
+    const next = entries.next();
+    await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:log:silent');
+    address.silence();
+    await writer.append([Buffer.from('y')]);
+    expect(await next).toMatchObject({ value: { position: 2 } });
+  });
+
+  it('fails appends and followers of a user without channels, and stores nothing', async () => {
+    const store = await opened({ url: await userFor(server, ['+@all', '~*']) });
+    const log = store.open('no channels');
+    const named = { code: 'unavailable', detail: expect.stringContaining('permissions') as string };
+    await expect(log.append([Buffer.from('x')])).rejects.toMatchObject(named);
+    await expect(log.follow()[Symbol.asyncIterator]().next()).rejects.toMatchObject(named);
+    expect(await log.end()).toBe(0);
+  });
+
+  it('warns when it opens on a server that may evict or does not persist, if it may ask', async () => {
+    const own = await lab.server('appendonly no', 'maxmemory 1gb', 'maxmemory-policy allkeys-lru');
+    const reports: string[] = [];
+    const report = (text: string): void => void reports.push(text);
+    await opened({ url: server.url, report });
+    await opened({ url: await userFor(own, ['redisLogs']), report });
+    expect(reports).toEqual([]);
+    await opened({ url: own.url, report });
+    expect(reports).toEqual([expect.stringMatching(/allkeys-lru.*appendonly yes/)]);
+  });
+
+  it('keeps apart names that are the same in UTF-8, and gives the first what an earlier build stored', async () => {
+    const [one, other] = await Promise.all([opened({ url }), opened({ url })]);
+    await one.open('earlier').append([Buffer.from('x')]);
+    await command(server, 'RENAME', 'muster:log:earlier', 'muster:log:\ufffd');
+    const names = ['\ud83c', '\udf4e', '\ufffd'];
+    for (const name of names) await one.open(name).append([Buffer.from('y')]);
+    expect(await Promise.all(names.map((name) => other.open(name).end()))).toEqual([2, 1, 1]);
   });
 
   it('keeps no process alive while nothing is under way', async () => {

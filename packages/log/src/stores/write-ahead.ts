@@ -131,8 +131,8 @@ export class WriteAhead implements LogBackend {
     await this.#database.remove(log);
   }
 
-  watch(log: string, wake: () => void): () => void {
-    return this.#database.watch(log, wake);
+  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
+    return this.#database.watch(log, wake, refused);
   }
 
   async close(): Promise<void> {

@@ -1,133 +1,128 @@
-import { importPeer, reasonOf } from '@muster/backends';
-import { anything, aText, checkOptions, ClusterError, systemClock, type Clock, type Rules } from '@muster/base';
-import { openRedis, redisAddress } from '@muster/store/clients';
-import type { Script } from './scripts.ts';
+import { BackendError, type BackendErrorCode } from '@muster/backends';
+import { RedisConnection, redisRules, type Argument, type RedisOptions, type Script } from '@muster/backends/redis';
+import { aFunction, anything, aText, checkOptions, ClusterError, systemClock } from '@muster/base';
+import type { Clock, ErrorCode, Rules } from '@muster/base';
+import * as scripts from './scripts.ts';
 
-export interface RedisEventsOptions {
-  /** `redis://user:password@host:port/database`, `rediss:` for TLS. Default `redis://127.0.0.1:6379`. */
-  readonly url?: string | undefined;
+export interface RedisEventsOptions extends RedisOptions {
   /** Named in errors. Default `redis`. */
   readonly name?: string | undefined;
   /** Begins each key and channel. Default `muster:`. */
   readonly prefix?: string | undefined;
   readonly clock?: Clock | undefined;
+  /** Called once per outage, and if the server's settings can lose events. Default: a warning of the process. */
+  readonly report?: ((text: string) => void) | undefined;
 }
 
-const rules: Rules<RedisEventsOptions> = { url: redisAddress.url, name: aText, prefix: aText, clock: anything };
+const rules: Rules<RedisEventsOptions> = {
+  ...redisRules,
+  name: aText,
+  prefix: aText,
+  clock: anything,
+  report: aFunction,
+};
 
-type Argument = string | Buffer;
+const codes: Readonly<Record<BackendErrorCode, ErrorCode>> = {
+  unreachable: 'unavailable',
+  timeout: 'unavailable',
+  unconfirmed: 'unavailable',
+  full: 'overloaded',
+  denied: 'unauthorized',
+  refused: 'bad_options',
+};
 
-/** What we use of the client. */
-interface Client {
-  destroy(): void;
-  sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
-  subscribe(channel: string, hear: (message: Buffer) => void, asBuffer: true): Promise<void>;
-  unsubscribe(channel: string): Promise<void>;
+interface Listener {
+  readonly hear: (message: Buffer) => void;
+  readonly listening: () => void;
+  readonly failed: (error: ClusterError) => void;
 }
 
-/** Milliseconds for connecting the first time. */
-const patience = 10_000;
-
-/** How a server answers that starts, or is about to be replaced. */
-const passing = /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN)/;
-
-/** One connection, which comes back by itself. Calls fail with `unavailable` while it is away. */
-export class RedisConnection {
+/** A connection to Redis that fails with the errors of event systems. */
+export class EventsConnection {
   readonly name: string;
   readonly prefix: string;
   readonly clock: Clock;
-  readonly #client: Client;
+  readonly isCluster: boolean;
   readonly #options: RedisEventsOptions;
-  readonly #asBuffers: object;
-  /** Whether the server has said it, and not the client. */
-  readonly #isReply: (error: unknown) => boolean;
-
+  readonly #redis: RedisConnection;
   #isClosed = false;
 
-  private constructor(
-    options: RedisEventsOptions,
-    client: Client,
-    asBuffers: object,
-    isReply: (error: unknown) => boolean,
-  ) {
-    const { name = 'redis', prefix = 'muster:', clock = systemClock } = options;
-    this.name = name;
-    this.prefix = prefix;
-    this.clock = clock;
+  private constructor(options: RedisEventsOptions, redis: RedisConnection) {
+    this.name = options.name ?? 'redis';
+    this.prefix = options.prefix ?? 'muster:';
+    this.clock = options.clock ?? systemClock;
+    this.isCluster = options.cluster !== undefined;
     this.#options = options;
-    this.#client = client;
-    this.#asBuffers = asBuffers;
-    this.#isReply = isReply;
+    this.#redis = redis;
   }
 
-  /** @throws ClusterError `bad_options`, also if `@redis/client` is not installed; `unavailable` if no server answers */
-  static async open(options: RedisEventsOptions): Promise<RedisConnection> {
+  /**
+   * `objection` says why the event system cannot use the options.
+   * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; `unavailable` if no server answers; `unauthorized`
+   */
+  static async open(
+    options: RedisEventsOptions,
+    objection?: (options: RedisEventsOptions) => string | undefined,
+  ): Promise<EventsConnection> {
     checkOptions(options, rules, { of: 'a Redis event system' });
-    const { url = 'redis://127.0.0.1:6379', name = 'redis' } = options;
-    const library = await importPeer('redis event system', '@redis/client', () => import('@redis/client'));
-    const client = await openRedis(library, { name, url, timeout: patience }).catch((cause: unknown) => {
-      const text = `No Redis answers at ${new URL(url).host}: see that it runs (${reasonOf((cause as Error).cause)}).`;
-      throw new ClusterError('unavailable', text, { detail: name, cause });
-    });
-    // Maps come as lists of names and values.
-    const asBuffers = { typeMapping: { [library.RESP_TYPES.BLOB_STRING]: Buffer, [library.RESP_TYPES.MAP]: Array } };
-    return new RedisConnection(
-      options,
-      client as unknown as Client,
-      asBuffers,
-      (error) => error instanceof library.ErrorReply,
-    );
+    const text = objection?.(options);
+    if (text !== undefined) throw new ClusterError('bad_options', text);
+    const { name = 'redis', clock, report } = options;
+    const opening = RedisConnection.open(options, { kind: `event system "${name}"`, clock, report });
+    return new EventsConnection(options, await opening.catch((error: unknown) => Promise.reject(told(error, name))));
   }
 
-  /** Another connection to the same server, for calls that block. */
-  another(): Promise<RedisConnection> {
-    return RedisConnection.open(this.#options);
+  warnIfUnsafe(): Promise<void> {
+    return this.#redis.warnIfUnsafe(true);
   }
 
-  /** Texts in the answer are buffers. @throws ClusterError `unavailable` while the server is away */
-  async call<T>(...args: readonly Argument[]): Promise<T> {
-    try {
-      return (await this.#client.sendCommand(args, this.#asBuffers)) as T;
-    } catch (cause) {
-      throw this.#told(cause);
-    }
+  /** For calls that block, or for listening. */
+  another(blocks?: number): EventsConnection {
+    return new EventsConnection(this.#options, this.#redis.another(blocks));
   }
 
-  async run<T>({ sha, text }: Script, key: string, ...args: readonly Argument[]): Promise<T> {
-    try {
-      return await this.call<T>('EVALSHA', sha, '1', key, ...args);
-    } catch (error) {
-      if (!(error instanceof Error && error.message.includes('NOSCRIPT'))) throw error;
-      return this.call<T>('EVAL', text, '1', key, ...args);
-    }
+  send<T>(key: string, args: readonly Argument[]): Promise<T> {
+    return this.#redis.send<T>(key, args).catch(this.#fail);
   }
 
-  /** Hears a channel, also after the server was away. */
-  async listen(channel: string, hear: (message: Buffer) => void): Promise<void> {
-    await this.#client.subscribe(channel, hear, true).catch((cause: unknown) => Promise.reject(this.#told(cause)));
+  run<T>(script: Script, keys: readonly Argument[], ...args: readonly Argument[]): Promise<T> {
+    return this.#redis.run<T>(script, keys, ...args).catch(this.#fail);
   }
 
-  async silence(channel: string): Promise<void> {
-    await this.#client.unsubscribe(channel).catch(() => {}); // It may be away, and then there is nothing to end.
+  /** Like `run`, and waits for the replicas. */
+  write<T>(script: Script, keys: readonly Argument[], ...args: readonly Argument[]): Promise<T> {
+    return this.#redis.confirmed.run<T>(script, keys, ...args).catch(this.#fail);
+  }
+
+  /** Waits until the replicas have all of this topic. */
+  async confirm(keys: readonly Argument[]): Promise<void> {
+    if (this.#options.replicas) await this.write(scripts.open, keys, '', '');
+  }
+
+  listen(channel: string, listener: Listener): () => void {
+    const failed = (error: BackendError): void => listener.failed(told(error, this.name) as ClusterError);
+    return this.#redis.listen(channel, { ...listener, failed });
+  }
+
+  /** Ends the calls of this one alone. */
+  leave(): void {
+    this.#isClosed = true;
+    this.#redis.leave();
   }
 
   close(): void {
     this.#isClosed = true;
-    try {
-      this.#client.destroy();
-    } catch {
-      // It has ended by itself.
-    }
+    this.#redis.close();
   }
 
-  #told(cause: unknown): unknown {
-    if (this.#isClosed) return new ClusterError('closed', `The event system "${this.name}" was closed.`, { cause });
-    const { message } = cause as Error;
-    if (/\bOOM\b/.test(message)) {
-      const text = `The Redis server "${this.name}" has no memory left: raise its maxmemory, or let producers wait sooner ("behind").`;
-      return new ClusterError('overloaded', text, { cause });
-    }
-    if (this.#isReply(cause) && !passing.test(message)) return cause;
-    return new ClusterError('unavailable', `The Redis server "${this.name}" is away: ${message}`, { cause });
-  }
+  readonly #fail = (cause: unknown): never => {
+    if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`, { cause });
+    throw told(cause, this.name);
+  };
+}
+
+function told(cause: unknown, name: string): unknown {
+  if (!(cause instanceof BackendError)) return cause;
+  const text = `The event system "${name}" cannot use Redis: ${cause.detail}.`;
+  return new ClusterError(codes[cause.code], text, { detail: name, cause });
 }

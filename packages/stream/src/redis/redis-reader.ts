@@ -1,13 +1,14 @@
+import { isRefusal } from '@muster/backends/redis';
 import { backoffDelay, pause, type Timer } from '@muster/base';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
-import type { RedisConnection } from './connection.ts';
+import type { EventsConnection } from './connection.ts';
 import * as scripts from './scripts.ts';
 
 export interface RedisReaderOptions {
-  readonly connection: RedisConnection;
+  readonly connection: EventsConnection;
   /** Its own connection: reading blocks it. */
-  readonly blocking: RedisConnection;
+  readonly blocking: EventsConnection;
   readonly key: string;
   readonly group: string;
   readonly consumer: string;
@@ -30,6 +31,9 @@ const times = {
   lastLook: 50,
 };
 
+/** Milliseconds for which a read blocks at most. */
+export const longestBlock: number = times.look;
+
 /** The name of the field of a message without an object, m. */
 const plain = 0x6d;
 
@@ -47,7 +51,12 @@ interface Found extends Delivery {
 /** One member of a group of a Redis stream. */
 export class RedisReader implements Subscription {
   readonly #options: RedisReaderOptions;
+  readonly #keys: readonly string[];
   #isClosed = false;
+  /** The server has refused a sign of life, so others will get this reader's events. */
+  #refusal: unknown;
+  /** Bytes of the largest event that may come next, as far as it is known. */
+  #largest = 0;
   /** The topic has ended, and the group has acknowledged everything. */
   #isOver = false;
   /** Ends a read that waits for events. */
@@ -66,17 +75,28 @@ export class RedisReader implements Subscription {
 
   constructor(options: RedisReaderOptions) {
     this.#options = options;
+    this.#keys = scripts.keysOf(options.key, `again:${options.group}`, `alive:${options.consumer}`);
   }
 
   /** Resolves when the group exists. */
   async join(): Promise<void> {
-    const { connection, key, group, start } = this.#options;
+    const { connection, group, start } = this.#options;
     await this.#live();
-    await connection.run(scripts.join, key, group, start);
+    // Only a new group waits for replicas, so that consumers can start while these are away.
+    if ((await connection.run(scripts.join, this.#keys, group, start)) === 1) await connection.confirm(this.#keys);
+  }
+
+  /** Ends without a word to the server. */
+  abandon(): void {
+    this.#isClosed = true;
+    this.#beat?.cancel();
+    this.#options.blocking.leave();
+    this.#options.ended();
   }
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#isClosed && !this.#isOver) {
+      if (this.#refusal) throw this.#refusal;
       try {
         const found = await this.#untilOver(this.#look(most));
         for (const { position, isPlain = false } of found ?? []) this.#held.set(position, isPlain);
@@ -90,11 +110,11 @@ export class RedisReader implements Subscription {
   }
 
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
-    const { connection, key, group } = this.#options;
+    const { connection, group } = this.#options;
     const positions = deliveries.map(({ position }) => position);
     const marked = positions.map((position) => (this.#held.get(position) ? `m${position}` : position));
     const [over, state] = await this.#retrying(() =>
-      connection.run<[over: unknown[], state: number]>(scripts.acknowledge, key, group, ...marked),
+      connection.run<[over: unknown[], state: number]>(scripts.acknowledge, this.#keys, group, ...marked),
     );
     for (const position of positions) this.#held.delete(position);
     if (state === 1) this.#end();
@@ -104,7 +124,7 @@ export class RedisReader implements Subscription {
   async removed(deliveries: readonly Delivery[]): Promise<void> {
     const { connection, key } = this.#options;
     if (deliveries.length > 0)
-      await connection.call('HDEL', `${key}:over`, ...deliveries.map(({ position }) => position));
+      await connection.send(key, ['HDEL', `${key}:over`, ...deliveries.map(({ position }) => position)]);
   }
 
   onAbandoned(remove: (deliveries: readonly Delivery[]) => void): void {
@@ -113,29 +133,22 @@ export class RedisReader implements Subscription {
   }
 
   async retry({ position }: Delivery, ms: number): Promise<void> {
-    const { connection, key, group } = this.#options;
-    await this.#retrying(() => connection.run(scripts.retry, key, group, position, `${ms}`));
+    const { connection, group } = this.#options;
+    await this.#retrying(() => connection.run(scripts.retry, this.#keys, group, position, `${ms}`));
     this.#held.delete(position);
     this.#nextLook = Math.min(this.#nextLook, connection.clock.now() + ms);
   }
 
   async behind(): Promise<number> {
-    const { connection, key, group } = this.#options;
-    const groups = await connection.call<unknown[][]>('XINFO', 'GROUPS', key);
-    const facts = groups.map((each) => new Map(pairs(each).map(([name, value]) => [String(name), value])));
-    const own = facts.find((each) => String(each.get('name')) === group);
-    return Number(own?.get('pending') ?? 0) + Number(own?.get('lag') ?? 0);
+    return this.#options.connection.run(scripts.behind, this.#keys, this.#options.group);
   }
 
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#isClosed) return [];
-    this.#isClosed = true;
-    this.#beat?.cancel();
-    const { connection, blocking, key, group, consumer, ended } = this.#options;
-    blocking.close();
-    ended();
+    this.abandon();
+    const { connection, group, consumer } = this.#options;
     try {
-      return deliveriesIn(await connection.run(scripts.depart, key, group, consumer, removeGroup ? '1' : '0'));
+      return deliveriesIn(await connection.run(scripts.depart, this.#keys, group, consumer, removeGroup ? '1' : '0'));
     } catch {
       return []; // Other readers find that it is gone.
     }
@@ -144,7 +157,7 @@ export class RedisReader implements Subscription {
   /** Redis is late with the end of a blocking call, so the last acknowledgement ends it here. */
   #end(): void {
     this.#isOver = true;
-    this.#options.blocking.close();
+    this.#options.blocking.leave();
     this.#stop?.();
   }
 
@@ -159,27 +172,40 @@ export class RedisReader implements Subscription {
   /** What is due again, else what is new. Undefined: the topic is over. */
   async #look(most: number): Promise<readonly Found[] | undefined> {
     const { connection, blocking, key, group, consumer } = this.#options;
-    if (this.#mayMiss) {
-      const missed = await this.#missed(most);
-      if (missed.length > 0) return missed;
-      this.#mayMiss = false;
-    }
     const now = connection.clock.now();
     if (now >= this.#nextLook) {
-      type Due = [found: unknown[], next: number, state: number];
-      const [found, next, state] = await blocking.run<Due>(scripts.again, key, group, consumer, `${most}`);
+      type Due = [found: unknown[], next: number, state: number, largest: number];
+      const [found, next, state, largest] = await blocking.run<Due>(
+        scripts.again,
+        this.#keys,
+        group,
+        consumer,
+        `${most}`,
+      );
       if (state === 1) return undefined;
+      this.#largest = largest;
       const usual = state === 2 ? times.lastLook : times.look;
       this.#nextLook = now + (next < 0 ? usual : Math.min(usual, next));
       if (found.length > 0) return triples(found);
     }
+    if (this.#mayMiss) {
+      const missed = await this.#missed(this.#fitting(most));
+      if (missed.length > 0) return missed;
+      this.#mayMiss = false;
+    }
     const quiet = backoffDelay({ first: times.firstLook, max: times.look }, this.#emptyReads);
     const wait = `${Math.max(1, Math.ceil(Math.min(quiet, this.#nextLook - connection.clock.now())))}`;
-    const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${most}`, 'BLOCK', wait, 'STREAMS', key, '>'];
-    const found = entriesIn(await blocking.call(...read));
+    const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(most)}`, 'BLOCK', wait];
+    const found = entriesIn(await blocking.send(key, [...read, 'STREAMS', key, '>']));
+    for (const { bytes } of found) this.#largest = Math.max(this.#largest, bytes.length);
     if (found.length === 0) this.#nextLook = 0;
     this.#emptyReads = found.length > 0 ? 0 : this.#emptyReads + 1;
     return found;
+  }
+
+  /** Redis limits an answer only by the number of events. */
+  #fitting(most: number): number {
+    return Math.min(most, Math.ceil(scripts.pageBytes / this.#largest));
   }
 
   /** Events that the server has given to this reader, and that have not arrived. */
@@ -187,8 +213,8 @@ export class RedisReader implements Subscription {
     const { blocking, key, group, consumer } = this.#options;
     const missed: Found[] = [];
     for (let after = '0'; missed.length < most;) {
-      const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', '500', 'STREAMS', key, after];
-      const own = entriesIn(await blocking.call(...read));
+      const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(500)}`, 'STREAMS', key, after];
+      const own = entriesIn(await blocking.send(key, read));
       const last = own.at(-1);
       if (last === undefined) break;
       missed.push(...own.filter(({ position }) => !this.#held.has(position)));
@@ -200,11 +226,12 @@ export class RedisReader implements Subscription {
   /** After a restart the server may know neither stream nor group. */
   async #mend(error: unknown): Promise<void> {
     this.#mayMiss = true;
-    const { connection, key, group } = this.#options;
-    if (error instanceof Error && error.message.includes('NOGROUP'))
-      await connection.run(scripts.join, key, group, '0');
+    this.#nextLook = 0;
+    const { connection, group } = this.#options;
+    if (isRefusal((error as Error).cause, 'NOGROUP'))
+      await connection.run(scripts.join, this.#keys, group, '0').catch((next: unknown) => this.#mend(next));
     else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
-    else throw error;
+    else if (!this.#isClosed) throw error;
   }
 
   #retrying<T>(call: () => Promise<T>): Promise<T> {
@@ -213,10 +240,12 @@ export class RedisReader implements Subscription {
 
   /** Says that this reader lives, and looks after those that do not. */
   async #live(): Promise<void> {
-    const { connection, key, consumer } = this.#options;
-    this.#beat = connection.clock.after(times.beat, () => void this.#live().catch(() => {})); // The next one may arrive.
-    await connection.call('SET', `${key}:alive:${consumer}`, '1', 'PX', `${times.life}`);
-    this.#left = deliveriesIn(await connection.run(scripts.sweep, key));
+    const { connection, consumer } = this.#options;
+    this.#beat = connection.clock.after(times.beat, () => {
+      this.#live().catch((error: unknown) => (this.#refusal = isRetryable(error) ? undefined : error));
+    });
+    const needed = await connection.run<Buffer[]>(scripts.live, this.#keys, consumer, `${times.life}`);
+    this.#left = deliveriesIn(await connection.run(scripts.sweep, [...this.#keys, ...needed]));
     this.#tell();
   }
 

@@ -13,9 +13,11 @@ import type {
 } from '../events.ts';
 import { KeyOwners } from '../key-owners.ts';
 import { waitForRoom } from '../pause.ts';
-import { RedisConnection, type RedisEventsOptions } from './connection.ts';
-import { RedisReader } from './redis-reader.ts';
+import { EventsConnection, type RedisEventsOptions } from './connection.ts';
+import { longestBlock, RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
+
+const { keysOf } = scripts;
 
 /** Milliseconds for which Redis knows a producer's last message and its drafts: as long as one may be published again. */
 const known = 3_600_000;
@@ -23,23 +25,31 @@ const known = 3_600_000;
 const reservedGroup = /^~(~|[\w-]{22}$)/;
 
 /**
- * Stores events in Redis Streams. Works with one server or a primary with replicas, Redis 6.2 or newer. What it has accepted survives a
- * restart as far as Redis itself does: set `appendonly yes`, and `appendfsync always` against power loss.
+ * Stores events in Redis Streams. Works with one server, Sentinel or a cluster, Redis 6.2 or newer. What it has accepted survives a
+ * restart as far as Redis itself does: set `appendonly yes`, `appendfsync always` against power loss, and `replicas` against the loss of a machine.
  * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; `unavailable` if no server answers
  */
 export async function redisStreams(options: RedisEventsOptions = {}): Promise<DurablePublisher & Subscriber> {
-  return new RedisStreams(await RedisConnection.open(options));
+  const connection = await EventsConnection.open(options, ({ cluster, prefix = '' }) => {
+    if (cluster && /^[^{]*\{\}/.test(prefix))
+      return `In a Redis Cluster, the prefix "${prefix}" would spread the keys of a topic: leave out "{}".`;
+    return undefined;
+  });
+  await connection.warnIfUnsafe();
+  return new RedisStreams(connection);
 }
 
 class RedisStreams implements DurablePublisher, Subscriber {
   readonly name: string;
   readonly largest: number = 2 ** 29 - 2 ** 16;
-  readonly #connection: RedisConnection;
+  readonly #connection: EventsConnection;
   readonly #ids = new IdSource(systemEntropy);
   readonly #owners = new KeyOwners();
   readonly #readers = new Set<RedisReader>();
+  /** What each producer has opened its topic with, to do so again if the server loses it. */
+  readonly #opened = new Map<string, { readonly behind: string; readonly groups: readonly string[] }>();
 
-  constructor(connection: RedisConnection) {
+  constructor(connection: EventsConnection) {
     this.name = connection.name;
     this.#connection = connection;
   }
@@ -50,7 +60,8 @@ class RedisStreams implements DurablePublisher, Subscriber {
   ): Promise<void> {
     const key = await this.#key(topic);
     const names = await Promise.all(groups.map((group) => this.#group(topic, group)));
-    await this.#connection.run(scripts.open, key, `${behind ?? ''}`, producer, ...names);
+    await this.#connection.write(scripts.open, keysOf(key), `${behind ?? ''}`, producer, ...names);
+    if (producer !== '') this.#opened.set(`${producer} ${key}`, { behind: `${behind ?? ''}`, groups: names });
   }
 
   async publish(
@@ -59,6 +70,8 @@ class RedisStreams implements DurablePublisher, Subscriber {
     { producer, signal }: PublishOptions,
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
+    const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
+    const { behind = '', groups = [] } = this.#opened.get(`${producer} ${key}`) ?? {};
     const unread: Message[] = [];
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
@@ -67,8 +80,12 @@ class RedisStreams implements DurablePublisher, Subscriber {
         hasObject ? `o${draft}` : 'm',
         asBuffer(bytes),
       ]);
-      const args = [producer, `${first}`, `${known}`, ...items];
-      const [accepted = 0, ...numbers] = await this.#connection.run<number[]>(scripts.publish, key, ...args);
+      const args = [producer, `${first}`, `${known}`, `${groups.length}`, ...groups, ...items];
+      const [accepted, ...numbers] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
+      if (accepted === undefined) {
+        await this.#connection.write(scripts.open, keys, behind, producer, ...groups);
+        continue;
+      }
       if (numbers.some((number) => number < 0)) throw fenced(topic);
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
@@ -81,17 +98,20 @@ class RedisStreams implements DurablePublisher, Subscriber {
 
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
     const items = drafts.flatMap(({ number, bytes }) => [`${number}`, asBuffer(bytes)]);
-    await this.#connection.run(scripts.draft, await this.#key(topic), producer, `${known}`, ...items);
+    const keys = keysOf(await this.#key(topic), `drafts:${producer}`);
+    await this.#connection.write(scripts.draft, keys, producer, `${known}`, ...items);
   }
 
   async end(topic: string, producer: string): Promise<void> {
-    await this.#connection.run(scripts.end, await this.#key(topic), producer);
+    const key = await this.#key(topic);
+    await this.#connection.write(scripts.end, keysOf(key, `drafts:${producer}`), producer);
+    this.#opened.delete(`${producer} ${key}`);
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const key = await this.#key(topic);
     const name = group === undefined ? undefined : await this.#group(topic, group);
-    const blocking = await this.#connection.another();
+    const blocking = this.#connection.another(longestBlock);
     const consumer = group === undefined ? `~${this.#ids.next()}` : this.#ids.next();
     const reader = new RedisReader({
       connection: this.#connection,
@@ -102,8 +122,11 @@ class RedisStreams implements DurablePublisher, Subscriber {
       start: startOf(from),
       ended: () => void this.#readers.delete(reader),
     });
-    await reader.join();
     this.#readers.add(reader);
+    await reader.join().catch((error: unknown) => {
+      reader.abandon();
+      throw error;
+    });
     return reader;
   }
 
@@ -113,7 +136,9 @@ class RedisStreams implements DurablePublisher, Subscriber {
   }
 
   async #key(topic: string): Promise<string> {
-    const { prefix } = this.#connection;
+    const { prefix, isCluster } = this.#connection;
+    // With nothing between the first braces, a cluster would spread the topic's keys. No encoded name is `_`.
+    if (isCluster && /^(\}|$)/.test(topic)) return `${prefix}={${encodeName(topic) || '_'}}`;
     const released = `${prefix}{${topic}}`;
     return (await this.#owns(released, topic)) ? released : `${prefix}={${encodeName(topic)}}`;
   }
@@ -128,7 +153,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
   async #owns(key: string, topic: string, group?: string): Promise<boolean> {
     if (!Buffer.from(group ?? topic).includes('\ufffd')) return true;
     const claim = async (name: string): Promise<string> =>
-      String(await this.#connection.run(scripts.claim, key, group ?? '', name));
+      String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), group ?? '', name));
     return this.#owners.claim(topic, group, claim);
   }
 }

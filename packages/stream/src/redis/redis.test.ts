@@ -1,35 +1,48 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
 import { lacks, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
 import { eventsSuite } from '../testing/index.ts';
-import { messages, take } from '../testing/messages.ts';
-import { RedisConnection } from './connection.ts';
+import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
+import { EventsConnection } from './connection.ts';
 import { redisPubSub, redisStreams } from './index.ts';
+
+async function opened<Events extends { close(): Promise<void> }>(opening: Promise<Events>): Promise<Events> {
+  const events = await opening;
+  onTestFinished(() => events.close());
+  return events;
+}
 
 describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   let server: TestServer;
+  /** Of users with exactly the documented permissions. */
+  let url: string;
+  let pubSubUrl: string;
+  const lab = new RedisLab('redis-server');
+  const report = (): void => {};
   beforeAll(async () => {
-    server = await startRedis();
+    server = await startRedis(['--appendonly', 'yes']);
+    [url, pubSubUrl] = await Promise.all([userFor(server, ['redisStreams']), userFor(server, ['redisPubSub'])]);
   });
   afterAll(() => server.stop());
 
   eventsSuite({ describe, it }, 'redisStreams', {
     isDurable: true,
     async open() {
-      const events = await redisStreams({ url: server.url });
+      const events = await redisStreams({ url });
       return { publisher: events, subscriber: events };
     },
   });
 
   /** As if a reader had not been heard for 30 s. */
-  async function forget(topic: string): Promise<RedisConnection> {
-    const redis = await RedisConnection.open({ url: server.url });
-    const alive = await redis.call<Buffer[]>('KEYS', `muster:{${topic}}:alive:*`);
-    await redis.call('DEL', ...alive);
+  async function forget(topic: string): Promise<EventsConnection> {
+    const redis = await EventsConnection.open({ url: server.url });
+    const alive = await redis.send<Buffer[]>('', ['KEYS', `muster:{${topic}}:alive:*`]);
+    await redis.send('', ['DEL', ...alive]);
     return redis;
   }
 
   it('gives the events of a dead consumer to another one of its group, and counts the attempt', async () => {
-    const events = await redisStreams({ url: server.url });
+    const events = await redisStreams({ url });
     const dead = await events.subscribe('dead', { group: 'a' });
     await events.publish('dead', messages(1, 2), { producer: 'one' });
     await take(dead, 2);
@@ -45,7 +58,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   });
 
   it('has another reader remove the objects of one that has died, with and without a group', async () => {
-    const events = await redisStreams({ url: server.url });
+    const events = await redisStreams({ url });
     const [alone, member] = [await events.subscribe('left'), await events.subscribe('left', { group: 'a' })];
     await events.publish('left', messages(1, 2, true), { producer: 'one' });
     const mine = await take(member, 2);
@@ -55,31 +68,31 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     const over = (await next.acknowledge?.([])) ?? [];
     expect(over.map(({ bytes }) => bytes[0])).toEqual([1, 2]);
     await next.removed?.(over);
-    expect(await redis.call('HLEN', 'muster:{left}:over')).toBe(0);
+    expect(await redis.send('', ['HLEN', 'muster:{left}:over'])).toBe(0);
     await alone.close();
     redis.close();
     await events.close();
   });
 
   it('delivers an event whose delivery was lost with the connection', async () => {
-    const events = await redisStreams({ url: server.url });
+    const events = await redisStreams({ url });
     const reader = await events.subscribe('lost', { group: 'a' });
     await events.publish('lost', messages(1, 1), { producer: 'one' });
     await take(reader, 1);
-    const redis = await RedisConnection.open({ url: server.url });
-    const [consumer = []] = await redis.call<Buffer[][]>('XINFO', 'CONSUMERS', 'muster:{lost}', 'a');
+    const redis = await EventsConnection.open({ url: server.url });
+    const [consumer = []] = await redis.send<Buffer[][]>('', ['XINFO', 'CONSUMERS', 'muster:{lost}', 'a']);
     await events.publish('lost', messages(2, 2), { producer: 'one' });
     // The server answers, and the reader never hears it.
-    await redis.call('XREADGROUP', 'GROUP', 'a', consumer[1] ?? '', 'STREAMS', 'muster:{lost}', '>');
+    await redis.send('', ['XREADGROUP', 'GROUP', 'a', consumer[1] ?? '', 'STREAMS', 'muster:{lost}', '>']);
     const read = take(reader, 1);
-    await redis.call('CLIENT', 'KILL', 'TYPE', 'normal');
+    await redis.send('', ['CLIENT', 'KILL', 'TYPE', 'normal']);
     expect((await read).map(({ bytes }) => bytes[0])).toEqual([2]);
     redis.close();
     await events.close();
   });
 
   it('counts no attempt for an event that a closed reader has handed back', async () => {
-    const events = await redisStreams({ url: server.url });
+    const events = await redisStreams({ url });
     const one = await events.subscribe('handed-back', { group: 'a' });
     await events.publish('handed-back', messages(1, 1), { producer: 'one' });
     await take(one, 1);
@@ -89,10 +102,70 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await events.close();
   });
 
+  it('creates the groups of a producer again when the server has lost them, but none that was removed', async () => {
+    const events = await opened(redisStreams({ url }));
+    await events.open('forgotten', { groups: ['a', 'b'], producer: 'one' });
+    await command(server, 'DEL', 'muster:{forgotten}', 'muster:{forgotten}:topic');
+    const early = await events.subscribe('forgotten', { group: 'a' });
+    expect(await events.publish('forgotten', messages(1, 1), { producer: 'one' })).toEqual([]);
+    const late = await events.subscribe('forgotten', { group: 'b' });
+    expect(bytesOf(await take(late, 1))).toEqual([1]);
+    for (const reader of [early, late]) await reader.close({ removeGroup: true });
+    expect(await events.publish('forgotten', messages(2, 2), { producer: 'one' })).toHaveLength(1);
+  });
+
+  it('counts what a group is behind where Redis does not know it', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('lag', { group: 'a' });
+    await events.publish('lag', messages(1, 5), { producer: 'one' });
+    await acknowledge(reader, await take(reader, 1));
+    const [, [position] = []] = await command<string[][]>(server, 'XRANGE', 'muster:{lag}', '-', '+');
+    await command(server, 'XDEL', 'muster:{lag}', position ?? '');
+    expect(await reader.behind?.()).toBe(3);
+  });
+
+  it('warns of a policy that evicts keys with a time limit', async () => {
+    const own = await lab.server('maxmemory 1gb', 'maxmemory-policy volatile-lru');
+    const reports: string[] = [];
+    await opened(redisStreams({ url: own.url, report: (text) => reports.push(text) }));
+    expect(reports).toEqual([expect.stringContaining('volatile-lru')]);
+  });
+
+  it('refuses replicas for pub/sub, and a prefix that would spread a topic over a cluster', async () => {
+    await expect(redisPubSub({ url, replicas: 1 })).rejects.toThrow(/no replicas/);
+    await expect(redisStreams({ cluster: [url], prefix: '{}' })).rejects.toThrow(/Redis Cluster/);
+  });
+
+  it('fails a subscriber whose permission is taken away', async () => {
+    const own = await userFor(server, ['+@all', '&*']);
+    const reader = await (await opened(redisPubSub({ url: own, report }))).subscribe('taken');
+    await command(server, 'ACL', 'SETUSER', 'all', 'resetchannels');
+    await expect(reader.read(1)).rejects.toMatchObject({ code: 'unauthorized' });
+  });
+
+  it('takes the positions of a log for no events of a topic with the same channel', async () => {
+    const events = await opened(redisPubSub({ url: pubSubUrl }));
+    const reader = await events.subscribe('log:a');
+    await command(server, 'PUBLISH', 'muster:log:a', 12);
+    await events.publish('log:a', messages(1, 1), { producer: 'one' });
+    expect(bytesOf(await take(reader, 1))).toEqual([1]);
+  });
+
+  it('moves a subscriber to the new primary when its own becomes a replica', async () => {
+    const old = await lab.server();
+    const address = await addressOf(old);
+    const reader = await (await opened(redisPubSub({ url: address.url, timeout: 500, report }))).subscribe('moved');
+    address.leadTo(server);
+    await command(old, 'REPLICAOF', '127.0.0.1', server.port);
+    await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:moved');
+    await command(server, 'PUBLISH', 'muster:moved', 'a');
+    expect(bytesOf(await take(reader, 1))).toEqual([97]);
+  });
+
   eventsSuite({ describe, it }, 'redisPubSub', {
     isDurable: false,
     async open() {
-      const events = await redisPubSub({ url: server.url });
+      const events = await redisPubSub({ url: pubSubUrl });
       return { publisher: events, subscriber: events };
     },
   });

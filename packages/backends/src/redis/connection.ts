@@ -1,0 +1,236 @@
+import { backoffDelay, pause, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
+import type { BackendError } from '../backend-error.ts';
+import { importPeer } from '../import-peer.ts';
+import { Outage } from '../outage.ts';
+import { checkCombination, type RedisOptions } from './options.ts';
+import { isRefusal } from './refusals.ts';
+import { risksIn } from './safety.ts';
+import type { Script } from './script.ts';
+import { closed, Lane, notCluster, RedisServers } from './servers.ts';
+import type { Argument, RedisSocket } from './socket.ts';
+
+/** The feature that uses a connection. */
+export interface RedisUser {
+  /** In messages: `redis log`. */
+  readonly kind: string;
+  readonly clock?: Clock | undefined;
+  /** Gets warnings and outages. Default: a warning of the process. */
+  readonly report?: ((text: string) => void) | undefined;
+  /** The feature does so itself. */
+  readonly reportsOutages?: boolean;
+  /** Milliseconds for which requests wait on after their server has fallen silent, for callers with timeouts of their own. */
+  readonly linger?: number | undefined;
+}
+
+export interface Listener {
+  hear(message: Buffer): void;
+  /** Called each time that it begins to listen. What was published before is lost. */
+  listening(): void;
+  /** An attempt to listen has failed. Another one follows if the error is retryable. */
+  failed(error: BackendError): void;
+}
+
+/** What the lanes of a connection have in common. */
+interface Shared {
+  readonly servers: RedisServers;
+  readonly clock: Clock;
+  readonly timeout: number;
+  readonly outage: Outage | undefined;
+  readonly user: RedisUser;
+}
+
+/** How often one request follows a cluster's members to another. */
+const maxRedirections = 5;
+/** Maximum time between two requests of a connection that only listens, in ms. */
+const beatMs = 2_000;
+const backoff = { first: 50, max: 1_000 };
+/** The warnings about settings that this process has given, since it may open the same server again and again. */
+const warned = new Set<string>();
+
+/**
+ * The connection to Redis or Valkey: one server, a primary that sentinels watch, or a cluster. Every request ends, with its answer or a
+ * `BackendError`. None is repeated after it may have had its effect. The next one goes to whichever server is right then.
+ */
+export class RedisConnection {
+  /** For writes: its requests resolve when as many replicas have them as the options say. They block no others. */
+  readonly confirmed: RedisConnection;
+  readonly #shared: Shared;
+  readonly #lane: Lane;
+  readonly #replicas: number;
+  readonly #listeners = new Set<Listener>();
+  #beat: Timer | undefined;
+  #isClosed = false;
+
+  private constructor(shared: Shared, lane: Lane, replicas: number, confirmed?: RedisConnection) {
+    this.#shared = shared;
+    this.#lane = lane;
+    this.#replicas = replicas;
+    this.confirmed = confirmed ?? this;
+  }
+
+  /**
+   * Takes options that `redisRules` has checked. It keeps the process alive until `hold(false)`.
+   * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; BackendError
+   */
+  static async open(options: RedisOptions, user: RedisUser): Promise<RedisConnection> {
+    checkCombination(options);
+    const { timeout = 10_000, replicas = 0 } = options;
+    const { kind, report = warn, clock = systemClock, linger = 0 } = user;
+    const library = await importPeer(kind, '@redis/client', () => import('@redis/client'));
+    const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger }), new Lane()];
+    await servers.open(lane).catch((error: unknown) => {
+      servers.close();
+      throw error;
+    });
+    const outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
+    const shared = { servers, clock, timeout, outage, user };
+    if (replicas === 0) return new RedisConnection(shared, lane, 0);
+    lane.twin = Object.assign(new Lane(), { twin: lane });
+    return new RedisConnection(shared, lane, 0, new RedisConnection(shared, lane.twin, replicas));
+  }
+
+  /** Warns if the server's settings can lose data, and it lets this user ask. `expires`: the feature needs keys with a time limit. */
+  async warnIfUnsafe(expires: boolean): Promise<void> {
+    const { servers, user } = this.#shared;
+    const socket = this.#socket(servers.topology.addressOf(''));
+    const info = await Promise.all(
+      ['memory', 'persistence'].map((part) => socket.send(['INFO', part]).catch(() => '')),
+    );
+    const risks = risksIn(info.join('\n'), expires);
+    if (risks.length === 0) return;
+    const text = `The ${user.kind} can lose acknowledged data: its Redis ${risks.join(', and ')}.`;
+    if (user.report) user.report(text);
+    else if (!warned.has(text)) warn(text);
+    warned.add(text);
+  }
+
+  /** The same servers over other sockets, for requests that block for up to so many milliseconds, or for listening. */
+  another(blocks: number = 0): RedisConnection {
+    return new RedisConnection(this.#shared, new Lane(blocks), 0);
+  }
+
+  /** A command whose first argument is its key. Texts in the answer are buffers, and maps are lists of names and values. */
+  call<T>(command: string, key: Argument, ...args: readonly Argument[]): Promise<T> {
+    return this.send(key, [command, key, ...args]);
+  }
+
+  /** A command for the server that has this key. */
+  send<T>(key: Argument, args: readonly Argument[]): Promise<T> {
+    return this.#attempt(key, args, this.#shared.servers.topology.addressOf(key), 0);
+  }
+
+  async run<T>({ sha, text }: Script, keys: readonly Argument[], ...args: readonly Argument[]): Promise<T> {
+    const [key = ''] = keys;
+    const rest = [`${keys.length}`, ...keys, ...args];
+    try {
+      return await this.send<T>(key, ['EVALSHA', sha, ...rest]);
+    } catch (error) {
+      if (!isRefusal(error, 'NOSCRIPT')) throw error;
+      return this.send<T>(key, ['EVAL', text, ...rest]);
+    }
+  }
+
+  /** Listens to a channel through all failures, until the returned function is called. */
+  listen(channel: string, listener: Listener): () => void {
+    const leaving = new AbortController();
+    this.#listeners.add(listener);
+    this.#beat ??= this.#nextBeat();
+    void this.#follow(channel, listener, leaving.signal);
+    return () => {
+      this.#listeners.delete(listener);
+      leaving.abort();
+    };
+  }
+
+  /** Sets whether the sockets of all lanes keep the process alive. */
+  hold(is: boolean): void {
+    this.#shared.servers.hold(is);
+  }
+
+  /** Ends the requests of this lane. */
+  leave(): void {
+    this.#isClosed = true;
+    this.#beat?.cancel();
+    for (const socket of this.#lane.sockets.values()) socket.end(closed);
+  }
+
+  /** Ends the requests of all lanes. */
+  close(): void {
+    this.#shared.servers.close();
+  }
+
+  #socket(address: string): RedisSocket {
+    if (this.#isClosed) throw closed;
+    return this.#shared.servers.socket(this.#lane, address);
+  }
+
+  async #attempt<T>(key: Argument, args: readonly Argument[], address: string, hops: number, asks = false): Promise<T> {
+    const { servers, timeout, outage } = this.#shared;
+    try {
+      const socket = this.#socket(address);
+      if (asks) socket.send(['ASKING']).catch(() => {}); // Without it, the command is refused.
+      // A write may wait behind one WAIT, and then for its own.
+      const reply = await (this.#replicas > 0
+        ? socket.confirm<T>(args, this.#replicas, Math.ceil(timeout * 0.4))
+        : socket.send<T>(args));
+      outage?.worked();
+      return reply;
+    } catch (error) {
+      if (!isRefusal(error, 'MOVED', 'ASK') || hops >= maxRedirections) throw this.#noted(error, address);
+      const isForGood = error.word === 'MOVED';
+      const next = servers.topology.moved?.(key, error.detail.split(' ')[2] ?? '', address, isForGood);
+      if (next === undefined) throw notCluster(error);
+      if (isForGood) servers.topology.doubt(address);
+      return this.#attempt(key, args, next, hops + 1, !isForGood);
+    }
+  }
+
+  /** Draws the consequences of a failure. */
+  #noted(failure: unknown, address: string): BackendError {
+    const { servers, outage } = this.#shared;
+    const error = failure as BackendError;
+    // A primary that has become a replica keeps its connections. Only new ones reach its successor.
+    if (isRefusal(error, 'READONLY', 'UNBLOCKED', 'MASTERDOWN')) servers.leave(address, error);
+    // A primary without replicas may have been replaced by one of them.
+    if (error.code === 'unconfirmed') this.#lane.sockets.get(address)?.retire(error);
+    if (error.retryable && error.code !== 'full') servers.topology.doubt(address);
+    if (error.code !== 'refused') outage?.failed(error);
+    return error;
+  }
+
+  async #follow(channel: string, listener: Listener, signal: AbortSignal): Promise<void> {
+    const { servers, clock } = this.#shared;
+    const hear = (message: Buffer): void => listener.hear(message);
+    for (let failures = 0; !signal.aborted; failures += 1) {
+      const address = servers.topology.addressOf(channel);
+      try {
+        const socket = this.#socket(address);
+        await socket.subscribe(channel, hear);
+        listener.listening();
+        failures = 0;
+        await socket.untilRetired(signal);
+        socket.unsubscribe(channel, hear).catch(() => {}); // It has ended, and then there is nothing to stop.
+      } catch (failure) {
+        const error = this.#noted(failure, address);
+        listener.failed(error);
+        if (!error.retryable) return;
+        await pause(backoffDelay(backoff, failures, systemEntropy), { clock, signal, holdsProcess: servers.isHeld });
+      }
+    }
+  }
+
+  /** A socket that only listens would never notice that its server is gone. */
+  #nextBeat(): Timer {
+    const { servers, clock, timeout } = this.#shared;
+    return clock.after(Math.min(beatMs, timeout), () => {
+      this.#beat = this.#listeners.size > 0 ? this.#nextBeat() : undefined;
+      servers.topology.addressOf('');
+      for (const socket of this.#lane.sockets.values()) socket.probe();
+    });
+  }
+}
+
+function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- the default way to report
+  process.emitWarning(text, 'MusterWarning');
+}

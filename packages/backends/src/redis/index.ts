@@ -1,0 +1,7 @@
+export { RedisConnection } from './connection.ts';
+export { redisRules } from './options.ts';
+export type { RedisOptions } from './options.ts';
+export { isRefusal } from './refusals.ts';
+export { redisScript } from './script.ts';
+export type { Script } from './script.ts';
+export type { Argument } from './socket.ts';

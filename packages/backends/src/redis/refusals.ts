@@ -1,0 +1,55 @@
+import { BackendError, type BackendErrorCode } from '../backend-error.ts';
+
+const denied = 'give the user the permissions that docs/reference/redis.md lists';
+const login = 'check user and password';
+
+/** What the word in an error of Redis means, and what to do. */
+const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
+  BUSY: ['unreachable'],
+  CLUSTERDOWN: ['unreachable'],
+  LOADING: ['unreachable'],
+  MASTERDOWN: ['unreachable'],
+  READONLY: ['unreachable'],
+  TRYAGAIN: ['unreachable'],
+  UNBLOCKED: ['unreachable'],
+  'max number of clients': ['unreachable', 'raise maxclients'],
+  'non local key': ['unreachable'],
+  ASK: ['unreachable'],
+  MOVED: ['unreachable'],
+  NOREPLICAS: ['unconfirmed', 'the server has fewer replicas than its min-replicas-to-write'],
+  OOM: ['full', 'Redis has no memory left: raise its maxmemory, or store less'],
+  MISCONF: ['full', 'Redis cannot write to its disk'],
+  NOAUTH: ['denied', login],
+  WRONGPASS: ['denied', login],
+  NOPERM: ['denied', denied],
+  'ACL failure': ['denied', denied],
+  'The user executing the script': ['denied', denied],
+  'cluster support disabled': ['refused', 'this server is no member of a cluster: use the option url'],
+  'No such master': ['refused', 'check sentinel.name'],
+  NOGROUP: ['refused'],
+  NOSCRIPT: ['refused'],
+  WRONGTYPE: ['refused', 'another program uses this key: choose another prefix'],
+};
+
+/** Not only at the start: Redis 6.2 puts its own words before the error of a script. Names of keys come later. */
+const firstWord = new RegExp(String.raw`\b(?:${Object.keys(words).join('|')})\b`);
+
+/** An error that Redis has answered with. */
+export class Refusal extends BackendError {
+  /** Such as `NOGROUP`. Empty if it is none that is known. */
+  readonly word: string;
+
+  constructor(cause: Error) {
+    const [word = ''] = firstWord.exec(cause.message) ?? [];
+    const [code, todo] = words[word] ?? ['refused'];
+    // An old server repeats the arguments of a command that it does not know, such as a login.
+    const [said = '', rest] = cause.message.split(/,? with args beginning with| script: [\da-f]{40}/);
+    super(code, todo === undefined ? said : `${said} (${todo})`, rest === undefined ? { cause } : {});
+    this.word = word;
+  }
+}
+
+/** Whether Redis has answered with one of these words. */
+export function isRefusal(error: unknown, ...some: readonly string[]): error is Refusal {
+  return error instanceof Refusal && some.includes(error.word);
+}

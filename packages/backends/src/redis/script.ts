@@ -1,0 +1,21 @@
+import { createHash } from 'node:crypto';
+
+/** A script that Redis runs in one step, so that a process that dies leaves nothing half done. */
+export interface Script {
+  readonly text: string;
+  readonly sha: string;
+}
+
+/** Redis 7.0 does not say which command of a script it has refused. */
+const call = `
+local function call(...)
+  local reply = redis.pcall(...)
+  if type(reply) == 'table' and reply.err then error(reply.err .. ', in ' .. (...), 0) end
+  return reply
+end`;
+
+/** A script in which `call` runs a command, and fails with the name of that. */
+export function redisScript(body: string): Script {
+  const text = call + body;
+  return { text, sha: createHash('sha1').update(text).digest('hex') };
+}

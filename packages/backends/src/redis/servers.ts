@@ -1,0 +1,158 @@
+import { withoutSecrets, type Clock } from '@muster/base';
+import type * as Redis from '@redis/client';
+import { BackendError } from '../backend-error.ts';
+import type { RedisOptions } from './options.ts';
+import { RedisSocket } from './socket.ts';
+import { topologyOf, type SlotRange, type Topology } from './topology.ts';
+
+/** A socket to each server, for requests that may wait for each other. */
+export class Lane {
+  readonly sockets: Map<string, RedisSocket> = new Map();
+  /** Milliseconds for which a request may block on purpose. */
+  readonly blocks: number;
+  /** A lane that must see the same server. An address may lead to another one each time, so both reconnect together. */
+  twin: Lane | undefined;
+
+  constructor(blocks: number = 0) {
+    this.blocks = blocks;
+  }
+}
+
+interface ServersOptions extends RedisOptions {
+  readonly library: typeof Redis;
+  readonly clock: Clock;
+  readonly timeout: number;
+  readonly linger: number;
+}
+
+export const closed: BackendError = new BackendError('refused', 'the connection to Redis was closed');
+
+const twinned = new BackendError('unreachable', 'another connection to this Redis was lost');
+
+/** The servers behind one set of options, and all sockets to them. */
+export class RedisServers {
+  readonly topology: Topology;
+  readonly #options: ServersOptions;
+  /** With their addresses, also those that only wait for their last answers. */
+  readonly #sockets = new Map<RedisSocket, string>();
+  readonly #questions = new Lane();
+  #isHeld = true;
+  #isClosed = false;
+  #hasMetPrimary = false;
+  #isMember = false;
+
+  constructor(options: ServersOptions) {
+    this.#options = options;
+    this.topology = topologyOf(options, {
+      clock: options.clock,
+      ask: async (address, ...args) => this.socket(this.#questions, address).send(args),
+      leave: (address, reason) => this.leave(address, reason),
+    });
+  }
+
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
+  /** @throws BackendError */
+  async open(lane: Lane): Promise<void> {
+    const { cluster } = this.#options;
+    await this.topology.open();
+    if (cluster) return;
+    const socket = this.socket(lane, this.topology.addressOf(''));
+    await socket.send(['HELLO', '3']);
+    if (!this.#isMember) return;
+    // A cluster with one primary works like one server.
+    const ranges = await socket.send<SlotRange[]>(['CLUSTER', 'SLOTS']).catch(() => []);
+    if (new Set(ranges.map(([, , primary]) => primary?.slice(0, 2).join())).size > 1) throw notCluster();
+  }
+
+  /** The lane's socket to a server, or a new one in its place. @throws BackendError */
+  socket(lane: Lane, address: string): RedisSocket {
+    if (this.#isClosed) throw closed;
+    const known = lane.sockets.get(address);
+    const reason = known?.inspect();
+    if (known && !reason) return known;
+    const twin = lane.twin?.sockets.get(address);
+    if (reason && reason !== twinned && twin?.isOpening === false) twin.retire(twinned);
+    const socket = this.#dial(lane, address, reason?.code === 'timeout' ? reason : undefined);
+    for (const each of this.#sockets.keys()) if (each.hasEnded) this.#sockets.delete(each);
+    this.#sockets.set(socket, address);
+    lane.sockets.set(address, socket);
+    socket.hold(this.#isHeld);
+    return socket;
+  }
+
+  /** Later requests of all lanes get new sockets. */
+  leave(address: string, reason: BackendError): void {
+    for (const [socket, at] of this.#sockets) if (at === address) socket.retire(reason);
+  }
+
+  hold(is: boolean): void {
+    this.#isHeld = is;
+    for (const socket of this.#sockets.keys()) socket.hold(is);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const socket of this.#sockets.keys()) socket.end(closed);
+  }
+
+  #dial(lane: Lane, address: string, follows: BackendError | undefined): RedisSocket {
+    const {
+      library,
+      clock,
+      timeout,
+      linger,
+      cluster = [],
+      sentinel,
+      username,
+      password,
+      database,
+      tls,
+    } = this.#options;
+    const isSentinel = sentinel !== undefined && lane === this.#questions;
+    const isSecure = tls !== undefined || cluster.some((seed) => seed.startsWith('rediss:'));
+    try {
+      return new RedisSocket({
+        library,
+        clock,
+        tls,
+        follows,
+        url: isSecure ? address.replace(/^redis:/i, 'rediss:') : address,
+        login: isSentinel ? {} : { username, password, database, ...loginIn(cluster) },
+        timeout: timeout + lane.blocks,
+        linger: lane === this.#questions ? 0 : linger,
+        check: (facts) => this.#check(facts, address, isSentinel),
+      });
+    } catch (error) {
+      // Not as a cause, which may hold the address.
+      const why = withoutSecrets((error as Error).message);
+      throw new BackendError('refused', `the address ${withoutSecrets(address)} cannot be used: ${why}`);
+    }
+  }
+
+  #check(facts: ReadonlyMap<string, string>, address: string, isSentinel: boolean): void {
+    const { cluster, sentinel } = this.#options;
+    const server = `the server at ${withoutSecrets(address)}`;
+    if (isSentinel !== (facts.get('mode') === 'sentinel')) {
+      const is = isSentinel ? 'no sentinel: use the option url' : 'a sentinel: use the option sentinel';
+      throw new BackendError('refused', `${server} is ${is}`);
+    }
+    if (isSentinel || cluster) return;
+    this.#isMember = facts.get('mode') === 'cluster';
+    if (facts.get('role') !== 'replica') this.#hasMetPrimary = true;
+    // An address that has never led to a primary may be meant for reading.
+    else if (this.#hasMetPrimary || sentinel) throw new BackendError('unreachable', `${server} is a READONLY replica`);
+  }
+}
+
+export function notCluster(cause?: unknown): BackendError {
+  return new BackendError('refused', 'this server is a member of a Redis Cluster: use the option cluster', { cause });
+}
+
+function loginIn(seeds: readonly string[]): object {
+  const found = seeds.map((seed) => new URL(seed)).find(({ username, password }) => username || password);
+  const [username, password] = [found?.username ?? '', found?.password ?? ''].map(decodeURIComponent);
+  return { ...(username && { username }), ...(password && { password }) };
+}

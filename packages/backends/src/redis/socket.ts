@@ -1,0 +1,261 @@
+import { onAbort, withoutSecrets, type Clock, type Timer } from '@muster/base';
+import type * as Redis from '@redis/client';
+import { BackendError } from '../backend-error.ts';
+import { reasonOf } from '../reason.ts';
+import { Refusal } from './refusals.ts';
+
+export type Argument = string | Buffer;
+
+/** What is used of the client. */
+interface Client {
+  on(event: 'error', heard: (error: unknown) => void): void;
+  connect(): Promise<unknown>;
+  sendCommand(args: readonly Argument[], options?: object): Promise<unknown>;
+  subscribe(channel: string, hear: (message: Buffer) => void, asBuffer: true): Promise<void>;
+  unsubscribe(channel: string, hear: (message: Buffer) => void, asBuffer: true): Promise<void>;
+  ref(): void;
+  unref(): void;
+  destroy(): void;
+}
+
+export interface SocketOptions {
+  readonly library: typeof Redis;
+  readonly clock: Clock;
+  readonly url: string;
+  /** Options of the client: user, password, database. */
+  readonly login: object;
+  readonly tls: object | undefined;
+  /** Milliseconds for connecting, and of silence after which it takes no more requests. */
+  readonly timeout: number;
+  /** Milliseconds for which requests then still wait for their answers. */
+  readonly linger: number;
+  /** The one before fell silent, so requests wait only briefly for this one to open. */
+  readonly follows: BackendError | undefined;
+  /** Gets what the server says about itself, when it opens and now and then. @throws if it is of no use */
+  readonly check: (facts: ReadonlyMap<string, string>) => void;
+}
+
+/** Milliseconds after which the next request also asks for the server's role: only writes would notice a change. */
+const roleMs = 1_000;
+/** Bytes from which on a request leaves the client's queue when its time is up, so that a silent server keeps no memory. */
+const heavy = 16 * 1024;
+
+/** One network connection to one server. It never reconnects, so that all of its commands reach the same process. */
+export class RedisSocket {
+  readonly #options: SocketOptions;
+  readonly #client: Client;
+  readonly #ending = new AbortController();
+  /** Those who wait until it takes no more requests. */
+  readonly #watchers = new Set<() => void>();
+  #reason: BackendError | undefined;
+  /** What requests wait for, until it is open. */
+  #opening: Promise<void> | undefined;
+  #timer: Timer | undefined;
+  /** The timer has fired. Before that, a long silence may only mean that this process is busy. */
+  #isDue = false;
+  #sent = 0;
+  #unanswered = 0;
+  /** Writes that still need this socket for their WAIT. */
+  #unconfirmed = 0;
+  /** When the server last answered, or the first unanswered request left. */
+  #heard = 0;
+  #checked = 0;
+  #waiting: { readonly after: number; readonly reply: Promise<number> } | undefined;
+
+  constructor(options: SocketOptions) {
+    const { library, url, login, tls, timeout } = options;
+    const { BLOB_STRING, MAP } = library.RESP_TYPES;
+    this.#options = options;
+    const settings: object = {
+      url,
+      ...login,
+      socket: { ...tls, connectTimeout: timeout, reconnectStrategy: false, signal: this.#ending.signal },
+      disableOfflineQueue: true,
+      // With these, the client would move to another server by itself.
+      maintNotifications: 'disabled',
+      // The client's timeout would create a signal per command, which takes as long as a small command.
+      commandOptions: { timeout: undefined, typeMapping: { [BLOB_STRING]: Buffer, [MAP]: Array } },
+    };
+    this.#client = library.createClient(settings);
+    this.#client.on('error', (error) => this.end(this.#translated(error)));
+    this.#opening = this.#open();
+    this.#opening.catch(() => {}); // Each request gets this error.
+  }
+
+  /** Why it takes no more requests. Undefined: it does. */
+  inspect(): BackendError | undefined {
+    if (this.#isDue && this.#reason === undefined && this.#silence() >= this.#options.timeout) this.retire(this.#silent());
+    return this.#reason;
+  }
+
+  /** Texts in the answer are buffers, and maps are lists of names and values. @throws BackendError */
+  send<T>(args: readonly Argument[]): Promise<T> {
+    if (this.#opening) return this.#opening.then(() => this.send(args));
+    const { clock, timeout, linger } = this.#options;
+    if (clock.now() - this.#checked >= roleMs) this.probe();
+    const isTimed = linger > 0 && args.some(({ length }) => length >= heavy);
+    return this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
+  }
+
+  /**
+   * Sends a write, and then waits up to `ms` until so many replicas have it. `WAIT` blocks later commands, so all writes
+   * that have left before one share it. @throws BackendError
+   */
+  async confirm<T>(args: readonly Argument[], replicas: number, ms: number): Promise<T> {
+    if (this.#opening) await this.#opening;
+    const [writing, number] = [this.send<T>(args), this.#sent];
+    this.#unconfirmed += 1;
+    try {
+      const reply = await writing;
+      if (this.#waiting === undefined || this.#waiting.after < number)
+        this.#waiting = { after: this.#sent, reply: this.send(['WAIT', `${replicas}`, `${ms}`]) };
+      const have = await this.#waiting.reply;
+      if (have >= replicas) return reply;
+      throw new BackendError('unconfirmed', `${have} of ${replicas} replicas have confirmed the write within ${ms} ms`);
+    } finally {
+      this.#unconfirmed -= 1;
+      this.#endIfDone();
+    }
+  }
+
+  async subscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
+    await this.#opening;
+    await this.#request(() => this.#client.subscribe(channel, hear, true));
+  }
+
+  async unsubscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
+    await this.#request(() => this.#client.unsubscribe(channel, hear, true));
+  }
+
+  /** Resolves when it takes no more requests, or the signal is aborted. */
+  async untilRetired(signal: AbortSignal): Promise<void> {
+    if (this.#reason || signal.aborted) return;
+    await new Promise<void>((resolve) => {
+      const wake = (): void => (this.#watchers.delete(wake), forget(), resolve());
+      const forget = onAbort(signal, wake);
+      this.#watchers.add(wake);
+    });
+  }
+
+  /** Asks whether the server is still there, and still the right one. */
+  probe(): void {
+    if (!this.#opening) this.#greet().catch((error: unknown) => this.retire(this.#translated(error)));
+  }
+
+  /** Sets whether it keeps the process alive. */
+  hold(is: boolean): void {
+    if (is) this.#client.ref();
+    else this.#client.unref();
+  }
+
+  /** Takes no more requests, and ends after the last answer. */
+  retire(reason: BackendError): void {
+    this.#reason ??= reason;
+    for (const wake of this.#watchers) wake();
+    this.#endIfDone();
+  }
+
+  /** Fails all requests. May be called twice. */
+  end(reason: BackendError): void {
+    if (this.hasEnded) return;
+    this.#reason ??= reason;
+    for (const wake of this.#watchers) wake();
+    this.#timer?.cancel();
+    // Unlike `destroy`, the signal also ends a socket that is still connecting.
+    this.#ending.abort();
+    this.#client.destroy();
+  }
+
+  get isOpening(): boolean {
+    return this.#opening !== undefined;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ending.signal.aborted;
+  }
+
+  #open(): Promise<void> {
+    const { clock, timeout, follows } = this.#options;
+    return new Promise((resolve, reject) => {
+      const brief = follows && clock.after(timeout / 10, () => reject(this.#unreachable(follows)));
+      this.#request(() => this.#client.connect().then(() => this.#greet()))
+        .finally(() => brief?.cancel())
+        .then(
+          () => resolve((this.#opening = undefined)),
+          (error: BackendError) => (this.end(error), reject(error)),
+        );
+    });
+  }
+
+  /** `HELLO` needs no permission. */
+  async #greet(): Promise<void> {
+    this.#checked = this.#options.clock.now();
+    const list = (await this.#request(() => this.#client.sendCommand(['HELLO', '3']))) as unknown[];
+    this.#options.check(new Map(list.flatMap((name, at) => (at % 2 ? [] : [[String(name), String(list[at + 1])]]))));
+  }
+
+  #request(start: () => Promise<unknown>): Promise<unknown> {
+    if (this.hasEnded) return Promise.reject(this.#reason);
+    if (this.#unanswered === 0) this.#heard = this.#options.clock.now();
+    this.#sent += 1;
+    this.#unanswered += 1;
+    this.#timer ??= this.#watch(this.#options.timeout);
+    return start().then(
+      (reply) => (this.#settled(true), reply),
+      (cause: unknown) => {
+        const error = this.#translated(cause);
+        this.#settled(error instanceof Refusal);
+        throw error;
+      },
+    );
+  }
+
+  #settled(isAnswer: boolean): void {
+    this.#unanswered -= 1;
+    if (isAnswer) this.#heard = this.#options.clock.now();
+    this.#endIfDone();
+  }
+
+  #endIfDone(): void {
+    if (this.#reason && this.#unanswered + this.#unconfirmed === 0) this.end(this.#reason);
+  }
+
+  /** One timer for all requests. It looks after the next input, which may have waited while this process was busy. */
+  #watch(ms: number): Timer {
+    const { clock, timeout, linger } = this.#options;
+    const look = (): void => {
+      const reason = this.inspect();
+      this.#isDue = false;
+      const left = timeout + (reason && !this.#opening ? linger : 0) - this.#silence();
+      if (reason && left <= 0) this.end(reason);
+      this.#timer = this.hasEnded || this.#unanswered === 0 ? undefined : this.#watch(left);
+    };
+    return clock.after(ms, () => {
+      this.#isDue = true;
+      clock.soon(look);
+    });
+  }
+
+  #silence(): number {
+    return this.#unanswered === 0 ? 0 : Math.ceil(this.#options.clock.now() - this.#heard);
+  }
+
+  #silent(): BackendError {
+    const { url, timeout } = this.#options;
+    return new BackendError('timeout', `no Redis answers at ${withoutSecrets(url)} within ${timeout} ms`);
+  }
+
+  #unreachable(cause: unknown): BackendError {
+    const known = cause instanceof BackendError ? cause.detail : undefined;
+    const detail = known ?? `no Redis answers at ${withoutSecrets(this.#options.url)}: ${reasonOf(cause)}`;
+    return new BackendError('unreachable', detail, { cause });
+  }
+
+  #translated(cause: unknown): BackendError {
+    const { ErrorReply, TimeoutError, ConnectionTimeoutError } = this.#options.library;
+    if (cause instanceof BackendError) return cause;
+    if (cause instanceof ErrorReply) return new Refusal(cause);
+    if (cause instanceof TimeoutError || cause instanceof ConnectionTimeoutError) return this.#silent();
+    return this.#reason ?? this.#unreachable(cause);
+  }
+}

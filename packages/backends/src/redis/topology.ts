@@ -1,0 +1,152 @@
+import type { Clock } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import type { RedisOptions } from './options.ts';
+import { slotCount, slotOf } from './slot.ts';
+import type { Argument } from './socket.ts';
+
+/*
+ * The library has clients for Sentinel and Cluster. But they may send a command over any connection, while WAIT covers only the
+ * writes of its own; and they cannot replace the connection to one silent server. So this file only finds addresses.
+ */
+
+/** Which server has a key. */
+export interface Topology {
+  /** Finds out for the first time. @throws BackendError */
+  open(): Promise<void>;
+  addressOf(key: Argument): string;
+  /** A server has failed, so another one may take its place. Nobody waits for the answer. */
+  doubt(address: string): void;
+  /** A cluster's member has said where a key is, as `host:port`. Returns the address. */
+  moved?(key: Argument, to: string, from: string, isForGood: boolean): string;
+}
+
+export interface Asking {
+  readonly clock: Clock;
+  readonly ask: <T>(address: string, ...args: readonly string[]) => Promise<T>;
+  /** No request must go to this server any more. */
+  readonly leave: (address: string, reason: BackendError) => void;
+}
+
+/** Minimum time between two questions about the topology, in ms. */
+const leastPause = 100;
+
+export function topologyOf(options: RedisOptions, asking: Asking): Topology {
+  const { url = 'redis://127.0.0.1:6379', cluster, sentinel } = options;
+  if (sentinel) return new Sentinels(sentinel.name, sentinel.addresses, asking);
+  if (cluster) return new Cluster(cluster, asking);
+  return { open: () => Promise.resolve(), addressOf: () => url, doubt: () => {} };
+}
+
+/** Asks the sentinels again and again while it is used, since a primary that they have replaced goes on taking writes for a while. */
+class Sentinels implements Topology {
+  readonly #name: string;
+  readonly #addresses: readonly string[];
+  readonly #asking: Asking;
+  readonly #pending = new Set<string>();
+  #primary = '';
+  /** The number of the last failover. A sentinel that is cut off knows only an earlier one. */
+  #epoch = -1;
+  #asked = -Infinity;
+
+  constructor(name: string, addresses: readonly string[], asking: Asking) {
+    this.#name = name;
+    this.#addresses = addresses;
+    this.#asking = asking;
+  }
+
+  open(): Promise<void> {
+    return firstOf(this.#addresses.map((address) => this.#ask(address)));
+  }
+
+  addressOf(): string {
+    if (this.#asking.clock.now() - this.#asked >= leastPause)
+      for (const address of this.#addresses) if (!this.#pending.has(address)) this.#ask(address).catch(() => {});
+    return this.#primary;
+  }
+
+  /** Sentinels that were set up anew count from 0. */
+  doubt(address: string): void {
+    if (address === this.#primary) this.#epoch = -1;
+  }
+
+  async #ask(sentinel: string): Promise<void> {
+    const { ask, leave, clock } = this.#asking;
+    this.#asked = clock.now();
+    this.#pending.add(sentinel);
+    const [facts, [host, port]] = await Promise.all([
+      ask<unknown[]>(sentinel, 'SENTINEL', 'MASTER', this.#name),
+      // During a failover, only this has the new address.
+      ask<unknown[]>(sentinel, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', this.#name),
+    ]).finally(() => this.#pending.delete(sentinel));
+    const epoch = Number(facts[facts.findIndex((name) => String(name) === 'config-epoch') + 1]);
+    if (epoch < this.#epoch) return;
+    const before = this.#primary;
+    [this.#primary, this.#epoch] = [addressAt(String(host), String(port), sentinel), epoch];
+    if (before !== this.#primary) leave(before, new BackendError('unreachable', 'the sentinels name another primary'));
+  }
+}
+
+export type SlotRange = readonly [first: number, last: number, ...members: (readonly [Buffer | null, number])[]];
+
+class Cluster implements Topology {
+  readonly #seeds: readonly string[];
+  readonly #asking: Asking;
+  readonly #owners: (string | undefined)[] = Array.from({ length: slotCount });
+  #members: readonly string[] = [];
+  #turn = 0;
+  #asked = -Infinity;
+
+  constructor(seeds: readonly string[], asking: Asking) {
+    this.#seeds = seeds;
+    this.#asking = asking;
+  }
+
+  open(): Promise<void> {
+    return firstOf(this.#seeds.map((address) => this.#ask(address)));
+  }
+
+  addressOf(key: Argument): string {
+    return this.#owners[slotOf(key)] ?? this.#next();
+  }
+
+  doubt(): void {
+    if (this.#asking.clock.now() - this.#asked >= leastPause) this.#ask(this.#next()).catch(() => {});
+  }
+
+  moved(key: Argument, to: string, from: string, isForGood: boolean): string {
+    const colon = to.lastIndexOf(':');
+    const address = addressAt(to.slice(0, colon), to.slice(colon + 1), from);
+    if (isForGood) this.#owners[slotOf(key)] = address;
+    return address;
+  }
+
+  /** In turn, so that no member that is silent or cut off is asked for ever. */
+  #next(): string {
+    this.#turn += 1;
+    return this.#members[this.#turn % this.#members.length] ?? '';
+  }
+
+  async #ask(member: string): Promise<void> {
+    this.#asked = this.#asking.clock.now();
+    const members = new Set(this.#seeds);
+    for (const [first, last, ...own] of await this.#asking.ask<SlotRange[]>(member, 'CLUSTER', 'SLOTS')) {
+      const addresses = own.map(([host, port]) => addressAt(String(host ?? ''), `${port}`, member));
+      this.#owners.fill(addresses[0], first, last + 1);
+      for (const address of addresses) members.add(address);
+    }
+    this.#members = [...members];
+  }
+}
+
+/** A server that does not know its own host means the one at which it was asked. */
+function addressAt(host: string, port: string, asked: string): string {
+  const { protocol, hostname } = new URL(asked);
+  return `${protocol}//${host.includes(':') ? `[${host}]` : host.replace('?', '') || hostname}:${port}`;
+}
+
+/** If all fail, a refusal says more than a server that is away. */
+async function firstOf(attempts: readonly Promise<void>[]): Promise<void> {
+  await Promise.any(attempts).catch(({ errors }: { errors: BackendError[] }) => {
+    throw errors.find(({ retryable }) => !retryable) ?? errors[0];
+  });
+}
