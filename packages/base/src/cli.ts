@@ -27,6 +27,17 @@ export function badValue(name: string, value: string, why: string): ClusterError
   return badUsage(`--${name} ${/^[\w.:=,/+-]+$/.test(value) ? value : JSON.stringify(value)}: ${why}.`);
 }
 
+/**
+ * The value of an option that names a directory, or a file that describes a store. An address would become a directory.
+ * @throws ClusterError `bad_options`, without the address, which may hold a password
+ */
+export function storePath(name: string, value: string | undefined): string | undefined {
+  if (value === undefined || !/^\w+:\/\/|^\s*\{/.test(value)) return value;
+  const why =
+    'all users see a command line. Write {"kind": "redis", "url": "redis://…"} or the like into a .json file (mode 0600)';
+  throw badUsage(`--${name} takes a path, not an address: ${why}.`);
+}
+
 /** A number of bytes above 0, with or without a unit: kB, MB, GB, KiB, MiB, GiB. Undefined: it is none. */
 export function parseSize(size: string): number | undefined {
   const [, digits, prefix = '', binary] = /^(\d+) ?(?:([kmg])(i)?b)?$/.exec(size.toLowerCase()) ?? [];

@@ -1,8 +1,9 @@
 import { operate } from '@muster/coordinator';
-import { badUsage } from '@muster/base/cli';
+import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
 import { makeDirectory } from '@muster/rexi';
+import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -25,20 +26,27 @@ export const dev: Command = {
   --port N             port of the first node; the others have the next ones (default 7101)
   --secret FILE        file (mode 0600) with the cluster secret (default .muster/secret, which is created)
   --data DIR           keeps the nodes' data, such as the state of actors, for the next time (default: it is removed)
+  --logs FILE          a .json file (mode 0600) with the log store of durable actors, as for muster-worker
   --help
 
 Failed jobs, and errors in the module, are shown with file and line. Type errors too, if the project has typescript and a
 tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs.`,
   async run(argv, terminal) {
-    const args = read(argv, { count: 'text', port: 'text', secret: 'text', data: 'text', help: 'switch' }, 'words');
+    const args = read(
+      argv,
+      { count: 'text', port: 'text', secret: 'text', data: 'text', logs: 'text', help: 'switch' },
+      'words',
+    );
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0) throw badUsage('Name one file, as in muster dev jobs.ts (see --help).');
     const jobs = resolve(file);
     if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
+    const logs = storePath('logs', args.text('logs'));
     const options = {
       count: args.whole('count', 1, 16) ?? 2,
       port: args.whole('port', 1, 65_000) ?? 7_101,
       data: args.text('data'),
+      logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
     };
     const secretFile = args.text('secret') ?? (await ownSecret());

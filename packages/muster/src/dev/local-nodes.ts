@@ -1,7 +1,7 @@
 import { printable } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
 import { logLevels } from '@muster/rexi';
-import type { Log, WorkerNode } from '@muster/worker';
+import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
 import { startNode } from '@muster/worker';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,6 +19,8 @@ export interface LocalNodesOptions {
   readonly port: number;
   /** Where the nodes keep their data. Default: a directory that is removed with them. */
   readonly data: string | undefined;
+  /** A store that all nodes share for durable actors. Default: each has its own. */
+  readonly logs?: NodeOptions['logs'];
   /** Receives what jobs log, why they fail, and warnings. */
   readonly tell: (text: string) => void;
 }
@@ -85,14 +87,15 @@ export class LocalNodes {
   }
 
   async #startOne(at: number, dir: string): Promise<WorkerNode> {
-    const { jobs, secret, port, tell } = this.#options;
+    const { jobs, secret, port, logs, tell } = this.#options;
     const id = `n${at + 1}`;
     const listen = `ws://127.0.0.1:${port + at}`;
     const note = (event: string, facts: object): void => {
       if (event === 'exit') tell(jobError(id, facts as Failure));
     };
     try {
-      const node = await startNode({ id, listen, jobs, secret, dataDir: join(dir, id), log: logOf(id, tell), note });
+      const own = { id, listen, dataDir: join(dir, id), log: logOf(id, tell), note };
+      const node = await startNode({ ...own, jobs, secret, ...(logs && { logs }) });
       void node.closed.then((failure) => {
         this.#ended = true;
         if (failure !== undefined) tell(`${id} has ended: ${failure.text}`);

@@ -1,9 +1,9 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
-import { ClusterError, isInteger, shown } from '@muster/base';
+import { ClusterError, isInteger, isObject, shown } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
-import type { LaneOptions } from '@muster/worker';
+import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -43,6 +43,14 @@ export interface LocalOptions {
   readonly execArgv?: readonly string[];
   /** Bytes for stored objects on each node. Default 1 GiB. */
   readonly objectBudget?: number;
+  /**
+   * The log store of durable actors, as plain data. Default: each node's own, which is removed with the cluster.
+   * @example
+   * logs: { kind: 'redis', url: 'redis://127.0.0.1:6379' }
+   */
+  readonly logs?: NonNullable<NodeOptions['logs']>;
+  /** The connector for snapshots of actors, in the same form and with the same default. */
+  readonly snapshots?: Exclude<NodeOptions['snapshots'], string | undefined>;
   /** Show what jobs print on standard error. Default: true. */
   readonly output?: boolean;
   /** Changes to the constants of the protocol, for nodes and service alike. */
@@ -61,9 +69,12 @@ const names: ReadonlySet<string> = new Set<keyof LocalOptions>([
   'env',
   'execArgv',
   'objectBudget',
+  'logs',
+  'snapshots',
   'output',
   'constants',
 ]);
+const stores = ['logs', 'snapshots'] as const;
 const mostNodes = 64;
 
 /** Milliseconds that a node may take until it is ready: as long as its jobs module may. */
@@ -114,10 +125,17 @@ class LocalNodes {
     const secretFile = join(this.#dir, 'secret');
     await writeFile(secretFile, this.secret, { mode: 0o600 });
     const module = jobs instanceof URL ? fileURLToPath(jobs) : jobs;
+    const args = argsOf(options);
+    // In files, because all users see a command line.
+    for (const name of stores.filter((each) => options[each] !== undefined)) {
+      const file = join(this.#dir, `${name}.json`);
+      await writeFile(file, JSON.stringify(options[name]), { mode: 0o600 });
+      args.push(`--${name}`, file);
+    }
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
       const dataDir = join(this.#dir, id);
-      this.#nodes.push(new NodeProcess({ id, dataDir, secretFile, jobs: module, args: argsOf(options) }));
+      this.#nodes.push(new NodeProcess({ id, dataDir, secretFile, jobs: module, args }));
     }
   }
 
@@ -201,6 +219,13 @@ function checked(options: LocalOptions): LocalOptions {
     const list: unknown = options[name];
     if (list !== undefined && !(Array.isArray(list) && Array.from(list).every((each) => typeof each === 'string')))
       throw bad(`${name} must be a list of strings; got ${shown(list)}.`);
+  }
+  for (const name of stores) {
+    const store: unknown = options[name];
+    if (store !== undefined && !(isObject(store) && 'kind' in store))
+      throw bad(
+        `${name} must be the kind of a store with its options, like { kind: 'redis', url }; got ${shown(store)}.`,
+      );
   }
   return options;
 }

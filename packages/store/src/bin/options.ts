@@ -1,4 +1,5 @@
-import { badUsage, flag, parseCommandLine, parseSize, text } from '@muster/base/cli';
+import { badUsage, flag, parseCommandLine, parseSize, storePath, text } from '@muster/base/cli';
+import { readStoreFile } from '../backend/store-file.ts';
 import type { ServerSettings } from '../server/settings.ts';
 import { policies, type WhenFull } from '../server/room.ts';
 
@@ -13,8 +14,9 @@ export const usage = `muster-objects: keeps values in memory for all processes o
   --budget SIZE        most bytes in memory: a number, or one with KiB, MiB, GiB, kB, MB or GB (default 1GiB)
   --largest SIZE       most bytes of one object (default: the budget, at most 1GiB)
   --when-full POLICY   refuse new objects (default), evict those without owner, or spill to disk
-  --spill DIR          directory for spilled objects, used by nothing else (mode 0700)
-  --spill-to KIND      how they are stored: file (default) or lmdb, which needs the package lmdb
+  --spill WHERE        directory for spilled objects, used by nothing else (mode 0700), or a .json file (mode 0600) that
+                       describes a connector: {"kind": "redis", "url": "redis://…"}
+  --spill-to KIND      how a directory keeps them: file (default) or lmdb, which needs the package lmdb
   --tls-ca FILE        certificate of the authority; with the next two, for wss://
   --tls-cert FILE      certificate of this server, with CN=NAME and OU=worker
   --tls-key FILE       the key of that certificate (mode 0600)
@@ -44,7 +46,7 @@ export function readOptions(argv: readonly string[]): ObjectsOptions {
     budget: size('budget', values.budget),
     largest: size('largest', values.largest),
     whenFull,
-    spill: values.spill === undefined ? undefined : spill(values.spill, values['spill-to'] ?? 'file'),
+    spill: spill(storePath('spill', values.spill), values['spill-to']),
     tls: certificates(values),
     metrics: pageAddress(values['metrics-port']),
   };
@@ -83,7 +85,9 @@ function policy(text: string | undefined, directory: string | undefined): WhenFu
   return text as WhenFull | undefined;
 }
 
-function spill(directory: string, kind: string): ServerSettings['spill'] {
+function spill(directory: string | undefined, kind: string = 'file'): ServerSettings['spill'] {
+  if (directory === undefined) return undefined;
+  if (directory.endsWith('.json')) return { name: 'spill', ...readStoreFile('spill', directory) };
   if (kind === 'file') return { kind, name: 'spill', directory };
   if (kind === 'lmdb') return { kind, name: 'spill', directory, fsync: false };
   throw badUsage(`--spill-to must be file or lmdb; got ${kind}.`);

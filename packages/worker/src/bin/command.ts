@@ -1,4 +1,5 @@
 import { ClusterError, constants, formatsWritten } from '@muster/rexi';
+import { readStoreFile } from '@muster/store';
 import { createRequire } from 'node:module';
 import { text } from 'node:stream/consumers';
 import type { WorkerNode } from '../node/start.ts';
@@ -16,7 +17,6 @@ import { readOptions, usage } from './options.ts';
 import { reload } from './reload.ts';
 import { readSecret } from './secret.ts';
 import type { Signals } from './signals.ts';
-import { readStore } from './snapshot-store.ts';
 import { now } from './wall-clock.ts';
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
@@ -89,8 +89,8 @@ async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerN
     );
   return startNode({
     ...nodeOptions(options),
-    ...(options.snapshots?.endsWith('.json') && { snapshots: readStore(options.snapshots) }),
-    ...(options.logs?.endsWith('.json') && { logs: readStore(options.logs) }),
+    ...(options.snapshots?.endsWith('.json') && { snapshots: readStoreFile('snapshots', options.snapshots) }),
+    ...(options.logs?.endsWith('.json') && { logs: readStoreFile('logs', options.logs) }),
     secret,
     log,
     ...(json && { note: (event, facts) => say({ options, lines }, event, facts, '') }),

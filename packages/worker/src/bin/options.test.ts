@@ -27,6 +27,15 @@ describe('--limit', () => {
   });
 });
 
+describe.each(['--logs', '--snapshots'])('%s', (option) => {
+  it.each(['redis://ann:hidden@127.0.0.1', '{"kind": "nats", "token": "hidden"}'])(
+    'does not take %s for a directory, and does not repeat it',
+    (value) => {
+      expect(() => read(option, value)).toThrow(/^(?!.*hidden).*takes a path, not an address/);
+    },
+  );
+});
+
 describe('--describe', () => {
   it('needs no secret, only the name of the node to describe', () => {
     expect(readOptions(['--describe', '--id', 'a']).only).toBe('describe');

@@ -1,7 +1,7 @@
 import type { LogLevel, TlsOptions } from '@muster/rexi';
 import { constants, defaults, logLevels } from '@muster/rexi';
 import { fstatSync } from 'node:fs';
-import { badUsage, badValue, flag, parseCommandLine, parseSize, text, texts } from '@muster/base/cli';
+import { badUsage, badValue, flag, parseCommandLine, parseSize, storePath, text, texts } from '@muster/base/cli';
 import { splitOptions } from './environment.ts';
 import { isLogLevel } from '../log/log.ts';
 import type { JobLimits, LimitName } from '../job/limits.ts';
@@ -117,8 +117,8 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
     advertise: values.advertise?.split(',') ?? [],
     dial: values.dial ?? [],
     dataDir: values['data-dir'] ?? `.muster/${id}`,
-    snapshots: values.snapshots,
-    logs: values.logs,
+    snapshots: storePath('snapshots', values.snapshots),
+    logs: storePath('logs', values.logs),
     lanes: lanesOf((values.lane ?? []).map(lane), limits),
     limits: limits.get('') ?? {},
     labels: Object.fromEntries((values.label ?? []).map(label)),
