@@ -9,8 +9,8 @@ import { StreamConsumer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
+import { command } from '../../packages/backends/src/testing/redis-servers.ts';
 import { lacks, poll, startNats, startRedis } from '../../packages/backends/src/testing/servers.ts';
-import { RedisConnection } from '../../packages/stream/src/redis/connection.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));
 const camera = fileURLToPath(new URL('../fixtures/objects/camera.mjs', import.meta.url));
@@ -23,10 +23,8 @@ const brokers = {
     open: (url: string) => redisStreams({ url }),
     /** Redis has its own clock. */
     async anHourLater(url: string) {
-      const redis = await RedisConnection.open({ url });
-      const [producer] = await redis.call<Buffer[]>('ZRANGE', 'muster:{frames}:drafts', '0', '-1');
-      await redis.call('ZADD', 'muster:{frames}:drafts', '0', producer ?? '');
-      redis.close();
+      const [producer] = await command<string[]>({ url }, 'ZRANGE', 'muster:{frames}:drafts', '0', '-1');
+      await command({ url }, 'ZADD', 'muster:{frames}:drafts', '0', producer ?? '');
     },
   },
   'nats-server': {
