@@ -32,7 +32,6 @@ const internal = new Set([
   './rexi/testing',
   './worker/testing',
   './coordinator/testing',
-  './store/clients',
   './metrics/server',
   './metrics/testing',
 ]);

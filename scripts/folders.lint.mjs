@@ -6,6 +6,7 @@ const mayImport = {
   backends: {
     lmdb: [],
     redis: [],
+    nats: [],
   },
   base: {},
   batch: {

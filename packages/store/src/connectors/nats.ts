@@ -1,42 +1,34 @@
-import { innermost, reasonOf } from '@muster/backends';
-import type { JetStreamManager } from '@nats-io/jetstream';
-import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
-import { ClusterError, systemClock, type Rules } from '@muster/base';
+import { BackendError, type JetStreamOptions, type NatsOptions } from '@muster/backends';
+import {
+  aStreamName,
+  haveStream,
+  isAnswer,
+  isUnheard,
+  jetStreamRules,
+  Messages,
+  NatsConnection,
+  natsRules,
+  type StoredMessage,
+  type WantedStream,
+} from '@muster/backends/nats';
+import { ClusterError, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, namedKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
-import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';
+import { checkConnector } from '../backend/connector-rules.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
-import { defined, natsAddress, natsLibraries, openNats } from './nats-client.ts';
-import { Disconnected, longestRequest, NatsLink } from './nats-link.ts';
 
-export interface NatsConnectorOptions extends ConnectorSeams {
-  /** Addresses of servers. Default `nats://127.0.0.1:4222`. */
-  readonly servers?: readonly string[];
-  readonly user?: string;
-  readonly password?: string;
-  readonly token?: string;
+export interface NatsConnectorOptions extends ConnectorSeams, NatsOptions, JetStreamOptions {
   /** Named in keys and errors. Default `nats`. */
   readonly name?: string;
   /** The JetStream stream that holds the objects; made when it is not there, and never changed or removed. Default `MUSTER`. */
   readonly stream?: string;
-  /** Copies of each object, when the stream is made. Default 1. */
-  readonly replicas?: number;
-  /** Most bytes in the stream, when it is made: a put above is refused. Default: what the server allows. */
-  readonly budget?: number;
-  /** Milliseconds for connecting, and for a call that says none itself. Default 10 s. */
-  readonly timeout?: number;
 }
 
 const rules: Rules<Omit<NatsConnectorOptions, 'name' | keyof ConnectorSeams>> = {
-  ...natsAddress,
-  stream: {
-    holds: (value) => typeof value === 'string' && /^[^\s.*>/\\]+$/.test(value),
-    is: 'a text without spaces, dots, slashes, * and >',
-  },
-  replicas: { holds: (value) => [1, 2, 3, 4, 5].includes(value as number), is: 'a number from 1 to 5' },
-  budget: someBytes,
-  timeout: someTime,
+  ...natsRules,
+  ...jetStreamRules,
+  stream: aStreamName,
 };
 
 /** Bytes of the largest message, headers included. The server's own bound is the same, unless it is told otherwise. */
@@ -52,148 +44,94 @@ const chunksHeader = 'Muster-Chunks';
 /** The id of what was put in one message ends with a 1. */
 const idForm = /^[A-Za-z0-9_-]{21}[AQgw]1?$/;
 
-/** Errors of JetStream, by number: there is no such stream; the servers are choosing a leader. */
-const noStream = 10_059;
-const unavailable = 10_008;
-/** The errors of JetStream, by number, that mean that there is no room: account, server, disk, stream. */
-const fullCodes = [10_002, 10_023, 10_028, 10_047, 10_077, 10_122];
-
 /**
  * Bytes as messages of a JetStream stream, which is what the object and key-value stores of NATS are made of; unlike these it
  * leaves no marker of what was evicted. Needs `@nats-io/transport-node` and `@nats-io/jetstream`. Objects above 1 MiB are
  * several messages, and are there when the last was acknowledged. A stream at its bound refuses with `full`.
- * @throws ClusterError `bad_options`, also where a package is not installed, or for a stream that is none of ours; StoreError `lost`.
+ * @throws ClusterError `bad_options`, also where a package is not installed, or for a stream that is none of ours or has too few replicas; StoreError `lost`.
  */
 export async function natsConnector(options: NatsConnectorOptions = {}): Promise<Connector> {
   checkConnector('nats', options, rules);
-  const { name = 'nats', servers = ['nats://127.0.0.1:4222'], stream = 'MUSTER', timeout = 10_000 } = options;
-  const { clock = systemClock, entropy, report, user, password, token, replicas = 1, budget } = options;
-  const { transport, library } = await natsLibraries('nats connector');
-  let connection: NatsConnection | undefined;
+  const { name = 'nats', stream = 'MUSTER', replicas = 1, budget, clock, entropy, report } = options;
+  const wanted: WantedStream = {
+    config: { name: stream, subjects: [`${stream}.*.*`], allow_direct: true, max_msgs_per_subject: 1 },
+    replicas,
+    budget,
+    fits: ({ discard, max_age: age }) => discard === 'new' && age === 0,
+    otherwise: 'is none that keeps objects: give another name as "stream"',
+  };
+  let nats: NatsConnection | undefined;
   try {
-    connection = await openNats(transport, { servers, timeout, user, password, token });
-    const manager = await library.jetstreamManager(connection, { timeout });
-    const prepare = (): Promise<boolean> =>
-      haveStream(manager, stream, { num_replicas: replicas, max_bytes: budget ?? -1 });
-    const direct = await prepare();
-    const patient = await library.jetstreamManager(connection, { timeout: longestRequest, checkAPI: false });
-    const sized = (size: number, chunks: number): ReturnType<typeof transport.headers> => {
-      const headers = transport.headers();
-      headers.set(sizeHeader, String(size));
-      headers.set(chunksHeader, String(chunks));
-      return headers;
-    };
-    const chunk = Math.min(messageBytes, connection.info?.max_payload ?? messageBytes) - headerBytes;
+    nats = await NatsConnection.open('nats connector', options);
+    const backend = new NatsBackend(nats, new Messages(nats, await haveStream(nats, wanted)), wanted);
+    const { servers, timeout } = nats;
+    const given = Object.entries(options).filter(([option, value]) => option in rules && value !== undefined);
     return new BackendConnector({
       clock,
       entropy,
       report,
       timeout,
       keys: namedKeys(name, idForm),
-      backend: new NatsBackend({
-        link: new NatsLink({ connection, clock, check: () => manager.streams.info(stream) }),
-        manager: patient,
-        stream,
-        prepare,
-        direct,
-        chunk,
-        sized,
-      }),
-      config: { kind: 'nats', name, servers, stream, replicas, timeout, ...defined({ user, password, token, budget }) },
+      backend,
+      config: { kind: 'nats', name, servers, stream, replicas, timeout, ...Object.fromEntries(given) },
       capabilities: { reach: 'network', durable: true, largest: 2 ** 30 },
     });
   } catch (cause) {
-    await connection?.close();
-    if (cause instanceof ClusterError) throw cause;
-    throw new StoreError('lost', { store: name, detail: `no JetStream answers: ${reasonOf(cause)}`, cause });
+    await nats?.close();
+    if (!(cause instanceof BackendError)) throw cause;
+    const { code, detail } = cause;
+    if (code === 'refused')
+      throw new ClusterError('bad_options', `The nats connector cannot open: ${detail}.`, { cause });
+    throw new StoreError(code === 'full' ? code : 'lost', { store: name, detail, cause });
   }
-}
-
-/** Finds the stream or makes it. True when any of its copies may be asked: with several, only its leader knows the newest. */
-async function haveStream(
-  manager: JetStreamManager,
-  name: string,
-  { num_replicas, max_bytes }: { num_replicas: number; max_bytes: number },
-): Promise<boolean> {
-  const subjects = [`${name}.*.*`];
-  const { config } = await manager.streams.info(name).catch(() =>
-    manager.streams.add({
-      name,
-      subjects,
-      num_replicas,
-      max_bytes,
-      allow_direct: true,
-      max_msgs_per_subject: 1,
-      // Nothing goes to make room for something else.
-      discard: 'new',
-    }),
-  );
-  if (config.subjects?.[0] !== subjects[0] || config.discard !== 'new' || config.max_age > 0) {
-    const sentence = `The stream ${name} is there, and is none that keeps objects: give another name as "stream".`;
-    throw new ClusterError('bad_options', sentence);
-  }
-  return config.num_replicas === 1 && config.allow_direct;
-}
-
-interface NatsParts {
-  readonly link: NatsLink;
-  readonly manager: JetStreamManager;
-  readonly stream: string;
-  /** Makes the stream where there is none. */
-  readonly prepare: () => Promise<unknown>;
-  readonly direct: boolean;
-  readonly chunk: number;
-  readonly sized: (size: number, chunks: number) => MsgHdrs;
-}
-
-/** A stored message. */
-interface Found {
-  readonly data: Uint8Array;
-  /** Absent: it is the whole object. */
-  readonly headers?: Pick<MsgHdrs, 'get'> | undefined;
 }
 
 class NatsBackend implements Backend {
-  readonly #parts: NatsParts;
+  readonly #nats: NatsConnection;
+  readonly #messages: Messages;
+  readonly #wanted: WantedStream;
+  /** Bytes of an object in one message. */
+  readonly #chunk: number;
 
-  constructor(parts: NatsParts) {
-    this.#parts = parts;
+  constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream) {
+    this.#nats = nats;
+    this.#messages = messages;
+    this.#wanted = wanted;
+    this.#chunk = Math.min(messageBytes, nats.maxPayload) - headerBytes;
+    nats.hold(false);
   }
 
   busy(is: boolean): void {
-    this.#parts.link.hold(is);
-  }
-
-  reconnect(): Promise<void> {
-    return this.#parts.link.reconnect();
+    this.#nats.hold(is);
   }
 
   /** The server has lost the stream, or somebody has removed it. */
   isUnprepared(error: unknown): boolean {
-    return isWithoutStream(error);
+    return isAnswer(error, 'noStream') || isUnheard(error);
   }
 
   prepare(): Promise<unknown> {
-    return this.#parts.prepare();
+    return haveStream(this.#nats, this.#wanted);
   }
 
+  /** A call may allow more time than the connection does. */
   isTemporary(error: unknown): boolean {
-    return innermost(error) instanceof Disconnected || isUnanswered(error) || codeOf(error) === unavailable;
+    return error instanceof BackendError && (error.code === 'unreachable' || error.code === 'timeout');
   }
 
   idFor(id: string, size: number): string {
-    return size > this.#parts.chunk ? id : `${id}1`;
+    return size > this.#chunk ? id : `${id}1`;
   }
 
-  async read(id: string): Promise<Uint8Array | undefined> {
-    const first = await this.#message(id, 0);
-    const chunks = Number(first?.headers?.get(chunksHeader) ?? 0);
+  async read(id: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    const first = await this.#message(id, 0, signal);
+    const chunks = headerOf(first, chunksHeader);
     if (first === undefined || chunks === 0) return first?.data;
     const indexes = Array.from({ length: chunks }, (_, at) => at + 1);
-    const found = (await settleEach(indexes, chunksUnderWay, (index) => this.#message(id, index))).map(valueOf);
+    const found = (await settleEach(indexes, chunksUnderWay, (index) => this.#message(id, index, signal))).map(valueOf);
     if (!found.every((chunk) => chunk !== undefined)) {
       // Without its first message, the object was evicted meanwhile.
-      if ((await this.#message(id, 0)) === undefined) return undefined;
+      if ((await this.#message(id, 0, signal)) === undefined) return undefined;
       const missing = found.filter((chunk) => chunk === undefined).length;
       throw new StoreError('corrupt', { detail: `${missing} of its ${chunks} parts are missing` });
     }
@@ -204,10 +142,10 @@ class NatsBackend implements Backend {
   }
 
   /** What tells of the chunks comes last: with it the object is there. */
-  async write(id: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-    const { chunk, sized } = this.#parts;
-    const publish = (index: number, data: Uint8Array, headers?: MsgHdrs): Promise<void> =>
-      this.#publish(this.#subject(id, index), data, headers);
+  async write(id: string, bytes: Uint8Array, signal: AbortSignal): Promise<unknown> {
+    const chunk = this.#chunk;
+    const publish = (index: number, data: Uint8Array): Promise<number> =>
+      this.#nats.store(this.#subject(id, index), data, { signal });
     if (bytes.length <= chunk) return publish(0, bytes);
     const count = Math.ceil(bytes.length / chunk);
     for (let at = 0; at < count; at += chunksUnderWay) {
@@ -218,85 +156,53 @@ class NatsBackend implements Backend {
       for (const outcome of await Promise.allSettled(parts)) valueOf(outcome);
     }
     signal.throwIfAborted();
-    await publish(0, new Uint8Array(), sized(bytes.length, count));
+    const headers = this.#nats.newHeaders();
+    headers.set(sizeHeader, String(bytes.length));
+    headers.set(chunksHeader, String(count));
+    return this.#nats.store(this.#subject(id, 0), undefined, { headers, signal });
   }
 
-  async size(id: string): Promise<number | undefined> {
-    const first = await this.#message(id, 0);
+  async size(id: string, signal: AbortSignal): Promise<number | undefined> {
+    const first = await this.#message(id, 0, signal);
     return first && sizeOf(first);
   }
 
   async remove(id: string): Promise<void> {
-    const { link, manager, stream } = this.#parts;
     // To look for whatever begins with the id takes the server three times as long.
     const filter = this.#subject(id, id.length > 22 ? 0 : '*');
     try {
-      link.mustWork();
-      await manager.streams.purge(stream, { filter });
+      await this.#nats.ask(({ streams }) => streams.purge(this.#wanted.config.name, { filter }));
     } catch (error) {
-      if (codeOf(error) !== noStream) throw error;
+      if (!isAnswer(error, 'noStream')) throw error;
     }
   }
 
-  async close(): Promise<void> {
-    await this.#parts.link.close();
+  close(): Promise<void> {
+    return this.#nats.close();
   }
 
   codeOf(error: unknown): StoreErrorCode | undefined {
-    if ((error as Error).name === 'TimeoutError') return 'timeout';
-    return fullCodes.includes(codeOf(error) ?? 0) ? 'full' : undefined;
+    return error instanceof BackendError && (error.code === 'timeout' || error.code === 'full')
+      ? error.code
+      : undefined;
   }
 
-  /** Speaks to JetStream itself, because the functions of its client take longer than the server. */
-  async #publish(subject: string, data: Uint8Array, headers?: MsgHdrs): Promise<void> {
-    const reply = await this.#parts.link.request(subject, data, headers);
-    const { error } = JSON.parse(Buffer.from(reply.data).toString()) as { error?: JetStreamError };
-    if (error) throw Object.assign(new Error(error.description), { code: error.err_code });
-  }
-
-  async #message(id: string, index: number): Promise<Found | undefined> {
-    const { link, manager, stream, direct } = this.#parts;
-    const subject = this.#subject(id, index);
-    if (!direct) {
-      link.mustWork();
-      const found = await manager.streams.getMessage(stream, { last_by_subj: subject });
-      return found ? { data: found.data, headers: found.header } : undefined;
-    }
-    const found = await link.request(`$JS.API.DIRECT.GET.${stream}.${subject}`);
-    // Only messages of the stream have data. Decoding headers takes as long as the rest.
-    if (found.data.length > 0) return { data: found.data };
-    const { code = 0, description = '' } = found.headers ?? {};
-    if (code === 404) return undefined;
-    if (code !== 0) throw Object.assign(new Error(description), { code });
-    return found;
+  #message(id: string, index: number, signal: AbortSignal): Promise<StoredMessage | undefined> {
+    return this.#messages.get({ last_by_subj: this.#subject(id, index) }, signal);
   }
 
   #subject(id: string, index: number | '*'): string {
-    return `${this.#parts.stream}.${id}.${index}`;
+    return `${this.#wanted.config.name}.${id}.${index}`;
   }
 }
 
-interface JetStreamError {
-  readonly err_code: number;
-  readonly description: string;
+/** Only a message without data can tell of chunks. Decoding headers takes as long as the rest of a read. */
+function headerOf(message: StoredMessage | undefined, name: string): number {
+  return message?.data.length === 0 ? Number(message.headers?.get(name) ?? 0) : 0;
 }
 
-function codeOf(error: unknown): number | undefined {
-  return (innermost(error) as { readonly code?: number }).code;
-}
-
-/** Whether nobody has listened: JetStream is off or still starting, or there is no such stream. */
-function isUnanswered(error: unknown): boolean {
-  return (innermost(error) as Error).name === 'NoResponders';
-}
-
-function isWithoutStream(error: unknown): boolean {
-  return codeOf(error) === noStream || isUnanswered(error);
-}
-
-function sizeOf({ headers, data }: Found): number {
-  const said = headers?.get(sizeHeader);
-  return said ? Number(said) : data.length;
+function sizeOf(message: StoredMessage): number {
+  return message.data.length || headerOf(message, sizeHeader);
 }
 
 function valueOf<T>(outcome: PromiseSettledResult<T>): T {

@@ -1,17 +1,17 @@
-import { importPeer } from '@muster/backends';
+import { BackendError, type BackendErrorCode } from '@muster/backends';
+import { NatsConnection, natsRules } from '@muster/backends/nats';
 import {
+  aFunction,
   anything,
   aText,
-  checkOptions,
   ClusterError,
-  systemClock,
   type Clock,
+  type ErrorCode,
   type Rule,
   type Rules,
 } from '@muster/base';
-import { natsAddress, openNats } from '@muster/store/clients';
+import type { Msg } from '@nats-io/transport-node';
 import type { NatsEventsOptions } from './options.ts';
-import type { Msg, MsgHdrs, NatsConnection, Subscription } from '@nats-io/transport-node';
 
 const aPrefix: Rule = {
   holds: (value) => typeof value === 'string' && /^[A-Za-z0-9_-]+$/.test(value),
@@ -19,14 +19,21 @@ const aPrefix: Rule = {
 };
 
 export const connectionRules: Rules<NatsEventsOptions> = {
-  ...natsAddress,
+  ...natsRules,
   name: aText,
   prefix: aPrefix,
   clock: anything,
+  report: aFunction,
 };
 
-/** Milliseconds for connecting the first time. */
-const patience = 10_000;
+const codes: Readonly<Record<BackendErrorCode, ErrorCode>> = {
+  unreachable: 'unavailable',
+  timeout: 'unavailable',
+  unconfirmed: 'unavailable',
+  full: 'overloaded',
+  denied: 'unauthorized',
+  refused: 'bad_options',
+};
 
 /** The part of a subject, or of a stream's name, that stands for a topic or a group, as it was released. */
 export function tokenOf(name: string): string {
@@ -38,97 +45,97 @@ export function sharesToken(name: string): boolean {
   return /[\ud800-\udfff\ufffd]/.test(name);
 }
 
-/** A connection to NATS, which comes back by itself. */
+/** The connection of an event system, with the errors of streams. */
 export class Nats {
   readonly name: string;
   readonly prefix: string;
   readonly clock: Clock;
   readonly connection: NatsConnection;
-  readonly newHeaders: () => MsgHdrs;
-  /** Whether the server can be reached. While it cannot, the client would keep messages and send them later, out of order. */
-  #isThere = true;
+  readonly #report: (text: string) => void;
+  readonly #warned = new Set<string>();
   #isClosed = false;
-  readonly #hearLoss = new Set<() => void>();
 
   private constructor(
-    { name = 'nats', prefix = 'muster', clock = systemClock }: NatsEventsOptions,
+    { name = 'nats', prefix = 'muster', report = warn }: NatsEventsOptions,
     connection: NatsConnection,
-    newHeaders: () => MsgHdrs,
   ) {
     this.name = name;
     this.prefix = prefix;
-    this.clock = clock;
+    this.clock = connection.clock;
     this.connection = connection;
-    this.newHeaders = newHeaders;
-    void this.#watch();
+    this.#report = report;
+    connection.reportOutages(`The event system "${name}"`, report);
   }
 
-  /** @throws ClusterError `bad_options`, also if the client is not installed; `unavailable` if no server answers */
-  static async open(options: NatsEventsOptions): Promise<Nats> {
-    checkOptions(options, connectionRules, { of: 'a NATS event system' });
-    const { servers = ['nats://127.0.0.1:4222'], user, password, token } = options;
-    const transport = await importPeer(
-      'nats event system',
-      '@nats-io/transport-node',
-      () => import('@nats-io/transport-node'),
-    );
+  /** @throws ClusterError `bad_options`, also if a client is not installed; `unauthorized`; `unavailable` if no server answers */
+  static async open(options: NatsEventsOptions, needsJetStream: boolean): Promise<Nats> {
+    const feature = `${needsJetStream ? 'jetstream' : 'nats'} event system`;
     try {
-      const connection = await openNats(transport, { servers, user, password, token, timeout: patience });
-      return new Nats(options, connection, transport.headers);
-    } catch (cause) {
-      const text = `No NATS server answers at ${servers.join(', ')}: see that it runs.`;
-      throw new ClusterError('unavailable', text, { cause });
+      return new Nats(options, await NatsConnection.open(feature, options, needsJetStream));
+    } catch (error) {
+      throw errorOf(options.name ?? 'nats', error);
     }
   }
 
   /** Size limit of a message, in bytes. */
   get largest(): number {
-    return (this.connection.info?.max_payload ?? 2 ** 20) - 1_024;
+    return this.connection.maxPayload - 1_024;
   }
 
-  /** @throws ClusterError `closed`, `unavailable` */
-  mustBeThere(): void {
+  /** @throws ClusterError `closed`, and what the failures of the connection mean */
+  async call<T>(work: (connection: NatsConnection) => Promise<T> | T): Promise<T> {
     if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`);
-    if (!this.#isThere) throw this.away();
+    try {
+      this.connection.mustWork();
+      return await work(this.connection);
+    } catch (error) {
+      throw errorOf(this.name, error);
+    }
   }
 
-  away(cause?: unknown): ClusterError {
-    return new ClusterError('unavailable', `The NATS server "${this.name}" is away.`, { cause });
+  failure(code: BackendErrorCode, detail: string): ClusterError {
+    return errorOf(this.name, new BackendError(code, detail)) as ClusterError;
   }
 
   /** Resolves when the server has read everything that was sent. */
   async flush(): Promise<void> {
-    this.mustBeThere();
-    await this.connection.flush().catch((cause: unknown) => Promise.reject(this.away(cause)));
+    await this.call((connection) => connection.flush());
   }
 
-  /** Resolves when the server sends what is published from now on. Also after it was away. */
-  async listen(subject: string, hear: (message: Msg) => void): Promise<Subscription> {
-    this.mustBeThere();
-    const subscription = this.connection.subscribe(subject, {
-      callback: (error, message) => void (error ?? hear(message)),
+  /** Resolves when the server sends what is published from now on, also after it was away. Returns how to end that. */
+  listen(subject: string, hear: (message: Msg) => void): Promise<() => void> {
+    return this.call(async (connection) => {
+      const stop = connection.listen(subject, hear);
+      await connection.flush(subject).catch((error: unknown) => (stop(), Promise.reject(error)));
+      return stop;
     });
-    await this.flush();
-    return subscription;
   }
 
-  /** Calls `run` when the connection is lost, until what is returned is called. */
-  onLoss(run: () => void): () => void {
-    this.#hearLoss.add(run);
-    return () => void this.#hearLoss.delete(run);
+  /** Warns once of each text. */
+  warn(text: string): void {
+    if (!this.#warned.has(text)) this.#report(text);
+    this.#warned.add(text);
   }
+
+  /** For work in the background, which has no caller to tell. What may pass is left to its next attempt. */
+  readonly warnOfRefusal = (error: unknown): undefined => {
+    if (error instanceof ClusterError && !error.retryable && error.code !== 'closed') this.warn(error.message);
+  };
 
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.connection.close();
   }
+}
 
-  async #watch(): Promise<void> {
-    for await (const { type } of this.connection.status()) {
-      if (type === 'disconnect') {
-        this.#isThere = false;
-        for (const run of [...this.#hearLoss]) run();
-      } else if (type === 'reconnect') this.#isThere = true;
-    }
-  }
+function errorOf(name: string, cause: unknown): unknown {
+  if (!(cause instanceof BackendError)) return cause;
+  const { code, detail } = cause;
+  return new ClusterError(codes[code], `The event system "${name}" has failed: ${detail}.`, { detail, cause });
+}
+
+/** Node prints it to stderr, or passes it to listeners of `warning`. */
+function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+  process.emitWarning(text, 'MusterStreamWarning');
 }

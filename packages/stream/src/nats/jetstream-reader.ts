@@ -1,7 +1,8 @@
+import { factsOf } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
-import type { StreamInfo } from '@nats-io/jetstream';
-import type { Msg, Subscription as NatsSubscription } from '@nats-io/transport-node';
-import type { CloseOptions, Delivery, Subscription } from '../events.ts';
+import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
+import type { Msg } from '@nats-io/transport-node';
+import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { Nats } from './connection.ts';
 import { ackWait, isLog, type Places } from './places.ts';
@@ -11,12 +12,13 @@ export interface JetStreamReaderOptions {
   readonly nats: Nats;
   readonly places: Places;
   readonly topic: string;
-  readonly stream: StreamInfo | undefined;
+  readonly stream: StreamInfo;
   readonly group: string;
+  readonly from: From;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
-  /** A subject of its own, for what the server sends. */
-  readonly inbox: string;
+  /** Bytes that it may ask for at a time. */
+  readonly share: () => number;
   readonly ended: () => void;
 }
 
@@ -31,6 +33,8 @@ interface Held extends Delivery {
 
 /** Milliseconds for which a request for messages stays with the server. */
 const expires = 5_000;
+/** Milliseconds before a failed or refused request is repeated. */
+const retryAfter = 100;
 /** Milliseconds between two looks for objects that dead producers have left. */
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
@@ -46,13 +50,27 @@ export class JetStreamReader implements Subscription {
   #timeout: Timer | undefined;
   #beat: Timer | undefined;
   #wake: (() => void) | undefined;
-  #heard: readonly NatsSubscription[] = [];
+  /** A subject of its own, for what the server sends. */
+  readonly #inbox: string;
+  /** Each ends a subscription or an observer. */
+  readonly #undo: (() => void)[] = [];
+  /** The consumer, with the limits of its requests. Undefined: it may have changed, or be gone. */
+  #config: ConsumerConfig | undefined;
+  /** When the stream was made, and the last place that it has delivered. */
+  #created: string;
+  #last: number | undefined;
+  /** Since when the group is missing from its stream. */
+  #missing: number | undefined;
+  /** Why the last request has ended, if it has failed or was refused. */
+  #failure: unknown;
+  /** Whether a message has come since the last request. */
+  #isServed = false;
   #mayBeOver = true;
   /** The server may have forgotten messages: it was away, or this reader has just come. */
   #mayMiss = true;
+  #isClosing = false;
   #isClosed = false;
   #losses = 0;
-  #forget: (() => void) | undefined;
   #sweep: Timer | undefined;
   /** Undefined: the server deletes the messages of this topic. */
   readonly #trimmer: Trimmer | undefined;
@@ -61,21 +79,32 @@ export class JetStreamReader implements Subscription {
   constructor(options: JetStreamReaderOptions) {
     const { nats, places, topic, group, stream } = options;
     this.#options = options;
-    const trimming = { clock: nats.clock, places, topic, group, remover: () => this.#remove };
-    this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream?.created) : undefined;
+    this.#inbox = nats.connection.newInbox();
+    this.#created = stream.created;
+    const trimming = { nats, places, topic, group, remover: () => this.#remove };
+    this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
   }
 
   async start(): Promise<void> {
-    const { nats, places, topic, inbox } = this.#options;
-    this.#heard = [
-      await nats.listen(inbox, (message) => this.#hear(message)),
-      await nats.listen(places.changes(topic), () => this.#look()),
-    ];
-    this.#forget = nats.onLoss(() => {
+    const { nats, places, topic } = this.#options;
+    const changes = places.changes(topic);
+    try {
+      this.#undo.push(await nats.listen(this.#inbox, (message) => this.#hear(message)));
+      this.#undo.push(await nats.listen(changes, () => this.#look(0)));
+    } catch (error) {
+      for (const run of this.#undo) run();
+      throw error;
+    }
+    const lost = (): void => {
       this.#losses += 1;
       this.#mayMiss = true;
       this.#trimmer?.forget();
-    });
+      this.#doubt();
+    };
+    const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
+      if ([this.#next, this.#inbox, changes].includes(subject)) this.#doubt(nats.failure('denied', detail));
+    };
+    this.#undo.push(nats.connection.observe({ lost, denied }));
     this.#live();
   }
 
@@ -87,15 +116,17 @@ export class JetStreamReader implements Subscription {
         return found;
       }
       try {
+        await this.#prepare();
         if (this.#mayMiss) await this.#recall();
         if (this.#waiting.length > 0) continue;
         if (this.#mayBeOver && (await this.#isOver())) return undefined;
         this.#ask(most);
-        if (this.#waiting.length === 0 && !this.#mayBeOver) await this.#change();
+        if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#isClosed) await this.#change();
       } catch (error) {
+        if (this.#isClosed) break;
+        this.#mayBeOver = true;
         if (!isRetryable(error)) throw error;
-        this.#asked = 0;
-        await pause(100, { clock: this.#options.nats.clock, holdsProcess: true });
+        await pause(retryAfter, { clock: this.#options.nats.clock, holdsProcess: true });
       }
     }
     return undefined;
@@ -112,7 +143,7 @@ export class JetStreamReader implements Subscription {
     // Who else needs an object is asked when the server has counted this acknowledgement.
     await Promise.all([
       counted,
-      ...objects.map(({ reply }) => this.#retrying(() => nats.connection.request(reply, ack))),
+      ...objects.map(({ reply }) => this.#retrying(() => nats.call((connection) => connection.request(reply, ack)))),
     ]);
     for (const { position } of held) this.#held.delete(position);
     if (this.#trimmer) return this.#trim(this.#trimmer, held);
@@ -125,9 +156,11 @@ export class JetStreamReader implements Subscription {
     const { nats } = this.#options;
     const last = all.at(-1);
     if (last === undefined) return;
-    for (const { reply } of all.slice(0, -1)) nats.connection.publish(reply, ack);
+    for (const { reply } of all.slice(0, -1)) nats.connection.send(reply, ack);
     // Without an answer they may be lost, and the server delivers their messages again.
-    await nats.connection.request(last.reply, ack).catch(() => this.#retrying(() => nats.flush()));
+    await nats
+      .call((connection) => connection.request(last.reply, ack))
+      .catch((error: unknown) => (isRetryable(error) ? this.#retrying(() => nats.flush()) : Promise.reject(error)));
   }
 
   /** Objects go at once. Other messages wait a moment, and go together. */
@@ -144,12 +177,12 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic } = this.#options;
     this.#remove = remove;
     const look = async (): Promise<void> => {
-      this.#sweep = nats.clock.after(sweep, () => void look().catch(() => {})); // The next look may succeed.
+      this.#sweep = nats.clock.after(sweep, () => void look().catch(nats.warnOfRefusal)); // The next look may succeed.
       this.#trimmer?.soon(); // A reader may have died before its pass.
       const left = await places.abandoned(topic);
       if (left.length > 0 && !this.#isClosed) remove(left);
     };
-    look().catch(() => {});
+    look().catch(nats.warnOfRefusal);
   }
 
   async removed(deliveries: readonly Delivery[]): Promise<void> {
@@ -164,8 +197,11 @@ export class JetStreamReader implements Subscription {
     this.#held.delete(position);
     const { nats } = this.#options;
     if (held.reply === '') return void nats.clock.after(ms, () => this.#offer({ ...held, attempt: held.attempt + 1 }));
-    nats.connection.publish(held.reply, `-NAK ${JSON.stringify({ delay: ms * 1_000_000 })}`);
-    await nats.flush().catch(() => {}); // Without the answer the server delivers it again later.
+    // The server takes a delay that is no whole number of 64 bits as none.
+    const delay = Math.min(Math.round(ms * 1_000_000), 2 ** 62);
+    nats.connection.send(held.reply, `-NAK ${JSON.stringify({ delay })}`);
+    // Without the answer the server delivers it again later.
+    await nats.call((connection) => connection.flush(held.reply)).catch(nats.warnOfRefusal);
   }
 
   async behind(): Promise<number> {
@@ -177,20 +213,22 @@ export class JetStreamReader implements Subscription {
   async close({ removeGroup = this.#options.isTemporary }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#isClosed) return [];
     const { ended, nats } = this.#options;
+    this.#isClosing = true;
+    this.#failure = undefined;
     try {
       if (this.#trimmer) return await this.#trimLast(this.#trimmer, removeGroup);
       return removeGroup ? await this.#leave() : [];
-    } catch {
-      return []; // The server is away, and forgets this reader by itself.
+    } catch (error) {
+      nats.warnOfRefusal(error);
+      return []; // A server that is away forgets this reader by itself.
     } finally {
       this.#isClosed = true;
       this.#beat?.cancel();
       this.#sweep?.cancel();
-      this.#forget?.();
       this.#timeout?.cancel();
-      for (const subscription of this.#heard) subscription.unsubscribe();
+      for (const run of this.#undo) run();
       for (const { reply } of this.#held.values())
-        if (!removeGroup && reply !== '') nats.connection.publish(reply, '-NAK');
+        if (!removeGroup && reply !== '') nats.connection.send(reply, '-NAK');
       await nats.flush().catch(() => {});
       ended();
       this.#wake?.();
@@ -216,6 +254,7 @@ export class JetStreamReader implements Subscription {
       let left = info?.num_pending ?? 0;
       left > 0 && this.#held.size < (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
     ) {
+      await this.#prepare();
       this.#ask(left);
       await this.#change();
       left = (await places.consumer(topic, group))?.num_pending ?? 0;
@@ -226,43 +265,92 @@ export class JetStreamReader implements Subscription {
     return objects.filter((_, at) => !isLeft[at]).toSorted((a, b) => a.place - b.place);
   }
 
-  #ask(most: number): void {
-    const { nats, places, topic, group, inbox } = this.#options;
-    const batch = most - this.#asked;
-    if (batch <= 0) return;
-    nats.mustBeThere();
-    this.#asked += batch;
-    const request = JSON.stringify({ batch, expires: expires * 1_000_000 });
-    nats.connection.publish(
-      `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`,
-      request,
-      {
-        reply: inbox,
-      },
-    );
-    this.#timeout?.cancel();
-    // Also if the server was away, and has forgotten the request.
-    this.#timeout = nats.clock.after(expires + 1_000, () => this.#look());
+  /** The subject on which the consumer takes requests. */
+  get #next(): string {
+    const { places, topic, group } = this.#options;
+    return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
   }
 
-  #hear({ subject, reply, data, headers }: Msg): void {
+  /** Throws why the last request has failed, or sees that the consumer is there. */
+  async #prepare(): Promise<void> {
+    const { places, topic, group } = this.#options;
+    const failure = this.#failure;
+    this.#failure = undefined;
+    if (failure !== undefined) throw failure;
+    if (this.#config) return;
+    this.#config = (await places.consumer(topic, group))?.config;
+    if (this.#config === undefined) return this.#restore();
+    this.#missing = undefined;
+  }
+
+  /** Makes the consumer again if the server has lost the topic, or it has expired. A group that somebody has removed stays so. */
+  async #restore(): Promise<never> {
+    const { nats, places, topic, group, from, isTemporary } = this.#options;
+    const away = nats.failure('unreachable', `the group "${group}" is away`);
+    // This reader may just have removed it.
+    if (this.#isClosing) throw away;
+    const { created } = await places.haveTopic(topic);
+    if (created !== this.#created) {
+      // Their places now belong to other messages.
+      this.#held.clear();
+      await places.haveGroup(topic, group, 'oldest', isTemporary);
+      [this.#created, this.#last] = [created, 0];
+    } else if (isTemporary) {
+      await places.haveGroup(topic, group, this.#last === undefined ? from : { position: `${this.#last + 1}` }, true);
+    } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
+      // Not at once: a server that starts may know the stream before its consumers.
+      throw nats.failure(
+        'refused',
+        `the group "${group}" of the topic "${topic}" was removed: open the consumer again`,
+      );
+    }
+    throw away;
+  }
+
+  #ask(most: number): void {
+    const { nats, share } = this.#options;
+    const { max_batch: maxBatch, max_bytes: maxBytes, max_expires: maxExpires } = this.#config ?? {};
+    const wanted = Math.min(most, maxBatch || Infinity);
+    const batch = wanted - this.#asked;
+    // Each request has a bound of bytes of its own, so there must be few of them.
+    if (batch <= 0 || batch < wanted / 2) return;
+    this.#asked += batch;
+    this.#isServed = false;
+    const bytes = Math.min(Math.max(share(), nats.largest + 8_192), maxBytes || Infinity);
+    const request = { batch, max_bytes: bytes, expires: Math.min(expires * 1_000_000, maxExpires || Infinity) };
+    nats.connection.send(this.#next, JSON.stringify(request), { reply: this.#inbox });
+    this.#timeout?.cancel();
+    // The consumer's server may be away, or have forgotten the request.
+    this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
+  }
+
+  #hear(message: Msg): void {
+    const { subject, reply, data } = message;
     // Messages have a subject for their acknowledgement; anything else says that a request is over.
-    if (reply === undefined || reply === '') return this.#look(headers?.code);
+    if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
-    const facts = reply.split('.');
-    const at = facts.length > 9 ? 2 : 0;
-    const place = Number(facts[5 + at]);
-    const held = {
-      reply,
-      place,
-      position: `${place}`,
-      bytes: data,
-      attempt: Number(facts[4 + at]),
-      hasObject: subject.endsWith('.object'),
-      losses: this.#losses,
-    };
+    this.#isServed = true;
+    const { sequence: place, attempt } = factsOf(message);
+    this.#last = Math.max(this.#last ?? 0, place);
+    const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
-    this.#offer(held);
+    this.#offer({ reply, place, position: `${place}`, bytes: data, attempt, hasObject, losses: this.#losses });
+  }
+
+  #ended({ headers }: Msg): void {
+    const { nats } = this.#options;
+    const { code, description = '' } = headers ?? {};
+    const unsent = Number(headers?.get('Nats-Pending-Messages') || Infinity);
+    const isFull = /exceeds maxbytes|batch completed/i.test(description);
+    const { max_bytes: maxBytes = 0 } = this.#config ?? {};
+    const isStuck = isFull && !this.#isServed && maxBytes > 0 && maxBytes <= nats.largest && unsent >= this.#asked;
+    if (code === 408 || (isFull && !isStuck)) return this.#look(unsent, code === 408);
+    // Limits that have changed are read again. Too many waiting requests, a shutdown and a new leader pass.
+    const isFinal = isStuck || code === 400 || /push based/i.test(description);
+    const detail = `the server refuses to send events: ${code} ${description}`;
+    if (/maxwaiting/i.test(description))
+      nats.warn(`A group of "${this.#options.topic}" has too many members: ${detail}.`);
+    this.#doubt(nats.failure(isFinal ? 'refused' : 'unreachable', detail));
   }
 
   #offer(held: Held): void {
@@ -281,11 +369,18 @@ export class JetStreamReader implements Subscription {
         this.#offer({ ...message, reply: '', position: `${message.place}`, attempt: 2, losses: this.#losses });
   }
 
-  /** Nothing is on its way: what was asked for is asked for again, unless the topic is over. */
-  #look(_code?: number): void {
-    this.#asked = 0;
-    this.#mayBeOver = true;
+  /** So many of the messages that were asked for will not come. They are asked for again, unless the topic is over. */
+  #look(unsent: number, mayBeOver = true): void {
+    this.#asked = Math.max(0, this.#asked - unsent);
+    this.#mayBeOver ||= mayBeOver;
     this.#wake?.();
+  }
+
+  /** Nothing is on its way, and the consumer must be looked at. */
+  #doubt(failure?: unknown): void {
+    this.#config = undefined;
+    this.#failure ??= failure;
+    this.#look(Infinity);
   }
 
   async #isOver(): Promise<boolean> {
@@ -313,7 +408,7 @@ export class JetStreamReader implements Subscription {
   #live(): void {
     const { nats } = this.#options;
     this.#beat = nats.clock.after(ackWait / 3, () => {
-      for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.publish(reply, '+WPI');
+      for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.send(reply, '+WPI');
       this.#live();
     });
   }

@@ -1,6 +1,7 @@
-import { importPeer } from '@muster/backends';
-import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
-import { checkOptions, ClusterError, oneOf, systemEntropy, type Rules } from '@muster/base';
+import type { JetStreamOptions } from '@muster/backends';
+import { jetStreamRules, riskOf } from '@muster/backends/nats';
+import type { StreamInfo } from '@nats-io/jetstream';
+import { checkOptions, oneOf, systemEntropy, type Rules } from '@muster/base';
 import { IdSource } from '@muster/store';
 import type {
   Draft,
@@ -17,19 +18,16 @@ import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { isLog, Places } from './places.ts';
-import { PublishAcks } from './publish-acks.ts';
 import { Trimmer } from './trimmer.ts';
 
-export interface JetStreamEventsOptions extends NatsEventsOptions {
-  /** Copies of each event, when a topic is made. Default 1. */
-  readonly replicas?: number | undefined;
+export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
   /** Where events are stored, when a topic is made. Default `file`. */
   readonly storage?: 'file' | 'memory' | undefined;
 }
 
 const rules: Rules<JetStreamEventsOptions> = {
   ...connectionRules,
-  replicas: { holds: (value) => [1, 2, 3, 4, 5].includes(value as number), is: 'a number from 1 to 5' },
+  ...jetStreamRules,
   storage: oneOf('file', 'memory'),
 };
 
@@ -39,28 +37,37 @@ interface Known {
   /** So many messages fit before the stream must be looked at again. */
   room: number;
   /** Its stream at the last look. */
-  stream: StreamInfo | undefined;
+  stream: StreamInfo;
+  /** How often the connection had been lost by then. */
+  losses: number;
 }
+
+/** What `open` has put on the server for a topic, and must put there again if the server loses it. */
+interface Opened {
+  /** When the stream was made. */
+  created: string;
+  readonly groups: Set<string>;
+  readonly producers: Set<string>;
+}
+
+/** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
+const readBytes = 16 * 2 ** 20;
 
 /**
  * Stores events in NATS JetStream: a stream for each topic, a durable consumer for each group. An event is deleted when all
  * groups have acknowledged it.
- * @throws ClusterError `bad_options`, also if a client is not installed; `unavailable` if no server answers
+ * @throws ClusterError `bad_options`, also if a client is not installed or a stream has too few replicas; `unauthorized`; `unavailable` if no server answers
  */
 export async function jetStream(options: JetStreamEventsOptions = {}): Promise<DurablePublisher & Subscriber> {
   checkOptions(options, rules, { of: 'a JetStream event system' });
-  const { replicas, storage, ...rest } = options;
-  const library = await importPeer('jetstream event system', '@nats-io/jetstream', () => import('@nats-io/jetstream'));
-  const nats = await Nats.open(rest);
+  const nats = await Nats.open(options, true);
   try {
-    const manager = await library.jetstreamManager(nats.connection);
-    const events = new JetStream(nats, manager, { num_replicas: replicas ?? 1, storage: storage ?? 'file' });
-    await events.start();
-    return events;
-  } catch (cause) {
+    const places = new Places(nats, options);
+    await places.haveProducers();
+    return new JetStream(nats, places, options.storage);
+  } catch (error) {
     await nats.close();
-    const text = `The NATS server "${nats.name}" has no JetStream: start it with --jetstream.`;
-    throw new ClusterError('unavailable', text, { cause });
+    throw error;
   }
 }
 
@@ -68,43 +75,44 @@ class JetStream implements DurablePublisher, Subscriber {
   readonly name: string;
   readonly #nats: Nats;
   readonly #places: Places;
-  readonly #acks: PublishAcks;
+  readonly #storage: string | undefined;
   readonly #ids = new IdSource(systemEntropy);
   readonly #topics = new Map<string, Promise<Known>>();
   readonly #readers = new Set<JetStreamReader>();
   /** For the topics that this process has published to. */
   readonly #trimmers = new Map<string, Trimmer>();
-  readonly #warned = new Set<string>();
+  readonly #opened = new Map<string, Opened>();
   /** By topic and producer: the numbers of its drafts, and whether their events are still to come. */
   readonly #drafts = new Map<string, Map<number, boolean>>();
+  /** How often the connection was lost. */
+  #losses = 0;
 
-  constructor(
-    nats: Nats,
-    manager: JetStreamManager,
-    kept: { readonly num_replicas: number; readonly storage: string },
-  ) {
+  constructor(nats: Nats, places: Places, storage: string | undefined) {
     this.name = nats.name;
     this.#nats = nats;
-    this.#places = new Places(nats, manager, kept);
-    this.#acks = new PublishAcks(nats);
+    this.#places = places;
+    this.#storage = storage;
+    nats.connection.observe({ lost: () => void (this.#losses += 1) });
   }
 
   get largest(): number {
     return this.#nats.largest;
   }
 
-  async start(): Promise<void> {
-    await this.#places.haveProducers();
-    await this.#acks.start();
-  }
-
   async open(
     topic: string,
     { behind, groups = [], producer }: TopicSettings & { readonly producer?: string | undefined } = {},
   ): Promise<void> {
-    await this.#topic(topic, behind);
-    for (const group of groups) await this.#places.haveGroup(topic, group, 'new');
-    if (producer !== undefined) await this.#places.register(topic, producer);
+    const { created } = await this.#look(topic, behind);
+    const opened = this.#opened.get(topic) ?? { created, groups: new Set(), producers: new Set() };
+    this.#opened.set(topic, opened);
+    for (const group of groups) {
+      await this.#places.haveGroup(topic, group, 'new');
+      opened.groups.add(group);
+    }
+    if (producer === undefined) return;
+    await this.#places.register(topic, producer);
+    opened.producers.add(producer);
   }
 
   async publish(
@@ -119,11 +127,10 @@ class JetStream implements DurablePublisher, Subscriber {
       const fitting = left.slice(0, known.room);
       known.room -= fitting.length;
       left = left.slice(fitting.length);
-      const places = await this.#acks.publish(
-        (message) => this.#places.subject(topic, message.hasObject),
-        fitting,
-        producer,
-      );
+      const places = await this.#places.publish(topic, fitting, producer).catch((error: unknown) => {
+        known.room = 0; // The stream may be gone.
+        throw error;
+      });
       const objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
@@ -154,21 +161,23 @@ class JetStream implements DurablePublisher, Subscriber {
     const names = published.length > 0 && published.length === drafts.length ? ['*'] : published;
     await Promise.all(names.map((name) => this.#places.forgetDraft(topic, `${producer}.${name}`)));
     this.#drafts.delete(`${topic} ${producer}`);
+    this.#opened.get(topic)?.producers.delete(producer);
     await this.#places.end(topic, producer);
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
-    const known = await this.#topic(topic);
+    const stream = await this.#look(topic);
     const consumer = group ?? this.#ids.next();
     await this.#places.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
       nats: this.#nats,
       places: this.#places,
       topic,
-      stream: (await this.#places.info(topic)) ?? known.stream,
+      stream,
+      from,
       group: consumer,
       isTemporary: group === undefined,
-      inbox: `_INBOX.${this.#ids.next()}`,
+      share: () => Math.floor(readBytes / Math.max(4, this.#readers.size)),
       ended: () => void this.#readers.delete(reader),
     });
     await reader.start();
@@ -180,7 +189,7 @@ class JetStream implements DurablePublisher, Subscriber {
     await Promise.all([...this.#readers].map((reader) => reader.close()));
     const trimmers = [...this.#trimmers.values()];
     this.#trimmers.clear();
-    await Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave()));
+    await Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave().catch(() => {})));
     await this.#nats.close();
   }
 
@@ -203,21 +212,36 @@ class JetStream implements DurablePublisher, Subscriber {
   }
 
   #trimmer(topic: string): Trimmer {
-    const trimmer = this.#trimmers.get(topic) ?? new Trimmer({ clock: this.#nats.clock, places: this.#places, topic });
+    const trimmer = this.#trimmers.get(topic) ?? new Trimmer({ nats: this.#nats, places: this.#places, topic });
     this.#trimmers.set(topic, trimmer);
     return trimmer;
   }
 
-  async #haveTopic(topic: string): Promise<StreamInfo | undefined> {
+  /** Finds the stream of a topic, or makes it. */
+  async #haveTopic(topic: string): Promise<StreamInfo> {
     const stream = await this.#places.haveTopic(topic);
-    if (stream === undefined || isLog(stream) || this.#warned.has(topic)) return stream;
-    this.#warned.add(topic);
     const { name, retention } = stream.config;
-    warn(
-      `The topic "${topic}" has the retention "${retention}", with which nats-server 2.9 can lose events when it restarts. ` +
-        `Stop its producers, let all groups finish, stop them, and delete the stream ${name}. The topic is then made anew.`,
-    );
+    const risk = riskOf(stream, this.#storage);
+    if (risk) this.#nats.warn(risk);
+    if (!isLog(stream))
+      this.#nats.warn(
+        `The topic "${topic}" has the retention "${retention}", with which nats-server 2.9 can lose events when it restarts. ` +
+          `Stop its producers, let all groups finish, stop them, and delete the stream ${name}. The topic is then made anew.`,
+      );
+    const opened = this.#opened.get(topic);
+    if (opened === undefined || opened.created === stream.created) return stream;
+    // Without their groups, events would be acknowledged and then deleted unread.
+    for (const group of opened.groups) await this.#places.haveGroup(topic, group, 'oldest');
+    for (const producer of opened.producers) await this.#places.register(topic, producer);
+    opened.created = stream.created;
     return stream;
+  }
+
+  /** The stream of a topic as it is now. */
+  async #look(topic: string, behind?: number): Promise<StreamInfo> {
+    const isKnown = behind === undefined && this.#topics.has(topic);
+    const known = await this.#topic(topic, behind);
+    return isKnown ? this.#haveTopic(topic) : known.stream;
   }
 
   #draftsOf(topic: string, producer: string): Map<number, boolean> {
@@ -231,7 +255,12 @@ class JetStream implements DurablePublisher, Subscriber {
   #topic(topic: string, behind?: number): Promise<Known> {
     const known = behind === undefined ? this.#topics.get(topic) : undefined;
     if (known) return known;
-    const made = this.#haveTopic(topic).then((stream): Known => ({ behind: behind ?? 10_000, room: 0, stream }));
+    const made = this.#haveTopic(topic).then((stream): Known => ({
+      behind: behind ?? 10_000,
+      room: 0,
+      stream,
+      losses: this.#losses,
+    }));
     this.#topics.set(topic, made);
     made.catch(() => this.#topics.delete(topic));
     return made;
@@ -239,9 +268,10 @@ class JetStream implements DurablePublisher, Subscriber {
 
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
   async #room(topic: string, known: Known, signal: AbortSignal | undefined): Promise<void> {
+    if (known.losses !== this.#losses) [known.room, known.losses] = [0, this.#losses];
     for (let attempt = 0; known.room <= 0; attempt += 1) {
       known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
-      const stored = known.stream?.state.messages ?? 0;
+      const stored = known.stream.state.messages;
       // A log may have acknowledged messages, also behind a slow one, where they cannot be deleted yet.
       const isFull = stored >= known.behind && isLog(known.stream);
       const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
@@ -250,10 +280,4 @@ class JetStream implements DurablePublisher, Subscriber {
       await waitForRoom(attempt, this.#nats.clock, signal);
     }
   }
-}
-
-/** Node prints it to stderr, or passes it to listeners of `warning`. */
-function warn(text: string): void {
-  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
-  process.emitWarning(text, 'MusterStreamWarning');
 }

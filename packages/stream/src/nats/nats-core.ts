@@ -1,18 +1,21 @@
-import { ClusterError, encodeName } from '@muster/base';
+import { checkOptions, ClusterError, encodeName } from '@muster/base';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
-import { Nats, sharesToken, tokenOf } from './connection.ts';
+import { connectionRules, Nats, sharesToken, tokenOf } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 
 /** Tells topics apart that share a subject. Earlier builds neither send nor read it. */
 const topicHeader = 'Muster-Topic';
+/** A server ends the connection at a command of more than 4,096 bytes. */
+const longestSubject = 4_064;
 
 /**
  * Broadcasts events over subjects of NATS. NATS stores nothing: consumers miss what is sent while they are disconnected or too slow.
- * @throws ClusterError `bad_options`, also if `@nats-io/transport-node` is not installed; `unavailable` if no server answers
+ * @throws ClusterError `bad_options`, also if `@nats-io/transport-node` is not installed; `unauthorized`; `unavailable` if no server answers
  */
 export async function natsCore(options: NatsEventsOptions = {}): Promise<Publisher & Subscriber> {
-  return new NatsCore(await Nats.open(options));
+  checkOptions(options, connectionRules, { of: 'a NATS event system' });
+  return new NatsCore(await Nats.open(options, false));
 }
 
 class NatsCore implements Publisher, Subscriber {
@@ -30,12 +33,13 @@ class NatsCore implements Publisher, Subscriber {
   }
 
   async publish(topic: string, messages: readonly Message[]): Promise<readonly Message[]> {
-    this.#nats.mustBeThere();
-    const headers = sharesToken(topic) ? this.#nats.newHeaders() : undefined;
+    const subject = this.#subject(topic);
+    const headers = sharesToken(topic) ? this.#nats.connection.newHeaders() : undefined;
     headers?.set(topicHeader, encodeName(topic));
-    for (const { bytes } of messages)
-      this.#nats.connection.publish(this.#subject(topic), bytes, headers && { headers });
-    await this.#nats.flush();
+    await this.#nats.call((connection) => {
+      for (const { bytes } of messages) connection.send(subject, bytes, headers && { headers });
+      return connection.flush(subject);
+    });
     return [];
   }
 
@@ -46,11 +50,18 @@ class NatsCore implements Publisher, Subscriber {
     }
     const inbox = new Inbox(async () => {
       this.#inboxes.delete(inbox);
-      subscription.unsubscribe();
+      stop();
+      forget();
     });
     const own = encodeName(topic);
-    const subscription = await this.#nats.listen(this.#subject(topic), ({ data, headers }) => {
+    const stop = await this.#nats.listen(this.#subject(topic), ({ data, headers }) => {
       if ((headers?.get(topicHeader) || own) === own) inbox.add(data);
+    });
+    // The permission may be taken away later.
+    const forget = this.#nats.connection.observe({
+      denied: ({ detail }, subject, isSubscription) => {
+        if (isSubscription && subject === this.#subject(topic)) inbox.fail(this.#nats.failure('denied', detail));
+      },
     });
     this.#inboxes.add(inbox);
     return inbox;
@@ -62,6 +73,8 @@ class NatsCore implements Publisher, Subscriber {
   }
 
   #subject(topic: string): string {
-    return `${this.#nats.prefix}.broadcast.${tokenOf(topic)}`;
+    const front = `${this.#nats.prefix}.broadcast.`;
+    const subject = front + tokenOf(topic);
+    return subject.length <= longestSubject ? subject : `${front}=_${encodeName(topic)}`;
   }
 }

@@ -1,14 +1,17 @@
-import { ClusterError, encodeName, wallClock } from '@muster/base';
-import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
-import type { Delivery, Draft, From } from '../events.ts';
+import { reasonOf, type JetStreamOptions } from '@muster/backends';
+import { haveStream, isAnswer, isUnheard, type WantedStream } from '@muster/backends/nats';
+import { encodeName, wallClock } from '@muster/base';
+import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
+import type { MsgHdrs } from '@nats-io/transport-node';
+import type { Delivery, Draft, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
 
 /** JetStream says times in nanoseconds. */
 const ms = 1_000_000;
-/** How JetStream calls what is not there: stream, consumer, message. */
-const missing = new Set([10_014, 10_037, 10_059]);
+/** Bytes in the name of a stream or consumer. */
+const longestName = 255;
 
 /** Milliseconds after which an event goes to another reader whose reader was not heard. */
 export const ackWait = 10_000;
@@ -17,10 +20,6 @@ const producerLife = 3_600_000;
 
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
 const spent = '=spent';
-/** How JetStream refuses to delete a message that is gone. */
-const deleted = new Set([10_043, 10_057]);
-const nameInUse = 10_058;
-const subjectInUse = 10_071;
 
 /** A message of a stream. */
 export interface Stored extends Delivery {
@@ -36,6 +35,11 @@ export interface Survey {
 /** Whether Muster deletes the messages of this stream. From others, the server deletes what has no interest. */
 export function isLog(stream: StreamInfo | undefined): boolean {
   return stream?.config.retention === 'limits';
+}
+
+/** How the streams are kept. */
+interface Kept extends JetStreamOptions {
+  readonly storage?: 'file' | 'memory' | undefined;
 }
 
 interface Forgotten {
@@ -57,13 +61,11 @@ interface Forgotten {
  */
 export class Places {
   readonly #nats: Nats;
-  readonly #manager: JetStreamManager;
-  readonly #kept: Partial<StreamConfig>;
+  readonly #kept: Kept;
   readonly #owners = new KeyOwners();
 
-  constructor(nats: Nats, manager: JetStreamManager, kept: object) {
+  constructor(nats: Nats, kept: Kept) {
     this.#nats = nats;
-    this.#manager = manager;
     this.#kept = kept;
   }
 
@@ -82,21 +84,22 @@ export class Places {
 
   /** Decides the token of a topic, or of a group of it. It must have resolved before any other use of that name. */
   async claim(topic: string, group?: string): Promise<void> {
-    if (!sharesToken(group ?? topic)) return;
+    if (!sharesToken(group ?? topic) || !this.#fits(tokenOf(group ?? topic), group)) return;
     const shared = group === undefined ? tokenOf(topic) : `${this.#token(topic)}.${tokenOf(group)}`;
     const subject = `${this.#nats.prefix}.producers.=owner.${shared}`;
     await this.#owners.claim(topic, group, async (name) => {
-      const owner = await this.#asked(async () => {
-        const first = { expect: { lastSubjectSequence: 0 } };
-        try {
-          await this.#manager.jetstream().publish(subject, name, first);
-          return name;
-        } catch (error) {
-          if ((error as { readonly code?: number }).code !== subjectInUse) throw error;
-          return (await this.#manager.streams.getMessage(this.#registry, { last_by_subj: subject }))?.string();
-        }
-      });
-      if (owner === undefined) throw this.#nats.away();
+      const headers = this.#nats.connection.newHeaders();
+      headers.set('Nats-Expected-Last-Subject-Sequence', '0');
+      try {
+        await this.#store(subject, name, headers);
+        return name;
+      } catch (error) {
+        if (!isAnswer(error, 'wrongSequence')) throw error;
+      }
+      const owner = (
+        await this.#asked(({ streams }) => streams.getMessage(this.#registry, { last_by_subj: subject }))
+      )?.string();
+      if (owner === undefined) throw this.#nats.failure('unreachable', `the stream ${this.#registry} is away`);
       return owner;
     });
   }
@@ -104,7 +107,12 @@ export class Places {
   /** No released token contains `=_`. */
   #token(topic: string, group?: string): string {
     const name = group ?? topic;
-    return this.#owners.isTaken(topic, group) ? `=_${encodeName(name)}` : tokenOf(name);
+    const token = tokenOf(name);
+    return this.#fits(token, group) && !this.#owners.isTaken(topic, group) ? token : `=_${encodeName(name)}`;
+  }
+
+  #fits(token: string, group: string | undefined): boolean {
+    return token.length + (group === undefined ? `${this.#nats.prefix}-events-`.length : 0) <= longestName;
   }
 
   async haveProducers(): Promise<void> {
@@ -115,7 +123,7 @@ export class Places {
     });
   }
 
-  async haveTopic(topic: string): Promise<StreamInfo | undefined> {
+  async haveTopic(topic: string): Promise<StreamInfo> {
     await this.claim(topic);
     return this.#haveStream({
       name: this.stream(topic),
@@ -133,28 +141,52 @@ export class Places {
     if (!isTemporary && (await this.consumer(topic, group))) return;
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
-    await this.#asked(() =>
-      this.#manager.consumers.add(this.stream(topic), {
-        ...(isTemporary ? { name, inactive_threshold: 6 * ackWait * ms } : { durable_name: name }),
-        ...(replicas !== undefined && { num_replicas: replicas }),
-        ack_policy: 'explicit',
-        ack_wait: ackWait * ms,
-        max_ack_pending: 100_000,
-        ...startOf(from),
-      }),
+    const add = (pending: number): Promise<ConsumerInfo | undefined> =>
+      this.#asked(({ consumers }) =>
+        consumers.add(this.stream(topic), {
+          ...(isTemporary ? { name, inactive_threshold: 6 * ackWait * ms } : { durable_name: name }),
+          ...(replicas !== undefined && { num_replicas: replicas }),
+          ack_policy: 'explicit',
+          ack_wait: ackWait * ms,
+          max_ack_pending: pending,
+          ...startOf(from),
+        }),
+      );
+    const made = await add(100_000).catch((error: unknown) => {
+      // Only the refusal tells the server's limit. With 0, the server chooses.
+      if (isAnswer(error, 'tooManyPending')) return add(Number(/limit of (\d+)/.exec(reasonOf(error))?.[1] ?? 0));
+      throw error;
+    });
+    if (!made) throw this.#nats.failure('unreachable', `the stream ${this.stream(topic)} is away`);
+  }
+
+  /**
+   * Resolves with the places of the messages. All leave in one turn, on one connection: if that breaks, the server has the
+   * first of them and misses the rest, so that the same batch can be sent again and keeps its order.
+   */
+  publish(topic: string, messages: readonly Message[], producer: string): Promise<readonly number[]> {
+    const [value, object] = [this.subject(topic, false), this.subject(topic, true)];
+    return this.#nats.call((connection) =>
+      Promise.all(
+        messages.map(({ hasObject, bytes, number }) =>
+          connection.store(hasObject ? object : value, bytes, {
+            headers: new MessageId(`${producer}.${number}`) as never,
+          }),
+        ),
+      ),
     );
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {
-    await this.#asked(() => this.#manager.consumers.delete(this.stream(topic), this.group(topic, group)));
+    await this.#asked(({ consumers }) => consumers.delete(this.stream(topic), this.group(topic, group)));
   }
 
   async consumer(topic: string, group: string): Promise<ConsumerInfo | undefined> {
-    return this.#asked(() => this.#manager.consumers.info(this.stream(topic), this.group(topic, group)));
+    return this.#asked(({ consumers }) => consumers.info(this.stream(topic), this.group(topic, group)));
   }
 
   async info(topic: string): Promise<StreamInfo | undefined> {
-    return this.#asked(() => this.#manager.streams.info(this.stream(topic)));
+    return this.#asked(({ streams }) => streams.info(this.stream(topic)));
   }
 
   /**
@@ -164,21 +196,26 @@ export class Places {
   async survey(topic: string): Promise<Survey | undefined> {
     const stream = await this.info(topic);
     if (stream === undefined || !isLog(stream)) return undefined;
-    const consumers = await this.#asked(async () => {
-      const all: ConsumerInfo[] = [];
-      for await (const one of this.#manager.consumers.list(this.stream(topic))) all.push(one);
-      return all;
-    });
+    const consumers = await this.#consumers(topic);
     const later = await this.info(topic);
     const isWhole = (info: StreamInfo | undefined): boolean =>
       info?.created === stream.created && info.state.consumer_count === consumers?.length && hasLeader(info);
     return consumers?.every(hasLeader) && isWhole(stream) && isWhole(later) ? { stream, consumers } : undefined;
   }
 
+  /** All pages of the list. */
+  #consumers(topic: string): Promise<readonly ConsumerInfo[] | undefined> {
+    return this.#asked(async ({ consumers }) => {
+      const all: ConsumerInfo[] = [];
+      for await (const one of consumers.list(this.stream(topic))) all.push(one);
+      return all;
+    });
+  }
+
   /** The first message from a place on that names an object, according to the leader. */
   async nextObject(topic: string, from: number): Promise<Stored | undefined> {
     const ask = { seq: from, next_by_subj: this.subject(topic, true) };
-    const found = await this.#asked(() => this.#manager.streams.getMessage(this.stream(topic), ask));
+    const found = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
     return found ? { place: found.seq, position: `${found.seq}`, bytes: found.data, attempt: 1 } : undefined;
   }
 
@@ -189,12 +226,12 @@ export class Places {
   async removeAll(topic: string, all: readonly number[]): Promise<void> {
     const [stream, last] = [this.stream(topic), all.at(-1)];
     if (last === undefined) return;
-    await this.#asked(async () => {
+    await this.#asked(async ({ streams }) => {
       // Only the last request gets an answer. The next pass finds what the others have left.
       for (const place of all.slice(0, -1))
-        this.#nats.connection.publish(`$JS.API.STREAM.MSG.DELETE.${stream}`, `{"seq":${place},"no_erase":true}`);
-      await this.#manager.streams.deleteMessage(stream, last, false).catch((error: { readonly code?: number }) => {
-        if (!deleted.has(error.code ?? 0)) throw error;
+        this.#nats.connection.send(`$JS.API.STREAM.MSG.DELETE.${stream}`, `{"seq":${place},"no_erase":true}`);
+      await streams.deleteMessage(stream, last, false).catch((error: unknown) => {
+        if (!isAnswer(error, 'notDeleted')) throw error;
       });
     });
   }
@@ -214,9 +251,9 @@ export class Places {
     });
   }
 
-  /** Whether a stream that is no log still has the message at a place: some group has not acknowledged it. */
+  /** Whether a stream that is no log still has the message at a place: some group has not acknowledged it. Only its leader knows. */
   async has(topic: string, place: number): Promise<boolean> {
-    const found = await this.#asked(() => this.#manager.direct.getMessage(this.stream(topic), { seq: place }));
+    const found = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), { seq: place }));
     return (found ?? undefined) !== undefined;
   }
 
@@ -226,12 +263,12 @@ export class Places {
    */
   async forgotten(topic: string): Promise<readonly Forgotten[]> {
     const stream = this.stream(topic);
-    const consumers = (await this.#asked(() => this.#manager.consumers.list(stream).next())) ?? [];
+    const consumers = (await this.#consumers(topic)) ?? [];
     const floor = Math.min(...consumers.map(({ ack_floor: { stream_seq: last } }) => last));
     const found: Forgotten[] = [];
     for (let place = 1; consumers.length > 0 && place <= floor;) {
       const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
-      const message = await this.#asked(() => this.#manager.direct.getMessage(stream, ask));
+      const message = await this.#asked(({ streams }) => streams.getMessage(stream, ask));
       if (!message || message.seq > floor) break;
       found.push({ place: message.seq, bytes: message.data, hasObject: message.subject.endsWith('.object') });
       place = message.seq + 1;
@@ -240,7 +277,7 @@ export class Places {
   }
 
   async remove(topic: string, place: number): Promise<void> {
-    await this.#asked(() => this.#manager.streams.deleteMessage(this.stream(topic), place));
+    await this.#asked(({ streams }) => streams.deleteMessage(this.stream(topic), place));
   }
 
   async register(topic: string, producer: string): Promise<void> {
@@ -249,8 +286,8 @@ export class Places {
 
   async end(topic: string, producer: string): Promise<void> {
     await this.#record(topic, '=over');
-    await this.#asked(() => this.#manager.streams.purge(this.#registry, { filter: this.#producer(topic, producer) }));
-    this.#nats.connection.publish(this.changes(topic));
+    await this.#asked(({ streams }) => streams.purge(this.#registry, { filter: this.#producer(topic, producer) }));
+    this.#nats.connection.send(this.changes(topic));
   }
 
   async draft(topic: string, producer: string, { number, bytes }: Draft): Promise<void> {
@@ -258,7 +295,7 @@ export class Places {
   }
 
   async forgetDraft(topic: string, draft: string): Promise<void> {
-    await this.#asked(() => this.#manager.streams.purge(this.#registry, { filter: this.#producer(topic, draft) }));
+    await this.#asked(({ streams }) => streams.purge(this.#registry, { filter: this.#producer(topic, draft) }));
   }
 
   /**
@@ -291,22 +328,22 @@ export class Places {
   /** All producers have ended the topic. */
   async isOver(topic: string): Promise<boolean> {
     const filter = this.#producer(topic, '*');
-    const info = await this.#asked(() => this.#manager.streams.info(this.#registry, { subjects_filter: filter }));
+    const info = await this.#asked(({ streams }) => streams.info(this.#registry, { subjects_filter: filter }));
     const found = Object.keys(info?.state.subjects ?? {});
     return found.length === 1 && found[0] === this.#producer(topic, '=over');
   }
 
   async #drafts(topic: string, producer: string): Promise<string[]> {
     const front = this.#producer(topic, '');
-    const info = await this.#asked(() =>
-      this.#manager.streams.info(this.#registry, { subjects_filter: `${front}${producer}.*` }),
+    const info = await this.#asked(({ streams }) =>
+      streams.info(this.#registry, { subjects_filter: `${front}${producer}.*` }),
     );
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
   }
 
   async #recorded(topic: string, name: string): Promise<StoredMsg | undefined> {
     const ask = { last_by_subj: this.#producer(topic, name) };
-    return (await this.#asked(() => this.#manager.streams.getMessage(this.#registry, ask))) ?? undefined;
+    return (await this.#asked(({ streams }) => streams.getMessage(this.#registry, ask))) ?? undefined;
   }
 
   /** The keys of all objects that stored events name. */
@@ -314,7 +351,7 @@ export class Places {
     const keys = new Set<string>();
     for (let place = 1; ;) {
       const ask = { seq: place, next_by_subj: this.subject(topic, true) };
-      const message = await this.#asked(() => this.#manager.direct.getMessage(this.stream(topic), ask));
+      const message = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
       if (!message) return keys;
       for (const key of keysIn(message.data)) keys.add(key);
       place = message.seq + 1;
@@ -330,32 +367,48 @@ export class Places {
   }
 
   async #record(topic: string, name: string, bytes?: Uint8Array): Promise<void> {
-    await this.#asked(() => this.#nats.connection.request(this.#producer(topic, name), bytes));
+    await this.#store(this.#producer(topic, name), bytes);
   }
 
-  async #haveStream(config: Partial<StreamConfig> & { readonly name: string }): Promise<StreamInfo | undefined> {
-    const { streams } = this.#manager;
-    const add = (): Promise<StreamInfo> =>
-      streams.add({ ...this.#kept, ...config }).catch((error: { readonly code?: number }) => {
-        // Another process has made it meanwhile, with other settings.
-        if (error.code === nameInUse) return streams.info(config.name);
-        throw error;
-      });
-    return (await this.#asked(() => streams.info(config.name))) ?? this.#asked(add);
+  /** Stores a message in the stream of producers, which the server may have lost. */
+  async #store(subject: string, data?: Uint8Array | string, headers?: MsgHdrs): Promise<unknown> {
+    const store = (): Promise<number> =>
+      this.#nats.call((connection) => connection.store(subject, data, headers && { headers }));
+    return store().catch((error: unknown) =>
+      isUnheard(error) ? this.haveProducers().then(store) : Promise.reject(error),
+    );
   }
 
-  /** Undefined if there is no such thing. @throws ClusterError `unavailable` */
-  async #asked<T>(ask: () => Promise<T>): Promise<T | undefined> {
-    this.#nats.mustBeThere();
-    try {
-      return await ask();
-    } catch (cause) {
-      const { code } = cause as { readonly code?: unknown };
-      if (missing.has(code as number)) return undefined;
-      if (typeof code !== 'number') throw this.#nats.away(cause);
-      const text = `JetStream "${this.#nats.name}" refuses: ${(cause as Error).message}.`;
-      throw new ClusterError('bad_options', text, { cause });
-    }
+  #haveStream(config: WantedStream['config']): Promise<StreamInfo> {
+    const { replicas, budget, storage = 'file' } = this.#kept;
+    const otherwise = 'has other subjects: choose another "prefix"';
+    return this.#nats.call((connection) =>
+      haveStream(connection, { config: { ...config, storage }, replicas, budget, otherwise }),
+    );
+  }
+
+  /** Undefined if there is no such thing. @throws ClusterError */
+  #asked<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
+    return this.#nats.call((connection) =>
+      connection
+        .ask(question)
+        .catch((error: unknown) =>
+          isAnswer(error, 'noStream', 'noConsumer', 'noMessage') ? undefined : Promise.reject(error),
+        ),
+    );
+  }
+}
+
+/** The one header that an event needs, by which the server recognises what it has stored. Written as it travels: the client's own take longer. */
+class MessageId {
+  readonly #id: string;
+
+  constructor(id: string) {
+    this.#id = id;
+  }
+
+  encode(): Uint8Array {
+    return Buffer.from(`NATS/1.0\r\nNats-Msg-Id: ${this.#id}\r\n\r\n`, 'latin1');
   }
 }
 

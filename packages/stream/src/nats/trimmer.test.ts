@@ -120,12 +120,11 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     const events = await open();
     await events.open('unlisted', { groups: ['a'] });
     await events.publish('unlisted', messages(1, 3), { producer });
-    const nats = await Nats.open({ servers: [server.url] });
+    const nats = await Nats.open({ servers: [server.url] }, true);
     onTestFinished(() => nats.close());
-    const forgetful = await jetstreamManager(nats.connection);
-    vi.spyOn(forgetful.consumers, 'list').mockReturnValue([] as never);
-    const places = new Places(nats, forgetful, {});
-    const trimmer = new Trimmer({ clock: nats.clock, places, topic: 'unlisted' });
+    const { consumers } = await nats.connection.ask(async (own) => own);
+    vi.spyOn(consumers, 'list').mockReturnValue([] as never);
+    const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'unlisted' });
     await trimmer.leave();
     await trimmer.stop();
     expect(await stored('unlisted')).toBe(3);

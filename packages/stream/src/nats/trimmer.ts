@@ -1,12 +1,13 @@
 import type { ConsumerInfo } from '@nats-io/jetstream';
-import type { Clock, Timer } from '@muster/base';
+import { ClusterError, type Timer } from '@muster/base';
+import type { Nats } from './connection.ts';
 import type { Places, Stored, Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;
 
 export interface TrimmerOptions {
-  readonly clock: Clock;
+  readonly nats: Nats;
   readonly places: Places;
   readonly topic: string;
   /** The consumer of a reader. Absent for a producer. */
@@ -41,6 +42,8 @@ export class Trimmer {
   #running: Promise<unknown> = Promise.resolve();
   #timer: Timer | undefined;
   #delay = 0;
+  /** The permission that the last pass has lacked. */
+  #denial: ClusterError | undefined;
   #isClosed = false;
 
   constructor(options: TrimmerOptions, created?: string) {
@@ -76,9 +79,13 @@ export class Trimmer {
     return [...taken.values()].sort((a, b) => a.place - b.place);
   }
 
-  /** Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, if known. */
+  /**
+   * Leaves the objects to the readers. Returns how many messages the slowest consumer has not acknowledged, if known.
+   * @throws ClusterError `unauthorized`, because a full topic would never get room
+   */
   async leave(): Promise<number | undefined> {
     const survey = await this.#pass(undefined);
+    if (this.#denial !== undefined) throw this.#denial;
     return survey && Math.max(0, ...survey.consumers.map((one) => one.num_pending + one.num_ack_pending));
   }
 
@@ -94,7 +101,7 @@ export class Trimmer {
     this.#timer?.cancel();
     if (this.#isClosed) return;
     this.#delay = delay;
-    this.#timer = this.#options.clock.after(delay, () => {
+    this.#timer = this.#options.nats.clock.after(delay, () => {
       this.#timer = undefined;
       const { remover, group } = this.#options;
       // A producer stays one pass behind, so that readers come first, which can remove objects at once.
@@ -106,7 +113,11 @@ export class Trimmer {
   #pass(remove: Remove | undefined, upTo = Infinity): Promise<Survey | undefined> {
     const pass = this.#running.then(async () => {
       this.#isDue = false;
-      const survey = await this.#trim(remove, upTo).catch(() => undefined);
+      this.#denial = undefined;
+      const survey = await this.#trim(remove, upTo).catch((error: unknown) => {
+        if (error instanceof ClusterError && error.code === 'unauthorized') this.#denial = error;
+        return this.#options.nats.warnOfRefusal(error);
+      });
       const isLeft = this.#options.group === undefined ? survey?.stream.state.messages !== 0 : this.#done.size > 0;
       this.#isDue ||= survey === undefined || isLeft;
       if (this.#isDue && this.#timer === undefined)

@@ -1,0 +1,351 @@
+import type * as JetStream from '@nats-io/jetstream';
+import type * as Transport from '@nats-io/transport-node';
+import type { Msg, MsgHdrs, PublishOptions } from '@nats-io/transport-node';
+import { backoffDelay, holdProcess, systemClock, type Clock, type Timer } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import { importPeer } from '../import-peer.ts';
+import { Outage } from '../outage.ts';
+import { dial, type DialOptions } from './dial.ts';
+import { failureOf, refusalOf, type ApiError } from './errors.ts';
+import type { NatsOptions } from './options.ts';
+import { Requests, type Patience } from './requests.ts';
+
+/** One connection of the client, from its login to its end. */
+interface Line {
+  readonly client: Transport.NatsConnection;
+  readonly manager: JetStream.JetStreamManager | undefined;
+  /** Begins the subjects of answers. */
+  readonly inbox: string;
+}
+
+interface Listener {
+  readonly subject: string;
+  readonly hear: (message: Msg) => void;
+  subscription?: Transport.Subscription;
+}
+
+/** What happens to a connection. */
+interface NatsObserver {
+  /** Messages on their way are lost, and the server may have restarted. */
+  lost?(): void;
+  /** Connecting again has failed, and goes on. */
+  failed?(error: BackendError): void;
+  /** It works again, with all subscriptions. */
+  back?(): void;
+  /** The user may not publish or subscribe to a subject. */
+  denied?(error: BackendError, subject: string, isSubscription: boolean): void;
+}
+
+const reconnecting = { first: 20, max: 500 };
+/** Most milliseconds between two looks at requests and at the silence of the server. */
+const longestTick = 250;
+
+/**
+ * The connection to NATS. It replaces itself when it breaks or falls silent. Meanwhile calls fail at once, and nothing is
+ * kept to be sent later, out of order. All its errors are BackendErrors.
+ */
+export class NatsConnection {
+  readonly servers: readonly string[];
+  readonly timeout: number;
+  readonly clock: Clock;
+  readonly #options: DialOptions;
+  readonly #library: typeof JetStream | undefined;
+  readonly #requests: Requests;
+  readonly #listeners = new Set<Listener>();
+  readonly #observers = new Set<NatsObserver>();
+  readonly #ticksOfTimeout: number;
+  #line: Line | undefined;
+  /** What the last server has said about itself. */
+  #info: Transport.ServerInfo | undefined;
+  /** Why there is no line. */
+  #down = new BackendError('unreachable', 'there is no connection to NATS');
+  /** The messages that the line had brought at the last tick, and the ticks since it has brought anything. */
+  #heard = 0;
+  #quiet = 0;
+  #replacing: Promise<void> | undefined;
+  #ticker: Timer | undefined;
+  #retry: Timer | undefined;
+  #release: (() => void) | undefined;
+  #isClosed = false;
+
+  private constructor(options: DialOptions, library: typeof JetStream | undefined) {
+    ({ servers: this.servers, timeout: this.timeout, clock: this.clock } = options);
+    this.#options = options;
+    this.#library = library;
+    this.#ticksOfTimeout = Math.max(8, Math.ceil(options.timeout / longestTick));
+    this.#requests = new Requests(options.timeout, this.#ticksOfTimeout);
+  }
+
+  /**
+   * Returns a connection that keeps the process alive, until `hold` says otherwise. `feature` is named in errors.
+   * @throws ClusterError `bad_options` if a client is not installed; BackendError
+   */
+  static async open(
+    feature: string,
+    options: NatsOptions & { readonly clock?: Clock | undefined },
+    needsJetStream: boolean = true,
+  ): Promise<NatsConnection> {
+    const { servers = ['nats://127.0.0.1:4222'], timeout = 10_000, clock = systemClock } = options;
+    const transport = await importPeer(feature, '@nats-io/transport-node', () => import('@nats-io/transport-node'));
+    const library = needsJetStream
+      ? await importPeer(feature, '@nats-io/jetstream', () => import('@nats-io/jetstream'))
+      : undefined;
+    const connection = new NatsConnection({ ...options, servers, timeout, clock, transport }, library);
+    connection.hold(true);
+    connection.#tick();
+    try {
+      await connection.#connect();
+      return connection;
+    } catch (error) {
+      await connection.close();
+      throw error;
+    }
+  }
+
+  /** The server's limit for a message with its headers, in bytes. */
+  get maxPayload(): number {
+    return this.#info?.max_payload ?? 2 ** 20;
+  }
+
+  get isInCluster(): boolean {
+    return this.#info?.cluster !== undefined;
+  }
+
+  newHeaders(): MsgHdrs {
+    return this.#options.transport.headers();
+  }
+
+  newInbox(): string {
+    return this.#options.transport.createInbox();
+  }
+
+  /** Sets whether the connection keeps the process alive. */
+  hold(is: boolean): void {
+    this.#release?.();
+    this.#release = is && !this.#isClosed ? holdProcess() : undefined;
+  }
+
+  /** Until the returned function is called. */
+  observe(observer: NatsObserver): () => void {
+    this.#observers.add(observer);
+    return () => void this.#observers.delete(observer);
+  }
+
+  /** For features whose readers wait for as long as the server is away, so that nothing else would tell why. */
+  reportOutages(subject: string, report: (text: string) => void): void {
+    const outage = new Outage({ subject, clock: this.clock, report });
+    this.observe({ failed: (error) => outage.failed(error), back: () => outage.worked() });
+  }
+
+  /** @throws BackendError `unreachable` */
+  mustWork(): void {
+    this.#working();
+  }
+
+  /** Publishes without an answer. Without a connection, the message is dropped. */
+  send(subject: string, data?: Uint8Array | string, options?: PublishOptions): void {
+    try {
+      if (this.#line?.client.isClosed() === false) this.#line.client.publish(subject, data, options);
+    } catch (error) {
+      throw failureOf(error);
+    }
+  }
+
+  /** Resolves with the answer, also if that is a status. */
+  request(subject: string, data?: Uint8Array | string, options?: Patience & { headers?: MsgHdrs }): Promise<Msg> {
+    return new Promise((resolve, reject) => {
+      const { client, inbox } = this.#working();
+      const id = this.#requests.add(subject, resolve, reject, options);
+      const [reply, headers] = [`${inbox}${id}`, options?.headers];
+      try {
+        client.publish(subject, data, headers ? { reply, headers } : { reply });
+      } catch (error) {
+        this.#requests.take(id)?.reject(failureOf(error));
+      }
+    });
+  }
+
+  /**
+   * Resolves with the sequence of the message when its stream has stored it. Speaks to JetStream itself, because the function
+   * of its client takes longer than the server.
+   */
+  async store(
+    subject: string,
+    data?: Uint8Array | string,
+    options?: Patience & { headers?: MsgHdrs },
+  ): Promise<number> {
+    const answer = await this.request(subject, data, options);
+    const { seq, error } = acknowledgementIn(answer);
+    if (error) throw refusalOf(error);
+    if (seq === undefined) throw new BackendError('refused', `something else than JetStream answers on ${subject}`);
+    return seq;
+  }
+
+  /** Uses the API of JetStream. */
+  async ask<T>(question: (manager: JetStream.JetStreamManager) => Promise<T>): Promise<T> {
+    const line = this.#working();
+    try {
+      return await question(line.manager as JetStream.JetStreamManager);
+    } catch (error) {
+      throw line.client.isClosed() ? this.#down : failureOf(error);
+    }
+  }
+
+  /** Resolves when the server has read everything that was sent. Rejects if it has denied the use of `subject` meanwhile. */
+  flush(subject: string = ''): Promise<unknown> {
+    return new Promise((resolve, reject) => this.#ping(this.#working().client, subject, resolve, reject));
+  }
+
+  /** Subscribes, also on later connections, until the returned function is called. `flush` tells when the server knows it. */
+  listen(subject: string, hear: (message: Msg) => void): () => void {
+    const listener: Listener = { subject, hear };
+    this.#listeners.add(listener);
+    if (this.#line?.client.isClosed() === false) subscribe(this.#line.client, listener);
+    return () => {
+      this.#listeners.delete(listener);
+      listener.subscription?.unsubscribe();
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#ticker?.cancel();
+    this.#retry?.cancel();
+    this.hold(false);
+    const release = holdProcess();
+    // The client waits until its socket takes data, which a silent server may never allow.
+    await new Promise<void>((resolve) => {
+      const timer = this.clock.after(this.timeout, resolve);
+      void this.#drop('the connection to NATS was closed').then(() => (timer.cancel(), resolve()));
+    });
+    release();
+  }
+
+  #working(): Line {
+    if (this.#line === undefined) throw this.#down;
+    return this.#line;
+  }
+
+  /** Opens another connection. The present one stays until that works, because its server may only be slow. */
+  #replace(): Promise<void> {
+    return (this.#replacing ??= this.#connect().finally(() => (this.#replacing = undefined)));
+  }
+
+  async #connect(): Promise<void> {
+    const client = await dial(this.#options, this.#info);
+    const inbox = `${this.newInbox()}.`;
+    try {
+      if (this.#isClosed) throw this.#down;
+      void this.#follow(client);
+      const manager = await this.#library?.jetstreamManager(client, { timeout: this.timeout, checkAPI: false });
+      if (manager) await this.#hearAnswers(client, inbox);
+      if (this.#isClosed || client.isClosed()) throw this.#down;
+      void this.#drop('the connection to NATS has fallen silent');
+      for (const listener of this.#listeners) subscribe(client, listener);
+      [this.#line, this.#info, this.#quiet] = [{ client, manager, inbox }, client.info, 0];
+    } catch (error) {
+      void client.close();
+      throw failureOf(error);
+    }
+    this.#retry?.cancel();
+    for (const observer of [...this.#observers]) observer.back?.();
+  }
+
+  #hearAnswers(client: Transport.NatsConnection, inbox: string): Promise<unknown> {
+    const hear = (answer: Msg): void => {
+      const request = this.#requests.take(Number(answer.subject.slice(inbox.length)));
+      if (answer.data.length > 0 || answer.headers?.code !== 503) request?.resolve(answer);
+      else request?.reject(failureOf(new this.#options.transport.NoRespondersError(request.subject)));
+    };
+    subscribe(client, { subject: `${inbox}*`, hear });
+    return new Promise((resolve, reject) => this.#ping(client, `${inbox}*`, resolve, reject));
+  }
+
+  #ping(client: Line['client'], subject: string, resolve: (_: unknown) => void, reject: (error: Error) => void): void {
+    const id = this.#requests.add(subject, resolve, reject);
+    client.flush().then(
+      () => {
+        if (client === this.#line?.client) this.#quiet = 0;
+        // The client tells of a denial some steps later than of the answer that has followed it.
+        this.clock.soon(() => this.#requests.take(id) && resolve(undefined));
+      },
+      (error: unknown) => this.#requests.take(id)?.reject(failureOf(error)),
+    );
+  }
+
+  async #follow(client: Transport.NatsConnection): Promise<void> {
+    let said = '';
+    for await (const status of client.status()) {
+      if (status.type === 'update' && client === this.#line?.client) this.#info = client.info ?? this.#info;
+      if (status.type === 'disconnect') break;
+      if (status.type !== 'error') continue;
+      const error = failureOf(status.error);
+      const { subject, operation } = status.error as Partial<Transport.PermissionViolationError>;
+      if (subject === undefined) said = `: ${error.detail}`;
+      if (subject !== undefined || error.code === 'refused') this.#requests.fail(error, subject);
+      if (subject === undefined) continue;
+      for (const observer of [...this.#observers]) observer.denied?.(error, subject, operation === 'subscription');
+      // No answer can come any more.
+      if (subject === `${this.#line?.inbox}*`) break;
+    }
+    if (client !== this.#line?.client) return;
+    void this.#drop(`the connection to NATS is broken${said}`);
+    this.#reconnect(0);
+  }
+
+  async #drop(why: string): Promise<void> {
+    const line = this.#line;
+    if (line === undefined && !this.#isClosed) return;
+    this.#line = undefined;
+    this.#down = new BackendError('unreachable', why);
+    this.#requests.fail(this.#down);
+    for (const observer of [...this.#observers]) observer.lost?.();
+    await line?.client.close();
+  }
+
+  #reconnect(attempt: number): void {
+    this.#retry?.cancel();
+    if (this.#isClosed || this.#line) return;
+    this.#retry = this.clock.after(backoffDelay(reconnecting, attempt), () => {
+      this.#replace().catch((cause: BackendError) => {
+        if (this.#isClosed || this.#line) return;
+        // Also a refused login may pass: a server that starts refuses everyone.
+        this.#down = new BackendError('unreachable', cause.detail, { cause });
+        for (const observer of [...this.#observers]) observer.failed?.(this.#down);
+        this.#reconnect(attempt + 1);
+      });
+    });
+  }
+
+  #tick(): void {
+    this.#ticker = this.clock.after(this.timeout / this.#ticksOfTimeout, () => this.#tick());
+    this.#requests.tick();
+    const client = this.#line?.client;
+    if (client === undefined) return;
+    const heard = client.stats().inMsgs;
+    [this.#quiet, this.#heard] = [heard === this.#heard ? this.#quiet + 1 : 0, heard];
+    // The first request for a sign of life must have a whole timeout.
+    const asking = this.#ticksOfTimeout >> 2;
+    if (this.#quiet === asking) this.flush().catch(() => {});
+    if (this.#quiet <= asking + this.#ticksOfTimeout || this.#replacing) return;
+    this.#replace().catch((error: BackendError) => {
+      this.#quiet = Math.min(this.#quiet, this.#ticksOfTimeout);
+      for (const observer of [...this.#observers]) observer.failed?.(error);
+    });
+  }
+}
+
+/** Denials reach the observers. */
+function subscribe(client: Transport.NatsConnection, listener: Listener): void {
+  const callback = (error: Error | null, message: Msg): void => void (error ?? listener.hear(message));
+  listener.subscription = client.subscribe(listener.subject, { callback });
+}
+
+function acknowledgementIn(answer: Msg): { readonly seq?: number; readonly error?: ApiError } {
+  try {
+    return answer.json() ?? {};
+  } catch {
+    const { code = 0, description = '' } = answer.headers ?? {};
+    return code === 0 ? {} : { error: { code, description } };
+  }
+}

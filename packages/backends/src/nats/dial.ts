@@ -1,0 +1,161 @@
+import { readFile } from 'node:fs/promises';
+import { connect, isIP, type Socket } from 'node:net';
+import type * as Transport from '@nats-io/transport-node';
+import { systemEntropy, type Clock } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import { reasonOf } from '../reason.ts';
+import { failureOf } from './errors.ts';
+import { partsOf, type NatsOptions } from './options.ts';
+
+export interface DialOptions extends NatsOptions {
+  readonly servers: readonly string[];
+  readonly timeout: number;
+  readonly clock: Clock;
+  readonly transport: typeof Transport;
+}
+
+/** A socket or timer that can keep the process alive. */
+interface Keeper {
+  unref?(): unknown;
+}
+
+/** The client has no option for this, so its fields are used. If they change, it only keeps the process alive. */
+interface Insides {
+  readonly protocol?: {
+    readonly transport?: { readonly socket?: Keeper };
+    readonly heartbeats?: { readonly timer?: Keeper };
+  };
+}
+
+/**
+ * Logs in at one of the servers. The client does not reconnect, and does not keep the process alive.
+ * `last`: what the server of the previous connection has said, with the other members of its cluster.
+ * @throws BackendError
+ */
+export async function dial(options: DialOptions, last?: Transport.ServerInfo): Promise<Transport.NatsConnection> {
+  const given = options.servers.map((address) => partsOf(address).host);
+  const login = await loginOf(options);
+  const all = [...new Set([...given, ...(last?.connect_urls ?? [])])];
+  const start = (systemEntropy.bytes(1)[0] ?? 0) % all.length;
+  let left = [...all.slice(start), ...all.slice(0, start)];
+  let refusal: unknown;
+  try {
+    while (left.length > 0) {
+      const host = last === undefined && all.length === 1 ? (all[0] as string) : await firstToGreet(left, options);
+      left = left.filter((other) => other !== host);
+      // Members are announced by their IP addresses, which certificates seldom name.
+      const tls = tlsOf(options, given.includes(host) ? host : (given[0] as string), last);
+      try {
+        return await logIn(options, { servers: host, ...login, ...(tls && { tls }) });
+      } catch (error) {
+        refusal = error;
+      }
+    }
+  } catch (error) {
+    refusal ??= error;
+  }
+  const { code, detail } = failureOf(refusal);
+  const text = `connecting to NATS at ${given.join(', ')} has failed: ${detail}`;
+  throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
+}
+
+async function logIn(
+  { transport, timeout }: DialOptions,
+  own: Transport.NodeConnectionOptions,
+): Promise<Transport.NatsConnection> {
+  const client = await transport.connect({
+    ...own,
+    timeout,
+    // A client that reconnects lets requests wait for answers that cannot come, and hides why logins fail.
+    reconnect: false,
+    // Each heartbeat of the client would start a timer that keeps the process alive.
+    pingInterval: 2 ** 31 - 1,
+    // Otherwise, an error would be created for each request in advance, which takes a quarter of the request's time.
+    noAsyncTraces: true,
+  });
+  const { protocol } = client as Insides;
+  protocol?.transport?.socket?.unref?.();
+  protocol?.heartbeats?.timer?.unref?.();
+  return client;
+}
+
+/** The client would wait for one silent server after the other, and leave its socket to each of them open. */
+async function firstToGreet(hosts: readonly string[], { tls, clock, timeout }: DialOptions): Promise<string> {
+  const greeting = typeof tls === 'object' && tls.handshakeFirst ? 'connect' : 'data';
+  const sockets: Socket[] = [];
+  const timer = clock.after(timeout, () => {
+    for (const socket of sockets) socket.destroy(new Error(`no answer within ${timeout} ms`));
+  });
+  const greets = (host: string): Promise<string> =>
+    new Promise((resolve, reject) => {
+      const socket = connect(Number(new URL(`nats://${host}`).port || 4222), hostnameOf(host)).unref();
+      sockets.push(socket);
+      socket.once(greeting, () => resolve(host)).on('error', reject);
+      socket.once('close', () => reject(new Error('the server has closed the connection')));
+    });
+  try {
+    return await Promise.any(hosts.map(greets));
+  } catch (error) {
+    throw (error as AggregateError).errors[0];
+  } finally {
+    timer.cancel();
+    for (const socket of sockets) socket.destroy();
+  }
+}
+
+function hostnameOf(host: string): string {
+  return new URL(`nats://${host}`).hostname.replaceAll(/[[\]]/g, '');
+}
+
+function tlsOf(
+  { tls, servers }: DialOptions,
+  host: string,
+  last: Transport.ServerInfo | undefined,
+): object | undefined {
+  const name = hostnameOf(host);
+  const isDemanded = Boolean(tls) || servers.some((address) => partsOf(address).scheme === 'tls');
+  if (!isDemanded && (isIP(name) || !(last?.tls_required ?? last?.tls_available))) return undefined;
+  const own = Object.entries(typeof tls === 'object' ? tls : {}).filter(([, part]) => part !== undefined);
+  // Without `host`, the certificate of an IP address would be compared with "localhost".
+  return { ...(isIP(name) ? { host: name } : { servername: name }), ...Object.fromEntries(own) };
+}
+
+/** Options come before the login in an address. */
+async function loginOf(options: DialOptions): Promise<Transport.NodeConnectionOptions> {
+  const inAddress = options.servers.map((address) => partsOf(address).login).find(Boolean);
+  const [, first, second] = (/^([^:]*)(?::(.*))?$/s.exec(inAddress ?? '') ?? []).map((part) => part && decoded(part));
+  const pass = options.password ?? second;
+  const user = options.user ?? (pass === undefined ? undefined : first);
+  const token = options.token ?? (user === undefined ? first : undefined);
+  return {
+    ...(user && { user }),
+    ...(pass && { pass }),
+    ...(token && { token }),
+    authenticator: await keysOf(options),
+  };
+}
+
+async function keysOf({ credentialsFile, nkey, transport }: DialOptions): Promise<Transport.Authenticator[]> {
+  try {
+    const file = credentialsFile && (await readFile(credentialsFile, 'utf8'));
+    const keys = [
+      ...(file === undefined ? [] : [transport.credsAuthenticator(Buffer.from(`${file.replaceAll('\r', '')}\n`))]),
+      ...(nkey === undefined ? [] : [transport.nkeyAuthenticator(Buffer.from(nkey.trim()))]),
+    ];
+    // Otherwise, a bad key would only show as a closed connection.
+    for (const sign of keys) sign('nonce');
+    return keys;
+  } catch (cause) {
+    const what = credentialsFile === undefined ? '"nkey"' : `the credentials file ${credentialsFile}`;
+    throw new BackendError('refused', `${what} cannot be used: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+/** A `%` that begins no escape stands for itself. */
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,87 @@
+import { BackendError, type BackendErrorCode } from '../backend-error.ts';
+import { innermost, reasonOf } from '../reason.ts';
+
+/** The errors of JetStream that callers tell apart, by their numbers. */
+const meanings = {
+  noStream: [10_059],
+  noConsumer: [10_014],
+  noMessage: [10_037],
+  notDeleted: [10_043, 10_057],
+  nameInUse: [10_058],
+  wrongSequence: [10_071],
+  tooManyConsumers: [10_026],
+  tooManyPending: [10_121],
+} as const;
+
+/** No room in the account, the server or the stream. */
+const full: ReadonlySet<number> = new Set([10_002, 10_023, 10_028, 10_047, 10_122]);
+/** The store has failed: it is full, unless it only stops or changes its leader. */
+const storeFailed = 10_077;
+/** No servers for a new stream; a stream or consumer is offline; an earlier write is still being replicated. */
+const passing: ReadonlySet<number> = new Set([10_005, 10_118, 10_119, 10_158, 10_164]);
+/** What to do about errors that trying again does not change. */
+const advice: Readonly<Record<number, string>> = {
+  10_039: 'give the account JetStream',
+  10_074: 'run a cluster, or ask for one replica',
+  10_076: 'start the server with --jetstream',
+  10_113: 'set "budget"',
+};
+
+/** An error as JetStream sends it. */
+export interface ApiError {
+  /** As in HTTP. */
+  readonly code: number;
+  readonly err_code?: number;
+  readonly description: string;
+}
+
+/** Whether JetStream has answered with one of these errors. */
+export function isAnswer(error: unknown, ...some: readonly (keyof typeof meanings)[]): boolean {
+  const { code } = innermost(error) as { readonly code?: unknown };
+  return some.some((meaning) => (meanings[meaning] as readonly unknown[]).includes(code));
+}
+
+/** Whether nobody has listened: JetStream is off or still starting, or the stream is missing or has no leader. */
+export function isUnheard(error: unknown): boolean {
+  return (innermost(error) as Error).name === 'NoResponders';
+}
+
+export function refusalOf({ code: status, err_code: code, description }: ApiError): BackendError {
+  return failureOf(Object.assign(new Error(description), { code, status }));
+}
+
+/** Translates an error of the client. */
+export function failureOf(cause: unknown): BackendError {
+  if (cause instanceof BackendError) return cause;
+  const { name, message, code, status } = innermost(cause) as Error & { code?: unknown; status?: unknown };
+  const failure = (kind: BackendErrorCode, detail: string): BackendError => new BackendError(kind, detail, { cause });
+  if (typeof status === 'number') {
+    const todo = advice[Number(code)];
+    return todo ? failure('refused', `${message}: ${todo}`) : failure(kindOf(Number(code), status, message), message);
+  }
+  switch (name) {
+    case 'PermissionViolationError':
+      return failure('denied', `the NATS user lacks a permission: ${message}`);
+    case 'AuthorizationError':
+    case 'UserAuthenticationExpiredError':
+      return failure('denied', `NATS has refused the login: ${message}`);
+    case 'NoResponders':
+      return failure('unreachable', `JetStream is off (--jetstream) or starting, or a stream is away: ${message}`);
+    case 'TimeoutError':
+      return failure('timeout', 'NATS has not answered in time');
+    case 'InvalidArgumentError':
+    case 'InvalidSubjectError':
+      return failure('refused', message);
+    default:
+      return failure(
+        /^maximum (subscriptions|control line)/i.test(message) ? 'refused' : 'unreachable',
+        reasonOf(cause),
+      );
+  }
+}
+
+function kindOf(code: number, status: number, description: string): BackendErrorCode {
+  if (code === storeFailed) return /closed|leader/i.test(description) ? 'unreachable' : 'full';
+  if (full.has(code) || description.includes('insufficient storage')) return 'full';
+  return passing.has(code) || [408, 429, 503].includes(status) ? 'unreachable' : 'refused';
+}

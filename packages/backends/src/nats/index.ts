@@ -1,0 +1,7 @@
+export { NatsConnection } from './connection.ts';
+export { isAnswer, isUnheard } from './errors.ts';
+export { factsOf, Messages } from './messages.ts';
+export type { Newest, StoredMessage } from './messages.ts';
+export { aStreamName, jetStreamRules, natsRules } from './options.ts';
+export { haveStream, riskOf } from './streams.ts';
+export type { WantedStream } from './streams.ts';

@@ -1,0 +1,204 @@
+import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
+import type { Msg, MsgHdrs } from '@nats-io/transport-node';
+import { Slots } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import type { NatsConnection } from './connection.ts';
+import { isAnswer, refusalOf } from './errors.ts';
+
+/** A message of a stream. */
+export interface StoredMessage {
+  readonly data: Uint8Array;
+  readonly sequence: number;
+  readonly headers: Pick<MsgHdrs, 'get'> | undefined;
+}
+
+export interface Newest extends StoredMessage {
+  /** The sequence that the server takes for that of the subject's newest message. */
+  readonly expected: number;
+}
+
+/** The newest message of a subject, or its first one from a sequence on. */
+type Query = { readonly last_by_subj: string } | { readonly next_by_subj: string; readonly seq: number };
+
+// A server cuts off a client for which more than 64 MiB wait. Messages have 1 MiB at most, and a third more from the leader.
+const singlesUnderWay = 32;
+const pagesUnderWay = 4;
+const pageBytes = 4 * 2 ** 20;
+const pageMessages = 256;
+/** Milliseconds after which the server removes a consumer that nobody asks. */
+const consumerLife = 60_000;
+
+const never = new AbortController().signal;
+
+/** Reads the messages of one stream. What is under way is bounded by bytes, however many callers read. */
+export class Messages {
+  readonly #nats: NatsConnection;
+  readonly #stream: string;
+  /** With several replicas, any of them may answer a direct request, also with what is outdated. */
+  readonly #isDirect: boolean;
+  readonly #singles = new Slots(singlesUnderWay);
+  readonly #pages = new Slots(pagesUnderWay);
+  #checking: Promise<unknown> | undefined;
+
+  constructor(nats: NatsConnection, { config }: StreamInfo) {
+    this.#nats = nats;
+    this.#stream = config.name;
+    this.#isDirect = config.num_replicas === 1 && config.allow_direct;
+  }
+
+  /** For messages that never change. That one is missing, only the leader can say: the stream may have got replicas. */
+  async get(query: Query, signal?: AbortSignal): Promise<StoredMessage | undefined> {
+    if (!this.#singles.tryTake()) await this.#singles.take(signal ?? never);
+    try {
+      return (this.#isDirect ? await this.#direct(query, signal) : undefined) ?? (await this.#fromLeader(query));
+    } finally {
+      this.#singles.give();
+    }
+  }
+
+  async newest(subject: string): Promise<Newest | undefined> {
+    if (!this.#singles.tryTake()) await this.#singles.take(never);
+    try {
+      const last = await this.#fromLeader({ last_by_subj: subject });
+      return last ? { ...last, expected: last.sequence } : await this.#hiddenNewest(subject);
+    } finally {
+      this.#singles.give();
+    }
+  }
+
+  /** The messages of a subject from a sequence on, without gaps. It may end early: `get` tells whether there are more. */
+  async *pages(subject: string, from: number): AsyncGenerator<readonly StoredMessage[]> {
+    const [nats, stream] = [this.#nats, this.#stream];
+    const consumer = await this.#newConsumer(subject, from);
+    if (consumer === undefined) return;
+    try {
+      for (let count = 0, asked = nats.clock.now(); nats.clock.now() - asked < consumerLife / 2;) {
+        await this.#pages.take(never);
+        asked = nats.clock.now();
+        const page = await this.#pull(consumer).finally(() => this.#pages.give());
+        // A cluster can drop messages on their way.
+        if (page.length === 0 || page.some((message, at) => factsOf(message).count !== count + at + 1)) return;
+        count += page.length;
+        yield page.map((message) => ({ data: message.data, sequence: factsOf(message).sequence, headers: undefined }));
+      }
+    } finally {
+      nats.ask(({ consumers }) => consumers.delete(stream, consumer.name)).catch(() => {}); // It also expires.
+    }
+  }
+
+  /**
+   * When a full account has refused a message, a server of 2.9 says that its subject has no newest one, until another is
+   * stored. It still finds the messages from a sequence on, so the newest is found by halving.
+   */
+  async #hiddenNewest(subject: string): Promise<Newest | undefined> {
+    let found = await this.#fromLeader({ next_by_subj: subject, seq: 1 });
+    if (found === undefined) return undefined;
+    let to = (await this.#nats.ask(({ streams }) => streams.info(this.#stream))).state.last_seq;
+    while (found.sequence < to) {
+      const middle: number = Math.ceil((found.sequence + to) / 2);
+      const later = await this.#fromLeader({ next_by_subj: subject, seq: middle });
+      if (later) found = later;
+      else to = middle - 1;
+    }
+    // The subject may also have been empty a moment ago.
+    const last = await this.#fromLeader({ last_by_subj: subject });
+    return last ? { ...last, expected: last.sequence } : { ...found, expected: 0 };
+  }
+
+  async #fromLeader(query: Query): Promise<StoredMessage | undefined> {
+    const found = await this.#nats.ask(({ streams }) => streams.getMessage(this.#stream, query));
+    return found ? { data: found.data, sequence: found.seq, headers: found.header } : undefined;
+  }
+
+  /** Speaks to JetStream itself, because the function of its client takes longer than the server. */
+  async #direct(query: Query, signal: AbortSignal | undefined): Promise<StoredMessage | undefined> {
+    const [api, patience] = [`$JS.API.DIRECT.GET.${this.#stream}`, { signal, check: this.#check }];
+    const answer = await ('seq' in query
+      ? this.#nats.request(api, JSON.stringify(query), patience)
+      : this.#nats.request(`${api}.${query.last_by_subj}`, undefined, patience));
+    // Only messages of the stream have data. Decoding headers takes as long as the rest.
+    return answer.data.length > 0 || answer.headers?.code === 0 ? new DirectMessage(answer) : undefined;
+  }
+
+  /** Some versions do not answer direct requests for a stream that is missing. */
+  readonly #check = (): Promise<unknown> =>
+    (this.#checking ??= this.#nats
+      .ask(({ streams }) => streams.info(this.#stream))
+      .finally(() => (this.#checking = undefined)));
+
+  /** Undefined: the account has no room for another one. */
+  async #newConsumer(subject: string, from: number): Promise<ConsumerInfo | undefined> {
+    const config = {
+      name: this.#nats.newInbox().replace('.', '-'),
+      filter_subject: subject,
+      deliver_policy: 'by_start_sequence',
+      opt_start_seq: from,
+      ack_policy: 'none',
+      inactive_threshold: consumerLife * 1_000_000,
+      mem_storage: true,
+      num_replicas: 1,
+    } as const;
+    try {
+      return await this.#nats.ask(({ consumers }) => consumers.add(this.#stream, config));
+    } catch (error) {
+      if (isAnswer(error, 'tooManyConsumers')) return undefined;
+      throw error;
+    }
+  }
+
+  /** The client's `fetch` bounds either messages or bytes, and servers may demand both. */
+  #pull({ name, config }: ConsumerInfo): Promise<readonly Msg[]> {
+    const [nats, inbox] = [this.#nats, this.#nats.newInbox()];
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#stream}.${name}`;
+    const batch = Math.min(pageMessages, config.max_batch || Infinity);
+    const undo: (() => void)[] = [];
+    return new Promise<readonly Msg[]>((resolve, reject) => {
+      nats.mustWork();
+      const page: Msg[] = [];
+      const hear = (message: Msg): void => {
+        const { code = 0, description = '' } = message.reply ? {} : (message.headers ?? {});
+        if (message.reply) page.push(message);
+        if (code === 400) reject(refusalOf({ code, description }));
+        else if (!message.reply || page.length === batch || factsOf(message).pending === 0) resolve(page);
+      };
+      // No status comes if the bytes fit exactly, or if the consumer's server is lost.
+      const timer = nats.clock.after(nats.timeout / 4, () => resolve(page));
+      const lost = (): void => reject(new BackendError('unreachable', 'the connection to NATS is broken'));
+      const denied = (error: BackendError, to: string): void => void (to === subject && reject(error));
+      undo.push(nats.listen(inbox, hear), nats.observe({ lost, denied }), () => timer.cancel());
+      nats.send(subject, JSON.stringify({ batch, max_bytes: pageBytes, no_wait: true }), { reply: inbox });
+    }).finally(() => undo.forEach((run) => run()));
+  }
+}
+
+/** Decodes the headers only for those who ask. */
+class DirectMessage implements StoredMessage {
+  readonly data: Uint8Array;
+  readonly #answer: Msg;
+
+  constructor(answer: Msg) {
+    this.data = answer.data;
+    this.#answer = answer;
+  }
+
+  get headers(): MsgHdrs | undefined {
+    return this.#answer.headers;
+  }
+
+  get sequence(): number {
+    return Number(this.headers?.get('Nats-Sequence'));
+  }
+}
+
+/** What the subject for its acknowledgement says about a message from a consumer. */
+export function factsOf({ reply = '' }: Msg): { attempt: number; sequence: number; count: number; pending: number } {
+  const tokens = reply.split('.');
+  // The longer form also names a domain and an account.
+  const at = tokens.length > 9 ? 6 : 4;
+  return {
+    attempt: Number(tokens[at]),
+    sequence: Number(tokens[at + 1]),
+    count: Number(tokens[at + 2]),
+    pending: Number(tokens[at + 4]),
+  };
+}

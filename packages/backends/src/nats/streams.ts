@@ -1,0 +1,49 @@
+import type { StreamConfig, StreamInfo } from '@nats-io/jetstream';
+import { BackendError } from '../backend-error.ts';
+import type { NatsConnection } from './connection.ts';
+import { isAnswer } from './errors.ts';
+import type { JetStreamOptions } from './options.ts';
+
+/** A stream as a feature needs it. */
+export interface WantedStream extends JetStreamOptions {
+  readonly config: Partial<StreamConfig> & { readonly name: string; readonly subjects: [string] };
+  /** Whether an existing stream with the same subjects is of this feature. Default: yes. */
+  readonly fits?: (config: StreamConfig) => boolean;
+  /** Ends the sentence "The stream X exists and …" for one that is not. */
+  readonly otherwise: string;
+}
+
+/**
+ * Finds the stream or makes it. An existing one is never changed.
+ * @throws BackendError, `refused` if it is of somebody else or has too few replicas
+ */
+export async function haveStream(nats: NatsConnection, wanted: WantedStream): Promise<StreamInfo> {
+  const { config, replicas = 1, budget = -1, fits, otherwise } = wanted;
+  const { name, subjects } = config;
+  // Nothing goes to make room for something else.
+  const whole = { ...config, num_replicas: replicas, max_bytes: budget, discard: 'new' } as const;
+  const find = (): Promise<StreamInfo> => nats.ask(({ streams }) => streams.info(name));
+  const stream = await find()
+    .catch((error: unknown) =>
+      isAnswer(error, 'noStream') ? nats.ask(({ streams }) => streams.add(whole)) : Promise.reject(error),
+    )
+    // Another process has made it meanwhile, with other settings.
+    .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? find() : Promise.reject(error)));
+  if (!stream.config.subjects?.includes(subjects[0]) || fits?.(stream.config) === false)
+    throw new BackendError('refused', `the stream ${name} exists and ${otherwise}`);
+  // Outside a cluster, some versions store any number without keeping to it.
+  const kept = nats.isInCluster || stream.cluster?.name ? stream.config.num_replicas : 1;
+  if (kept >= replicas) return stream;
+  const todo = `run "nats stream edit ${name} --replicas ${replicas}" in a cluster, or ask for fewer`;
+  throw new BackendError('refused', `"replicas" is ${replicas}, but the stream ${name} has ${kept}: ${todo}`);
+}
+
+/** A warning if the stream can lose what it has acknowledged. `storage`: what the user has asked for. */
+export function riskOf({ config }: StreamInfo, storage: string = 'file'): string | undefined {
+  const { name, discard } = config;
+  if (config.storage === 'memory' && storage !== 'memory')
+    return `The NATS stream ${name} is in memory, so a restart of its servers empties it. Make it anew with file storage.`;
+  const limits = ['max_age', 'max_msgs_per_subject', ...(discard === 'old' ? ['max_msgs', 'max_bytes'] : [])];
+  const limit = limits.find((each) => (config[each as keyof StreamConfig] as number) > 0);
+  return limit && `The NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit.`;
+}

@@ -1,0 +1,81 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
+import { connect, nkeys } from '@nats-io/transport-node';
+import { onTestFinished } from 'vitest';
+import { freePort, newFolder, poll, start, type TestServer } from './servers.ts';
+
+export interface NatsServer extends TestServer {
+  /** Removes what it has stored. It must have been killed. */
+  wipe(): void;
+}
+
+/**
+ * A server for one test, with these lines of configuration. `jetstream`: more lines for that block.
+ * MUSTER_NATS_SERVER names the program of another version.
+ */
+export async function natsServer(config = '', jetstream: string | false = ''): Promise<NatsServer> {
+  const [port, dir] = [await freePort(), newFolder('nats')];
+  const [file, data] = [join(dir, 'nats.conf'), join(dir, 'data')];
+  const storing = jetstream === false ? '' : `jetstream {\nstore_dir: "${data}"\n${jetstream}\n}`;
+  writeFileSync(file, `listen: "127.0.0.1:${port}"\n${storing}\n${config}\n`);
+  const command = process.env['MUSTER_NATS_SERVER'] ?? 'nats-server';
+  const server = await start({ command, args: ['--config', file], dir, port, scheme: 'nats' });
+  onTestFinished(() => server.stop());
+  return { ...server, wipe: () => rmSync(data, { recursive: true }) };
+}
+
+/** Three servers, named by their index, that have chosen a leader. */
+export async function natsCluster(): Promise<readonly NatsServer[]> {
+  const routes = (await Promise.all([0, 1, 2].map(freePort))).map((port) => `127.0.0.1:${port}`);
+  const others = JSON.stringify(routes.map((route) => `nats://${route}`));
+  const members = await Promise.all(
+    routes.map((route, n) =>
+      natsServer(`server_name: "${n}"\ncluster { name: c, listen: "${route}", routes: ${others} }`),
+    ),
+  );
+  const probe = { name: 'PROBE', num_replicas: 3 };
+  await poll(() => manage(members, ({ streams }) => streams.add(probe)).catch(() => undefined));
+  return members;
+}
+
+/** Does something as the operator. */
+export async function manage<T>(
+  servers: readonly TestServer[],
+  work: (manager: JetStreamManager) => Promise<T>,
+): Promise<T> {
+  const connection = await connect({ servers: servers.map(({ url }) => url) });
+  try {
+    return await work(await jetstreamManager(connection, { checkAPI: false, timeout: 2_000 }));
+  } finally {
+    await connection.close();
+  }
+}
+
+type KeyPair = ReturnType<typeof nkeys.createUser>;
+
+/** The configuration of a server with an operator, and the `.creds` file of its one user. */
+export function natsOperator(): { readonly config: string; readonly credentials: string } {
+  const [operator, account, user] = [nkeys.createOperator(), nkeys.createAccount(), nkeys.createUser()];
+  const limits = { subs: -1, data: -1, payload: -1 };
+  const ofAccount = tokenOf(operator, account, { type: 'account', limits: { ...limits, conn: -1 } });
+  const section = (name: string, text: string): string => `-----BEGIN ${name}-----\n${text}\n------END ${name}------`;
+  return {
+    config: [
+      `operator: "${tokenOf(operator, operator, { type: 'operator' })}"`,
+      'resolver: MEMORY',
+      `resolver_preload: { ${account.getPublicKey()}: "${ofAccount}" }`,
+    ].join('\n'),
+    credentials: [
+      section('NATS USER JWT', tokenOf(account, user, { type: 'user', ...limits })),
+      section('USER NKEY SEED', Buffer.from(user.getSeed()).toString()),
+    ].join('\n\n'),
+  };
+}
+
+function tokenOf(issuer: KeyPair, subject: KeyPair, nats: object): string {
+  const claims = { iss: issuer.getPublicKey(), sub: subject.getPublicKey(), nats: { ...nats, version: 2 } };
+  const parts = [{ typ: 'JWT', alg: 'ed25519-nkey' }, claims];
+  const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+  return `${text}.${Buffer.from(issuer.sign(Buffer.from(text))).toString('base64url')}`;
+}

@@ -1,0 +1,359 @@
+import { once } from 'node:events';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import { nkeys } from '@nats-io/transport-node';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { NatsOptions } from '../../packages/backends/src/index.ts';
+import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
+import { manage, natsOperator, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { lacks, newFolder } from '../../packages/backends/src/testing/servers.ts';
+import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { Authority } from '../../packages/muster/src/certs/authority.ts';
+import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
+import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
+import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
+import { natsSubjects } from '../harness/nats-subjects.ts';
+import { root } from '../harness/root.ts';
+
+const producer = 'one';
+const features = { natsConnector, natsLogs, jetStream, natsCore };
+
+async function closing<T extends { close(): Promise<unknown> }>(opening: Promise<T>): Promise<T> {
+  const opened = await opening;
+  onTestFinished(async () => void (await opened.close()));
+  return opened;
+}
+
+/** Each feature fails to open with a message that names the cause, and shows the secret nowhere. */
+async function expectNoneOpens(options: NatsOptions, cause: RegExp, secret = 'hunter2'): Promise<void> {
+  for (const [name, open] of Object.entries(features)) {
+    const error: unknown = await open(options).catch((failure: unknown) => failure);
+    expect((error as Error).message, name).toMatch(cause);
+    expect(inspect(error, { depth: 20 }), name).not.toContain(secret);
+  }
+}
+
+async function expectAllWork(options: NatsOptions): Promise<void> {
+  await (await FaultSuite.open(natsSubjects(options))).expectRecovery();
+}
+
+function warnings(): () => string {
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+  return () => spy.mock.calls.map(([text]) => text).join('\n');
+}
+
+function fileWith(text: string): string {
+  const folder = newFolder('nats-files');
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'file'), text);
+  return join(folder, 'file');
+}
+
+/** A server with a user for each feature, who has what the reference lists, but for subjects that contain `without`. */
+async function restricted(without = ' '): Promise<(feature: keyof typeof features) => NatsOptions> {
+  const page = readFileSync(join(root, 'docs/reference/nats.md'), 'utf8');
+  const allowed = (feature: string, may: string): string => {
+    const row = page.split('\n').find((line) => line.startsWith(`| \`${feature}\` | ${may} |`)) ?? '';
+    const subjects = [...row.matchAll(/`([^`]+)`/g)].slice(1).map(([, subject = '']) => subject);
+    return JSON.stringify(['nothing', ...subjects.filter((subject) => !subject.includes(without))]);
+  };
+  const users = Object.keys(features).map(
+    (user) =>
+      `{ user: ${user}, password: p, permissions: { publish: ${allowed(user, 'publish')}, subscribe: ${allowed(user, 'subscribe')} } }`,
+  );
+  const { url } = await natsServer(`authorization { users: [${users.join(',')}] }`);
+  return (user) => ({ servers: [url], user, password: 'p', timeout: 5_000 });
+}
+
+const uses: Readonly<Record<keyof typeof features, (options: NatsOptions) => Promise<void>>> = {
+  async natsConnector(options) {
+    const connector = await closing(natsConnector({ ...options, report: () => {} }));
+    const key = await connector.put(Buffer.alloc(1_100_000));
+    expect(await connector.get(key)).toHaveLength(1_100_000);
+    await connector.evict(key);
+    expect(await connector.get(key)).toBeUndefined();
+  },
+  async natsLogs(options) {
+    const store = await closing(natsLogs(options));
+    const log = store.open('a');
+    const following = (async () => {
+      for await (const { position } of log.follow()) if (position === 20) return;
+    })();
+    const appending = (async () => {
+      for (let n = 0; n < 20; n += 1) await log.append([Buffer.from('x')]);
+    })();
+    await Promise.all([following, appending]);
+    let count = 0;
+    for await (const _ of log.read()) count += 1;
+    expect(count).toBe(20);
+    await store.remove('a');
+  },
+  async jetStream(options) {
+    const events = await closing(jetStream(options));
+    await events.open('t', { groups: ['g'], producer, behind: 2 });
+    const reader = await events.subscribe('t', { group: 'g' });
+    for (let n = 1; n <= 6; n += 1) {
+      await events.publish('t', messages(n, n, n === 6), { producer });
+      await acknowledge(reader, await take(reader, 1));
+    }
+    await events.end('t', producer);
+    expect(await reader.read(1)).toBeUndefined();
+    await reader.close({ removeGroup: true });
+  },
+  async natsCore(options) {
+    const events = await closing(natsCore(options));
+    const reader = await events.subscribe('t');
+    await events.publish('t', messages(1, 1), { producer });
+    expect(await take(reader, 1)).toHaveLength(1);
+  },
+};
+
+describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
+  describe('connector, log and events', () => {
+    it('go on after a restart of their server, with all that they have acknowledged', async () => {
+      warnings();
+      const server = await natsServer();
+      const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 2_000 }));
+      await suite.expectWrites();
+      await server.kill();
+      await suite.writeDuring(() => server.revive());
+      await suite.expectRecovery();
+    });
+
+    it('go on after their server has lost its data', async () => {
+      warnings();
+      const server = await natsServer();
+      const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 2_000 }));
+      await suite.expectRecovery();
+      await server.kill();
+      server.wipe();
+      suite.forget();
+      await server.revive();
+      await suite.expectRecovery();
+    });
+
+    it('replace a connection that stays silent', async () => {
+      const server = await natsServer();
+      await FaultSuite.open(natsSubjects({ servers: [server.url] }));
+      const sockets: Socket[] = [];
+      const proxy = createServer((near) => {
+        const far = connect(server.port, '127.0.0.1');
+        sockets.push(...[near, far].map((socket) => socket.on('error', () => {})));
+        near.pipe(far).pipe(near);
+      }).listen(0, '127.0.0.1');
+      onTestFinished(() => {
+        proxy.close();
+        for (const socket of sockets) socket.destroy();
+      });
+      await once(proxy, 'listening');
+      const servers = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`];
+      const suite = await FaultSuite.open(natsSubjects({ servers, timeout: 1_000 }));
+      for (const socket of sockets) socket.unpipe();
+      await suite.expectRefusal(/answer|silent/);
+      await suite.expectRecovery();
+    });
+
+    it('say that a stream is full, in an account that demands a budget, and lose nothing', async () => {
+      const account = 'accounts { A { jetstream { max_bytes_required: true }, users: [{ user: a, password: p }] } }';
+      const options = { servers: [(await natsServer(account)).url], user: 'a', password: 'p' };
+      for (const open of Object.values(natsSubjects(options))) await expect(open()).rejects.toThrow('set "budget"');
+      const suite = await FaultSuite.open(natsSubjects({ ...options, budget: 50_000 }, 10_000));
+      await suite.expectRefusal(/maximum bytes exceeded/, 10);
+      await suite.expectNothingLost();
+    });
+
+    it('say that the account is full', async () => {
+      const account = 'accounts { A { jetstream { max_file: 100000 }, users: [{ user: a, password: p }] } }';
+      const options = { servers: [(await natsServer(account)).url], user: 'a', password: 'p' };
+      const suite = await FaultSuite.open(natsSubjects(options, 10_000));
+      await suite.expectRefusal(/resource limits exceeded/, 20);
+      await suite.expectNothingLost();
+    });
+
+    it('go on where they were when a full account has room again', async () => {
+      const server = await natsServer(
+        'no_auth_user: a\naccounts { A { jetstream { max_file: 100000 }, users: [{ user: a }] } }',
+      );
+      const options = { servers: [server.url] };
+      const [log, events] = [(await closing(natsLogs(options))).open('a'), await closing(jetStream(options))];
+      const reader = await events.subscribe('t', { group: 'g' });
+      await manage([server], async (manager) => {
+        await manager.streams.add({ name: 'OTHER' });
+        await manager.jetstream().publish('OTHER', Buffer.alloc(90_000));
+      });
+      for (let after = 0; after < 5; after += 1) await log.append([Buffer.of(after)], { after });
+      const bytes = Buffer.alloc(20_000, 7);
+      const publish = (): Promise<unknown> =>
+        events.publish('t', [{ bytes, number: 1, hasObject: false }], { producer });
+      await expect(log.append([bytes], { after: 5 })).rejects.toMatchObject({ code: 'full' });
+      await expect(publish()).rejects.toMatchObject({ code: 'overloaded' });
+      await manage([server], ({ streams }) => streams.delete('OTHER'));
+      const newcomer = (await closing(natsLogs(options))).open('a');
+      await expect(newcomer.append([bytes], { after: 0 })).rejects.toMatchObject({ code: 'conflict' });
+      expect(await log.append([bytes], { after: 5 })).toBe(6);
+      await publish();
+      expect(bytesOf(await take(reader, 1))).toEqual([7]);
+    });
+
+    it('keep to the limits of requests', async () => {
+      const { url } = await natsServer('', 'limits { max_request_batch: 5, max_ack_pending: 50 }');
+      const suite = await FaultSuite.open(natsSubjects({ servers: [url] }));
+      await suite.expectWrites(40);
+      await suite.expectNothingLost();
+    });
+
+    it('read a long log in an account that has no room for another consumer', async () => {
+      const server = await natsServer(
+        'no_auth_user: a\naccounts { A { jetstream { max_consumers: 1 }, users: [{ user: a }] } }',
+      );
+      const suite = (await FaultSuite.open(natsSubjects({ servers: [server.url] }))).only('log');
+      await manage([server], ({ consumers }) =>
+        consumers.add('MUSTER_LOG', { durable_name: 'other', ack_policy: 'explicit' }),
+      );
+      await suite.expectWrites(40);
+      await suite.expectNothingLost();
+    });
+
+    it('refuse more replicas than a stream has, whether it exists or not', async () => {
+      const servers = [(await natsServer()).url];
+      const all = Object.values(natsSubjects({ servers, replicas: 3 }));
+      const refusal = { code: 'bad_options', message: expect.stringMatching(/replicas/) as string };
+      for (const open of all) await expect(open()).rejects.toMatchObject(refusal);
+      await expectAllWork({ servers });
+      for (const open of all) await expect(open()).rejects.toMatchObject(refusal);
+    });
+
+    it('say that the server has no JetStream', async () => {
+      const servers = [(await natsServer('', false)).url];
+      for (const open of Object.values(natsSubjects({ servers }))) await expect(open()).rejects.toThrow('--jetstream');
+    });
+  });
+
+  describe('every feature logs in', () => {
+    it('with a password in the address, which no error shows', async () => {
+      const server = await natsServer('authorization { user: app, password: "hunter2/@%" }');
+      const at = (login: string): NatsOptions => ({ servers: [`nats://${login}@127.0.0.1:${server.port}`] });
+      await expectAllWork(at('app:hunter2/@%'));
+      await uses.natsCore(at('app:hunter2%2F%40%25'));
+      await expectNoneOpens(at('app:hunter2'), /refused the login/);
+      await expectNoneOpens({ servers: ['nats://app:hunter2@[no host'] }, /servers must be/);
+      await expectNoneOpens({ servers: 'app:hunter2@127.0.0.1' as never }, /servers must be/);
+      warnings();
+      await server.kill();
+      await expectNoneOpens(at('app:hunter2'), /ECONNREFUSED/);
+    });
+
+    it('with a token', async () => {
+      const { url, port } = await natsServer('authorization { token: hunter2 }');
+      await uses.natsCore({ servers: [url], token: 'hunter2' });
+      await expectAllWork({ servers: [`hunter2@127.0.0.1:${port}`] });
+    });
+
+    it('with an NKey, also from the config of a connector', async () => {
+      const key = nkeys.createUser();
+      const { url } = await natsServer(`authorization { users: [{ nkey: ${key.getPublicKey()} }] }`);
+      const options = { servers: [url], nkey: Buffer.from(key.getSeed()).toString() };
+      await expectAllWork(options);
+      await closing(natsConnector((await closing(natsConnector(options))).config()));
+      await expectNoneOpens({ servers: [url], nkey: 'hunter2' }, /"nkey" cannot be used/);
+    });
+
+    it('with a credentials file', async () => {
+      const { config, credentials } = natsOperator();
+      const servers = [(await natsServer(config, false)).url];
+      await uses.natsCore({ servers, credentialsFile: fileWith(credentials) });
+      await expectNoneOpens({ servers, credentialsFile: fileWith(natsOperator().credentials) }, /refused the login/);
+      await expectNoneOpens({ servers, credentialsFile: fileWith('hunter2') }, /credentials file .* cannot be used/);
+    });
+
+    it('with certificates, and never without TLS if that is demanded', async () => {
+      const validity = { from: new Date(Date.now() - 60_000), until: new Date(Date.now() + 3_600_000) };
+      const authority = Authority.create(validity);
+      const { cert, key } = authority.issue({ id: 'nats', roles: ['worker'], hosts: ['127.0.0.1'] }, validity);
+      const [caFile, certFile, keyFile] = [authority.cert, cert, key].map(fileWith);
+      const tls = `tls { cert_file: "${certFile}", key_file: "${keyFile}", ca_file: "${caFile}", verify: true }`;
+      const servers = [(await natsServer(tls)).url];
+      await expectAllWork({ servers, tls: { caFile, certFile, keyFile } });
+      await uses.natsCore({ servers, tls: { ca: authority.cert, cert, key } });
+      await expectNoneOpens({ servers, tls: { cert, key } }, /certificate/, key.slice(40, 80));
+      await expectNoneOpens({ servers: [`tls://127.0.0.1:${(await natsServer()).port}`] }, /does not support 'tls'/);
+    });
+  });
+
+  describe('a restricted user', () => {
+    it('can do everything with the permissions of the reference', async () => {
+      const [said, as] = [warnings(), await restricted()];
+      await Promise.all(Object.entries(uses).map(([feature, use]) => use(as(feature as never))));
+      expect(said()).toBe('');
+    });
+
+    it.for([
+      ['natsConnector', '_INBOX'],
+      ['natsConnector', 'DIRECT.GET'],
+      ['natsLogs', 'MUSTER_LOG_STORED'],
+      ['natsLogs', 'MSG.NEXT'],
+      ['jetStream', 'muster.events'],
+      ['jetStream', 'muster.producers'],
+      ['jetStream', 'MSG.NEXT'],
+      ['jetStream', '$JS.ACK'],
+      ['jetStream', 'MSG.DELETE'],
+      ['natsCore', 'muster.broadcast'],
+    ] as const)('of %s is told that %s is missing', async ([feature, subject]) => {
+      warnings();
+      const failure = await uses[feature]((await restricted(subject))(feature)).catch((error: Error) => error);
+      expect(failure?.message).toContain('lacks a permission');
+      expect(failure?.message).toContain(subject);
+    });
+
+    it('of natsCore is told that an event was not published', async () => {
+      const events = await closing(natsCore((await restricted('broadcast'))('natsCore')));
+      await expect(events.publish('t', messages(1, 1), { producer })).rejects.toMatchObject({ code: 'unauthorized' });
+    });
+  });
+
+  it('logs and topics warn once of a stream that deletes messages', async () => {
+    const [said, server] = [warnings(), await natsServer()];
+    await expectAllWork({ servers: [server.url] });
+    for (const name of ['MUSTER_LOG', 'muster-events-faults'])
+      await manage([server], ({ streams }) => streams.update(name, { max_msgs_per_subject: 1_000 }));
+    await (await FaultSuite.open(natsSubjects({ servers: [server.url] }))).expectWrites();
+    expect(said().match(/max_msgs_per_subject/g)).toHaveLength(2);
+  });
+
+  it('topics and groups with long names work, and stay apart', async () => {
+    const servers = [(await natsServer()).url];
+    const [events, core] = [await closing(jetStream({ servers })), await closing(natsCore({ servers }))];
+    const names = ['ж'.repeat(54), `${'🍎'.repeat(400)}a`, `${'🍎'.repeat(400)}b`];
+    const readers = await Promise.all(
+      names.flatMap((name) => [events.subscribe(name, { group: name }), core.subscribe(name)]),
+    );
+    for (const [n, name] of names.entries())
+      for (const system of [events, core]) await system.publish(name, messages(n, n), { producer });
+    expect(await Promise.all(readers.map(async (reader) => bytesOf(await take(reader, 1))[0]))).toEqual([
+      0, 0, 1, 1, 2, 2,
+    ]);
+  });
+
+  it('logs whose names are the same in UTF-8 stay apart, also for another process', async () => {
+    const servers = [(await natsServer()).url];
+    const names = ['a\ud83c', 'a\udf4e', 'a\ufffd'];
+    const [writer, reader] = [await closing(natsLogs({ servers })), await closing(natsLogs({ servers }))];
+    await Promise.all(names.map((name, n) => writer.open(name).append([Buffer.of(n)], { after: 0 })));
+    const found: unknown[] = [];
+    for (const name of names.toReversed()) for await (const { value } of reader.open(name).read()) found.push(value[0]);
+    expect(found).toEqual([2, 1, 0]);
+  });
+
+  it('an event waits for a delay that is no whole number of nanoseconds', async () => {
+    const events = await closing(jetStream({ servers: [(await natsServer()).url] }));
+    const reader = await events.subscribe('t', { group: 'g' });
+    await events.publish('t', messages(1, 1), { producer });
+    const [[first], began] = [await take(reader, 1), performance.now()];
+    if (first) await reader.retry?.(first, 1_000 / 3);
+    await take(reader, 1);
+    expect(performance.now() - began).toBeGreaterThan(300);
+  });
+});

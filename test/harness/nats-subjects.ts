@@ -1,0 +1,15 @@
+import type { JetStreamOptions, NatsOptions } from '../../packages/backends/src/index.ts';
+import type { Subjects } from '../../packages/backends/src/testing/fault-suite.ts';
+import { connectorSubject, eventsSubject, logSubject } from '../../packages/backends/src/testing/subjects.ts';
+import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
+import { jetStream } from '../../packages/stream/src/nats/index.ts';
+
+/** The three features that store in NATS, for the suite of faults. `size`: bytes of each item. */
+export function natsSubjects(options: JetStreamOptions & NatsOptions, size?: number): Subjects {
+  return {
+    connector: async () => connectorSubject(await natsConnector({ ...options, report: () => {} }), size),
+    log: async () => logSubject(await natsLogs(options), size),
+    events: async () => eventsSubject(await jetStream(options), size),
+  };
+}

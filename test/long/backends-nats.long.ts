@@ -1,0 +1,91 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
+import { manage, natsCluster, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { lacks, poll } from '../../packages/backends/src/testing/servers.ts';
+import { jetStream } from '../../packages/stream/src/nats/index.ts';
+import { natsSubjects } from '../harness/nats-subjects.ts';
+
+const timeout = 2_000;
+
+async function leaderOf(members: readonly NatsServer[], stream: string): Promise<NatsServer> {
+  return poll(async () => {
+    const info = await manage(members, ({ streams }) => streams.info(stream)).catch(() => undefined);
+    return members[Number(info?.cluster?.leader || Number.NaN)];
+  });
+}
+
+/** Makes the streams, which takes its time in a cluster. */
+async function prepared(replicas: number): Promise<readonly NatsServer[]> {
+  const members = await natsCluster();
+  await FaultSuite.open(natsSubjects({ servers: members.map(({ url }) => url), replicas, timeout: 20_000 }));
+  return members;
+}
+
+async function opened(through: NatsServer | undefined, replicas: number): Promise<FaultSuite> {
+  const suite = await FaultSuite.open(natsSubjects({ servers: [through?.url ?? ''], replicas, timeout }));
+  await suite.expectRecovery();
+  return suite;
+}
+
+describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { timeout: 180_000 }, () => {
+  it('lose nothing with three replicas, and go on without the one server whose address they know', async () => {
+    const members = await prepared(3);
+    const leader = await leaderOf(members, 'MUSTER_LOG');
+    const suite = await opened(leader, 3);
+    await suite.writeDuring(() => leader.kill());
+    await suite.expectRecovery();
+    await suite.writeDuring(() => leader.revive());
+    await suite.expectRecovery();
+  });
+
+  it('lose nothing with three replicas when the server of their connection freezes', async () => {
+    const members = await prepared(3);
+    const suite = await opened(members[0], 3);
+    await suite.writeDuring(async () => members[0]?.freeze());
+    await suite.expectRecovery();
+  });
+
+  it('go on when the server with the only replica is back', async () => {
+    const members = await prepared(1);
+    const streams = ['MUSTER', 'MUSTER_LOG', 'muster-producers', 'muster-events-faults'];
+    const holders = await Promise.all(streams.map((stream) => leaderOf(members, stream)));
+    const suite = await opened(
+      members.find((member) => member !== holders.at(-1)),
+      1,
+    );
+    for (const holder of new Set(holders)) {
+      await suite.writeDuring(() => holder.kill('SIGTERM'));
+      // Until the others have noticed it, and call its streams offline.
+      const away = streams[holders.indexOf(holder)] ?? '';
+      const others = members.filter((member) => member !== holder);
+      const isOffline = (error: Error): true | undefined => /offline/.test(error.message) || undefined;
+      await suite.writeDuring(() =>
+        poll(() => manage(others, (manager) => manager.streams.info(away)).then(() => undefined, isOffline)),
+      );
+      await holder.revive();
+      await suite.expectRecovery();
+    }
+  });
+
+  it('refuse streams of a cluster that have fewer replicas than asked', async () => {
+    const members = await prepared(1);
+    for (const open of Object.values(natsSubjects({ servers: members.map(({ url }) => url), replicas: 3 })))
+      await expect(open()).rejects.toThrow(/"replicas" is 3, but the stream \S+ has 1/);
+  });
+
+  it('tell a consumer that its group was removed, and do not make that again', async () => {
+    const server = await natsServer();
+    const events = await jetStream({ servers: [server.url] });
+    onTestFinished(() => events.close());
+    const reading = (await events.subscribe('t', { group: 'g' })).read(1);
+    await manage([server], ({ consumers }) => consumers.delete('muster-events-t', 'g'));
+    await expect(reading).rejects.toThrow('the group "g" of the topic "t" was removed');
+  });
+
+  it('read 200 items of 900 KB, which is more than a server keeps for a client', async () => {
+    const server = await natsServer();
+    const suite = await FaultSuite.open(natsSubjects({ servers: [server.url] }, 900_000));
+    await suite.expectWrites(200);
+    await suite.expectNothingLost();
+  });
+});
