@@ -13,6 +13,7 @@ const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
   TRYAGAIN: ['unreachable'],
   UNBLOCKED: ['unreachable'],
   'max number of clients': ['unreachable', 'raise maxclients'],
+  'cluster is down': ['unreachable'],
   'non local key': ['unreachable'],
   ASK: ['unreachable'],
   MOVED: ['unreachable'],
@@ -44,7 +45,8 @@ export class Refusal extends BackendError {
     const [code, todo] = words[word] ?? ['refused'];
     // An old server repeats the arguments of a command that it does not know, such as a login.
     const [said = '', rest] = cause.message.split(/,? with args beginning with| script: [\da-f]{40}/);
-    super(code, todo === undefined ? said : `${said} (${todo})`, rest === undefined ? { cause } : {});
+    const text = said.replace(/^ERR (?=[A-Z]{3})/, '');
+    super(code, todo === undefined ? text : `${text} (${todo})`, rest === undefined ? { cause } : {});
     this.word = word;
   }
 }

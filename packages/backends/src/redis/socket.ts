@@ -84,7 +84,8 @@ export class RedisSocket {
 
   /** Why it takes no more requests. Undefined: it does. */
   inspect(): BackendError | undefined {
-    if (this.#isDue && this.#reason === undefined && this.#silence() >= this.#options.timeout) this.retire(this.#silent());
+    if (this.#isDue && this.#reason === undefined && this.#silence() >= this.#options.timeout)
+      this.retire(this.#silent());
     return this.#reason;
   }
 

@@ -114,6 +114,15 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     expect(await events.publish('forgotten', messages(2, 2), { producer: 'one' })).toHaveLength(1);
   });
 
+  it('lets a reader hand back an event that the server has lost', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('gone', { group: 'a' });
+    await events.publish('gone', messages(1, 1), { producer: 'one' });
+    const held = await take(reader, 1);
+    await command(server, 'DEL', 'muster:{gone}');
+    await expect(Promise.all(held.map(async (event) => reader.retry?.(event, 0)))).resolves.toHaveLength(1);
+  });
+
   it('counts what a group is behind where Redis does not know it', async () => {
     const events = await opened(redisStreams({ url }));
     const reader = await events.subscribe('lag', { group: 'a' });

@@ -261,7 +261,7 @@ return { over, stateOf(group) }
 
 /** group, position, milliseconds */
 export const retry: Script = script(`
-if #call('XPENDING', stream, ARGV[1], ARGV[2], ARGV[2], 1) == 0 then return 0 end
+if not find(ARGV[1]) or #call('XPENDING', stream, ARGV[1], ARGV[2], ARGV[2], 1) == 0 then return 0 end
 call('XCLAIM', stream, ARGV[1], '-', 0, ARGV[2], 'JUSTID')
 return call('ZADD', key('again:' .. ARGV[1]), now() + ARGV[3], ARGV[2])
 `);
