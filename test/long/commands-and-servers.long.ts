@@ -6,6 +6,7 @@ import { inspect } from 'node:util';
 import { serverConnector } from '@muster/store/server';
 import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { natsCluster, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { command, RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
 import { freePort, lacks } from '../../packages/backends/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
@@ -64,6 +65,15 @@ const stores: Readonly<Record<string, () => Promise<Store>>> = {
       tls: { ca: readFileSync(cert, 'utf8') },
     };
   },
+  async 'NATS with TLS'() {
+    const { cert, key } = certificate();
+    const login = `authorization { user: ann, password: "${password}" }`;
+    const { port } = await natsServer(`tls { cert_file: "${cert}", key_file: "${key}" }\n${login}`);
+    return { kind: 'nats', servers: [`tls://ann:${password}@127.0.0.1:${port}`], tls: { caFile: cert } };
+  },
+  async 'a NATS cluster, with three replicas'() {
+    return { kind: 'nats', servers: (await natsCluster()).map(({ url }) => url), replicas: 3 };
+  },
 };
 
 function expectNoPasswordInProcesses(): void {
@@ -71,7 +81,7 @@ function expectNoPasswordInProcesses(): void {
   expect(commands.filter((line) => line.includes(password))).toEqual([]);
 }
 
-describe.skipIf(lacks('redis-server') || lacks('openssl'))('Commands', () => {
+describe.skipIf(lacks('redis-server') || lacks('nats-server') || lacks('openssl'))('Commands', () => {
   it.each(Object.entries(stores))('reach %s', { timeout: 120_000 }, async (_, start) => {
     const store = await start();
     // Its nodes are muster-workers with --logs.
@@ -96,19 +106,18 @@ describe.skipIf(lacks('redis-server') || lacks('openssl'))('Commands', () => {
     await connector.close();
   });
 
-  it.each([['redis', async () => ({ url: (await redis.server()).url.replace('//', `//ann:${password}@`) })]])(
-    'do not show a password that %s refuses',
-    { timeout: 120_000 },
-    async (kind, start) => {
-      const file = privateFile('refused.json', JSON.stringify({ kind, timeout: 1_000, ...(await start()) }));
-      const nodes = await lab.nodes([kind], { jobs, args: ['--logs', file, '--log-level', 'debug'] });
-      await using cluster = await lab.cluster(nodes.map(({ address }) => address));
-      const failure = await failureOf(cluster.actor('account', 'ann').call('add', {}));
-      const said = [inspect(failure, { depth: 10 }), ...nodes.flatMap(({ output, errors }) => [output, errors])].join(
-        '\n',
-      );
-      expect(said).toMatch(/WRONGPASS|authoriz|login/i);
-      expect(said).not.toContain(password);
-    },
-  );
+  it.each([
+    ['redis', async () => ({ url: (await redis.server()).url.replace('//', `//ann:${password}@`) })],
+    ['nats', async () => ({ servers: [(await natsServer('authorization { token: other }')).url], token: password })],
+  ])('do not show a password that %s refuses', { timeout: 120_000 }, async (kind, start) => {
+    const file = privateFile('refused.json', JSON.stringify({ kind, timeout: 1_000, ...(await start()) }));
+    const nodes = await lab.nodes([kind], { jobs, args: ['--logs', file, '--log-level', 'debug'] });
+    await using cluster = await lab.cluster(nodes.map(({ address }) => address));
+    const failure = await failureOf(cluster.actor('account', 'ann').call('add', {}));
+    const said = [inspect(failure, { depth: 10 }), ...nodes.flatMap(({ output, errors }) => [output, errors])].join(
+      '\n',
+    );
+    expect(said).toMatch(/WRONGPASS|authoriz|login/i);
+    expect(said).not.toContain(password);
+  });
 });
