@@ -6,7 +6,7 @@ import { inspect } from 'node:util';
 import { serverConnector } from '@muster/store/server';
 import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { natsCluster, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { natsCluster, natsOperator, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { command, RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
 import { freePort, lacks } from '../../packages/backends/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
@@ -70,6 +70,11 @@ const stores: Readonly<Record<string, () => Promise<Store>>> = {
     const login = `authorization { user: ann, password: "${password}" }`;
     const { port } = await natsServer(`tls { cert_file: "${cert}", key_file: "${key}" }\n${login}`);
     return { kind: 'nats', servers: [`tls://ann:${password}@127.0.0.1:${port}`], tls: { caFile: cert } };
+  },
+  async 'NATS with a credentials file'() {
+    const { config, credentials } = natsOperator();
+    const { url } = await natsServer(config);
+    return { kind: 'nats', servers: [url], credentialsFile: privateFile('ann.creds', credentials) };
   },
   async 'a NATS cluster, with three replicas'() {
     return { kind: 'nats', servers: (await natsCluster()).map(({ url }) => url), replicas: 3 };

@@ -58,13 +58,18 @@ type KeyPair = ReturnType<typeof nkeys.createUser>;
 export function natsOperator(): { readonly config: string; readonly credentials: string } {
   const [operator, account, user] = [nkeys.createOperator(), nkeys.createAccount(), nkeys.createUser()];
   const limits = { subs: -1, data: -1, payload: -1 };
-  const ofAccount = tokenOf(operator, account, { type: 'account', limits: { ...limits, conn: -1 } });
+  const storage = { mem_storage: -1, disk_storage: -1, streams: -1, consumer: -1 };
+  const ofAccount = tokenOf(operator, account, { type: 'account', limits: { ...limits, ...storage, conn: -1 } });
+  // JetStream starts only with a system account.
+  const system = nkeys.createAccount();
+  const ofSystem = tokenOf(operator, system, { type: 'account', limits: { ...limits, conn: -1 } });
   const section = (name: string, text: string): string => `-----BEGIN ${name}-----\n${text}\n------END ${name}------`;
   return {
     config: [
       `operator: "${tokenOf(operator, operator, { type: 'operator' })}"`,
       'resolver: MEMORY',
-      `resolver_preload: { ${account.getPublicKey()}: "${ofAccount}" }`,
+      `system_account: ${system.getPublicKey()}`,
+      `resolver_preload: { ${account.getPublicKey()}: "${ofAccount}", ${system.getPublicKey()}: "${ofSystem}" }`,
     ].join('\n'),
     credentials: [
       section('NATS USER JWT', tokenOf(account, user, { type: 'user', ...limits })),
