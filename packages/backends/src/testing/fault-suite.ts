@@ -1,3 +1,4 @@
+/* oxlint-disable vitest/no-standalone-expect -- tests call these methods */
 import { expect, onTestFinished } from 'vitest';
 
 /** A feature, reduced to what all have in common. */
