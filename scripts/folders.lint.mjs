@@ -96,7 +96,7 @@ const mayImport = {
     lazy: ['serial'],
     server: ['backend', 'connectors', 'objects'], // upward: connectors
     owned: ['server'],
-    bin: ['server'],
+    bin: ['backend', 'server'],
     connectors: ['backend', 'objects', 'server'],
   },
   stream: {
