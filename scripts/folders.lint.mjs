@@ -3,7 +3,11 @@
 
 /** Each folder, and those that it may import besides itself. Lowest first: add no import of a folder that follows. */
 const mayImport = {
-  backends: {},
+  backends: {
+    lmdb: [],
+    redis: [],
+    nats: [],
+  },
   base: {},
   batch: {
     catalog: ['columns'], // upward: columns
@@ -92,7 +96,7 @@ const mayImport = {
     lazy: ['serial'],
     server: ['backend', 'connectors', 'objects'], // upward: connectors
     owned: ['server'],
-    bin: ['server'],
+    bin: ['backend', 'server'],
     connectors: ['backend', 'objects', 'server'],
   },
   stream: {
