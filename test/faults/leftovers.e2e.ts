@@ -127,6 +127,7 @@ describe.concurrent('Work that goes on after its job', () => {
       'a loop of crypto',
       'queries in the queue of a kept client',
       'a blocking command that a loading client sends',
+      'a blocking command that a kept client will repeat',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };

@@ -13,7 +13,10 @@ export abstract class MusterError<Code extends string = string> extends Error {
 
 /** For classes that were released without `retryable`: enumerable fields travel with an error, and would change what is sent. */
 export function hideRetryable(error: MusterError, value: boolean): void {
-  Object.defineProperty(error, 'retryable', { value, writable: true, configurable: true });
+  // A mark that a user sets is an ordinary field.
+  const set = (own: unknown): unknown =>
+    Object.defineProperty(error, 'retryable', { value: own, writable: true, enumerable: true });
+  Object.defineProperty(error, 'retryable', { get: () => value, set, configurable: true });
 }
 
 /** The message for a code: `What happened: detail. What to do. (about, about)` */

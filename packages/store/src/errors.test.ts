@@ -4,7 +4,7 @@ import { isStoreErrorCode, StoreError, storeCodes } from './errors.ts';
 it('A store error can be marked as retryable, and does not send its own mark along', () => {
   const error = new StoreError('lost');
   expect([error.retryable, Object.keys(error).includes('retryable')]).toEqual([true, false]);
-  expect(Object.assign(error, { retryable: false }).retryable).toBe(false);
+  expect(Object.entries(Object.assign(error, { retryable: false }))).toContainEqual(['retryable', false]);
 });
 
 describe('StoreError', () => {

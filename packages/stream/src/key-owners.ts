@@ -9,13 +9,20 @@ type Claim = (name: string) => Promise<string>;
  */
 export class KeyOwners {
   readonly #decided = new Map<string, boolean>();
+  /** Those decisions that the server has made since the last `doubt`. */
+  readonly #confirmed = new Set<string>();
 
   /** Whether this topic, or this group of it, owns its released key. Asks the server once. */
   async claim(topic: string, group: string | undefined, claim: Claim): Promise<boolean> {
     const [id, name] = [idOf(topic, group), encodeName(group ?? topic)];
-    const isOwner = this.#decided.get(id) ?? (await claim(name)) === name;
-    this.#decided.set(id, isOwner);
-    return isOwner;
+    if (!this.#confirmed.has(id)) this.#decided.set(id, (await claim(name)) === name);
+    this.#confirmed.add(id);
+    return this.#decided.get(id) === true;
+  }
+
+  /** The server may have lost its data, and another name may own a key now. So `claim` asks again. */
+  doubt(): void {
+    this.#confirmed.clear();
   }
 
   /** Whether `claim` has found that another name owns the key. */

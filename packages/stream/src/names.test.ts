@@ -1,7 +1,7 @@
 import { objectServer } from '@muster/store/server';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { lacks, startNats, startRedis, type TestServer } from '../../backends/src/testing/servers.ts';
 import type { DurablePublisher, Publisher, Subscriber } from './events.ts';
 import { jetStream, natsCore } from './nats/index.ts';
@@ -69,6 +69,23 @@ describe.skipIf(lacks('nats-server'))('On NATS,', () => {
   it('broadcast topics with similar names have their own events', () =>
     expectTopicsApart(() => natsCore({ servers: [server.url] })));
   it('groups with similar names each get every event', () => expectGroupsApart(durable));
+
+  it('similar names stay apart if the server loses its data, and the other one is used first then', async () => {
+    const own = await startNats();
+    onTestFinished(() => own.stop());
+    const open = () => opened(jetStream({ servers: [own.url], storage: 'memory', report: () => undefined }));
+    const sender = await open();
+    for (const topic of ['x📦', 'x🚚']) await sender.open(topic, { groups: ['all'] });
+    await own.kill();
+    await own.revive();
+    const receiver = await open();
+    const trucks = await receiver.subscribe('x🚚', { group: 'all' });
+    const parcels = await receiver.subscribe('x📦', { group: 'all' });
+    await vi.waitFor(() => sender.open('other'), { timeout: 30_000 });
+    await sender.publish('x📦', messages(1, 1), { producer });
+    await sender.publish('x🚚', messages(2, 2), { producer });
+    expect([bytesOf(await take(parcels, 1)), bytesOf(await take(trucks, 1))]).toEqual([[1], [2]]);
+  });
 
   it('a topic and a group with an emoji find what an earlier build stored', async () => {
     const connection = await connect({ servers: [server.url] });

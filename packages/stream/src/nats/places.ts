@@ -67,6 +67,7 @@ export class Places {
   constructor(nats: Nats, kept: Kept) {
     this.#nats = nats;
     this.#kept = kept;
+    nats.connection.observe({ lost: () => this.#owners.doubt() });
   }
 
   /** Messages that name an object have a subject of their own, by which readers know them. */

@@ -11,7 +11,6 @@ import type {
   Subscription,
   TopicSettings,
 } from '../events.ts';
-import { KeyOwners } from '../key-owners.ts';
 import { waitForRoom } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
 import { longestBlock, RedisReader } from './redis-reader.ts';
@@ -44,7 +43,6 @@ class RedisStreams implements DurablePublisher, Subscriber {
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: EventsConnection;
   readonly #ids = new IdSource(systemEntropy);
-  readonly #owners = new KeyOwners();
   readonly #readers = new Set<RedisReader>();
   /** What each producer has opened its topic with, to do so again if the server loses it. */
   readonly #opened = new Map<string, { readonly behind: string; readonly groups: readonly string[] }>();
@@ -61,7 +59,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
     const key = await this.#key(topic);
     const names = await Promise.all(groups.map((group) => this.#group(topic, group)));
     await this.#connection.write(scripts.open, keysOf(key), `${behind ?? ''}`, producer, ...names);
-    if (producer !== '') this.#opened.set(`${producer} ${key}`, { behind: `${behind ?? ''}`, groups: names });
+    if (producer !== '') this.#opened.set(`${producer} ${topic}`, { behind: `${behind ?? ''}`, groups: names });
   }
 
   async publish(
@@ -71,7 +69,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
-    const { behind = '', groups = [] } = this.#opened.get(`${producer} ${key}`) ?? {};
+    const { behind = '', groups = [] } = this.#opened.get(`${producer} ${topic}`) ?? {};
     const unread: Message[] = [];
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
@@ -105,7 +103,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
   async end(topic: string, producer: string): Promise<void> {
     const key = await this.#key(topic);
     await this.#connection.write(scripts.end, keysOf(key, `drafts:${producer}`), producer);
-    this.#opened.delete(`${producer} ${key}`);
+    this.#opened.delete(`${producer} ${topic}`);
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
@@ -149,12 +147,11 @@ class RedisStreams implements DurablePublisher, Subscriber {
     return isFree ? Buffer.from(group).toString() : `~~${encodeName(group)}`;
   }
 
-  /** Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. */
+  /** Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. It is asked each time, since it may have lost the owners. */
   async #owns(key: string, topic: string, group?: string): Promise<boolean> {
     if (!Buffer.from(group ?? topic).includes('\ufffd')) return true;
-    const claim = async (name: string): Promise<string> =>
-      String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), group ?? '', name));
-    return this.#owners.claim(topic, group, claim);
+    const name = encodeName(group ?? topic);
+    return String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), group ?? '', name)) === name;
   }
 }
 

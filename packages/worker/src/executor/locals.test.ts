@@ -17,6 +17,20 @@ describe('A value of ctx.local', () => {
     expect(await locals.get(job(), 'key', load)).toBe(1);
   });
 
+  it('is not loaded while the one before is being closed, whoever asks', async () => {
+    const { clock, locals } = counting();
+    const steps: string[] = [];
+    const load = () => steps.push('load');
+    const close = () => new Promise((resolve) => clock.after(300, () => resolve(steps.push('closed'))));
+    const user = job();
+    await locals.get(user, 'key', load, { close });
+    const both = Promise.all([locals.drop(user, 'key'), locals.get(job(), 'key', load)]);
+    await new Promise((resolve) => setImmediate(resolve));
+    clock.advance(300);
+    await both;
+    expect(steps).toEqual(['load', 'closed', 'load']);
+  });
+
   it('is replaced after 5 s if its close never ends', async () => {
     const { clock, locals, load } = counting();
     const user = job();

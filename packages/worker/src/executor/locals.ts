@@ -19,6 +19,7 @@ interface User extends Holder {
 
 /** A value with everything that its load has opened. */
 interface Local extends Holder {
+  readonly key: string;
   isOver: boolean;
   readonly value: Promise<unknown>;
   readonly loader: User;
@@ -38,7 +39,8 @@ export class Locals {
   readonly #all: Map<string, Local> = new Map();
   readonly #used: Map<Holder, Set<Local>> = new Map();
 
-  #closing = 0;
+  /** Each `close` that is running. */
+  readonly #closing: Map<Local, Promise<void>> = new Map();
 
   /** `keeping` runs each load, so that its open resources may stay. Default: no check. */
   constructor(clock: Clock, keeping: Keeping = (load) => load()) {
@@ -48,7 +50,7 @@ export class Locals {
 
   /** Whether a `close` is running. That work is no leftover. */
   get isClosing(): boolean {
-    return this.#closing > 0;
+    return this.#closing.size > 0;
   }
 
   /** A value that this call has loaded itself is not asked whether it is valid, so that it never loads twice. */
@@ -83,8 +85,12 @@ export class Locals {
 
   #load<T>(loader: User, key: string, load: () => T | Promise<T>, { close }: LocalOptions<T>): Local {
     const holder = { title: `the value "${key}" of ctx.local`, isKept: true, isOver: false, loader };
-    const value = this.#keeping(() => asLoaded(holder, async () => load()), holder);
+    const start = (): Promise<T> => this.#keeping(() => asLoaded(holder, async () => load()), holder);
+    // The value before may still hold a lock or a port.
+    const closing = [...this.#closing].filter(([other]) => other.key === key).map(([, closed]) => closed);
+    const value = closing.length === 0 ? start() : Promise.all(closing).then(start);
     const local: Local = Object.assign(holder, {
+      key,
       value,
       close,
       users: new Set<Holder>(),
@@ -117,7 +123,12 @@ export class Locals {
     local.users.delete(user);
     if (local.state !== 'dropped' || local.users.size > 0) return;
     local.state = 'closed';
-    this.#closing += 1;
+    const closed = this.#close(local);
+    this.#closing.set(local, closed);
+    await closed;
+  }
+
+  async #close(local: Local): Promise<void> {
     try {
       const value = await local.value;
       await this.#bounded(asLoaded(local, () => local.close?.(value as never)));
@@ -125,7 +136,7 @@ export class Locals {
       // A broken connection often cannot be closed. Whatever stays open is a leftover from now on.
     }
     local.isOver = true;
-    this.#closing -= 1;
+    this.#closing.delete(local);
   }
 
   #bounded(closing: unknown): Promise<unknown> {

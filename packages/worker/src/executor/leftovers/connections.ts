@@ -120,12 +120,14 @@ export class Connections {
   }
 
   /** What was asked of a client before it was ready is sent as its own. So that counts if the job that loaded it has failed. */
-  #awaitReply(socket: Socket, { user, isShared }: Connection, redis: RedisCommands, chunk: unknown): void {
+  #awaitReply(socket: Socket, { opener, user, isShared }: Connection, redis: RedisCommands, chunk: unknown): void {
     const command = redis.sent(chunk);
     const holder = isJob(user) ? user : isShared ? undefined : user?.loader;
     if (holder === undefined || (holder !== user && holder.isOver && holder.hasFailed !== true)) return;
-    const counts = (): boolean => holder === user || holder.hasFailed === true;
-    this.#unanswered(socket, holder, () => !redis.isAnswered(command), counts);
+    // A kept client sends it again when it has lost its connection.
+    const isRepeated = (): boolean => !socket.writable && holder === user && !isJob(opener) && opener?.isOver !== true;
+    const counts = (): boolean => isRepeated() || (hasRef(socket) && (holder === user || holder.hasFailed === true));
+    this.#unanswered(holder, () => !redis.isAnswered(command) && (socket.writable || isRepeated()), counts);
   }
 
   /**
@@ -136,11 +138,12 @@ export class Connections {
     const write = (connection.unanswered = { by: holder });
     // Neither the input of a child nor the connection of a logger ever answers.
     if (!socket.readable || (socket.bytesRead === 0 && holder !== connection.opener)) return;
-    const counts = (): boolean => holder.hasFailed === true || (holder === connection.opener && !connection.isShared);
-    this.#unanswered(socket, holder, () => connection.unanswered === write, counts);
+    const counts = (): boolean =>
+      hasRef(socket) && (holder.hasFailed === true || (holder === connection.opener && !connection.isShared));
+    this.#unanswered(holder, () => connection.unanswered === write && socket.writable, counts);
   }
 
-  #unanswered(socket: Socket, holder: Holder, isOpen: () => boolean, counts: () => boolean): void {
+  #unanswered(holder: Holder, isOpen: () => boolean, counts: () => boolean): void {
     const isLate = holder.isOver;
     this.#follower.add({
       holder,
@@ -152,8 +155,8 @@ export class Connections {
         if (isLate) return lateGrace;
         return holder.hasFailed === true ? 0 : answerGrace;
       },
-      isOpen: () => isOpen() && socket.writable,
-      counts: () => hasRef(socket) && counts(),
+      isOpen,
+      counts,
     });
   }
 

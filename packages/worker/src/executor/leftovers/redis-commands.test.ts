@@ -37,6 +37,16 @@ describe('A command of Redis', () => {
     expect(commands.isAnswered(commands.sent(get))).toBe(false);
   });
 
+  it('is answered by a pushed message only on a connection that subscribes', () => {
+    const commands = RedisCommands.beginningWith(get)!;
+    const first = commands.sent(get);
+    commands.received('>2\r\n+invalidate\r\n*1\r\n$1\r\na\r\n');
+    expect(commands.isAnswered(first)).toBe(false);
+    const second = commands.sent('*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\na\r\n');
+    commands.received('_\r\n>2\r\n+subscribe\r\n:1\r\n');
+    expect(commands.isAnswered(second)).toBe(true);
+  });
+
   it('is not seen in other protocols', () => {
     for (const first of ['GET / HTTP/1.1\r\n', '* OK\r\n', new Uint8Array(4)])
       expect(RedisCommands.beginningWith(first)).toBeUndefined();

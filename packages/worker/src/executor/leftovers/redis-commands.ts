@@ -1,11 +1,16 @@
-const [cr, lf] = [0x0d, 0x0a];
+const [cr, lf, push] = [0x0d, 0x0a, 0x3e];
 
 /** First bytes of values: those with a length in bytes, those with a number of items, and those with a number of pairs. */
 const [bulks, lists, maps] = ['$!=', '*~>', '%'].map((marks) => new Set(Buffer.from(marks)));
 
+const subscribing = /\*\d+\r\n\$\d+\r\n[ps]?(?:un)?subscribe\r\n/i;
+
 /** Counts the whole values in one direction of a connection to Redis, however they are cut into chunks. */
 class Values {
   count = 0;
+  /** Whether messages that the server pushes by itself are counted. */
+  hasPushes = false;
+  #isPush = false;
   /** Items that the current value still lacks, at any depth. */
   #missing = 0;
   /** Bytes of a bulk string that are still to come, with its line end. */
@@ -35,6 +40,7 @@ class Values {
       this.#size = byte >= 0x30 && byte <= 0x39 ? 10 * size + byte - 0x30 : Number.NaN;
     if (mark === undefined || byte !== lf) return;
     this.#mark = undefined;
+    if (this.#missing === 0) this.#isPush = mark === push;
     if (Number.isNaN(size)) this.#item(0);
     else if (bulks?.has(mark)) this.#skip = size + 2;
     else this.#item(lists?.has(mark) ? size : maps?.has(mark) ? 2 * size : 0);
@@ -42,7 +48,7 @@ class Values {
 
   #item(children: number): void {
     this.#missing = Math.max(this.#missing - 1, 0) + children;
-    if (this.#missing === 0) this.count += 1;
+    if (this.#missing === 0 && (this.hasPushes || !this.#isPush)) this.count += 1;
   }
 }
 
@@ -63,7 +69,10 @@ export class RedisCommands {
 
   /** Returns the number of the last whole command. */
   sent(chunk: unknown): number {
-    this.#commands.read(bytesOf(chunk));
+    const bytes = bytesOf(chunk);
+    // With RESP3, such a command has pushed messages for its reply.
+    this.#replies.hasPushes ||= subscribing.test(bytes.toString('latin1', 0, 4_096));
+    this.#commands.read(bytes);
     return this.#commands.count;
   }
 
@@ -78,6 +87,7 @@ export class RedisCommands {
   }
 }
 
-function bytesOf(chunk: unknown): Uint8Array {
-  return chunk instanceof Uint8Array ? chunk : Buffer.from(typeof chunk === 'string' ? chunk : '');
+function bytesOf(chunk: unknown): Buffer {
+  if (chunk instanceof Uint8Array) return Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+  return Buffer.from(typeof chunk === 'string' ? chunk : '');
 }
