@@ -128,6 +128,7 @@ describe.concurrent('Work that goes on after its job', () => {
       'queries in the queue of a kept client',
       'a blocking command that a loading client sends',
       'a blocking command that a kept client will repeat',
+      'a stream on a kept session of HTTP/2',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };

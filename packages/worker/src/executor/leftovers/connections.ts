@@ -78,8 +78,8 @@ export class Connections {
   }
 
   /** Follows all sockets of this process from now on. */
-  follow(): void {
-    around('connect', (socket, _args, call) => (this.#connecting(socket), call()));
+  follow(beforeConnect: () => void): void {
+    around('connect', (socket, _args, call) => (beforeConnect(), this.#connecting(socket), call()));
     around('write', (socket, [chunk], call) => (this.#writing(socket, chunk), call()));
     around('emit', (socket, [event, chunk], call) => this.#emitting(socket, event, chunk, call));
   }

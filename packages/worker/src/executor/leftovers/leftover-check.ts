@@ -128,13 +128,12 @@ export class LeftoverCheck {
   follow(ownStreams: readonly object[]): void {
     const follower = this.#follower;
     for (const stream of ownStreams) this.#connections.ignore(stream);
-    this.#connections.follow();
+    this.#connections.follow(followRequests(follower));
     this.#threadPool = new ThreadPool(
       follower,
       () => this.#suspects,
       () => this.#options.clock.now(),
     );
-    followRequests(follower);
     followTimers(follower, () => this.#connections.hasPool);
     this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
     syncBuiltinESMExports();

@@ -1,6 +1,9 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { ClientRequest } from 'node:http';
+import type { ClientHttp2Stream } from 'node:http2';
 import type { Server } from 'node:net';
+import { Duplex } from 'node:stream';
+import { outside } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
 import { hasRef } from './connections.ts';
@@ -19,8 +22,11 @@ type Requesting = ClientRequest & {
   readonly upgradeOrConnect?: boolean;
 };
 
-/** Reports the HTTP requests and the servers of user code. A connection that was upgraded is no request any more. */
-export function followRequests(follower: Follower): void {
+/**
+ * Reports the HTTP requests and the servers of user code. A connection that was upgraded is no request any more. Returns what must be
+ * called before a socket connects.
+ */
+export function followRequests(follower: Follower): () => void {
   const started = (isOpen: () => boolean): void => {
     const holder = follower.holder();
     if (holder === undefined) return;
@@ -49,4 +55,30 @@ export function followRequests(follower: Follower): void {
     if (holder === undefined) return;
     follower.add({ holder, what: 'a server', isOpen: () => server.listening, counts: () => hasRef(server) });
   });
+  return followHttp2(started);
+}
+
+/** Node 20 publishes no streams of HTTP/2, and to load that module would slow every start. So it is followed once user code has loaded it. */
+function followHttp2(started: (isOpen: () => boolean) => void): () => void {
+  // oxlint-disable-next-line no-restricted-globals -- it follows what user code loads
+  const node: NodeJS.Process & { readonly moduleLoadList?: readonly string[] } = process;
+  let isFollowed = false;
+  return () => {
+    if (isFollowed || node.moduleLoadList?.includes('NativeModule http2') !== true) return;
+    isFollowed = true;
+    // Node does not export the class of sessions, so one is made that connects to nothing.
+    const createConnection = (): Duplex =>
+      new Duplex({ read: () => undefined, write: (_chunk, _encoding, done) => done() });
+    const sample = outside(() => node.getBuiltinModule('node:http2').connect('http://localhost', { createConnection }));
+    const prototype = Object.getPrototypeOf(sample) as {
+      request: (this: object, ...args: unknown[]) => ClientHttp2Stream;
+    };
+    outside(() => sample.on('error', () => undefined).destroy());
+    const { request } = prototype;
+    prototype.request = function followed(...args) {
+      const stream = request.apply(this, args);
+      started(() => !stream.closed && !stream.destroyed);
+      return stream;
+    };
+  };
 }
