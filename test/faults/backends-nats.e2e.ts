@@ -3,12 +3,12 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { nkeys } from '@nats-io/transport-node';
+import { connect as connectToNats, nkeys } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import { manage, natsOperator, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, newFolder } from '../../packages/backends/src/testing/servers.ts';
+import { manage, natsOperator, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { lacks, newFolder, poll } from '../../packages/backends/src/testing/servers.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { Authority } from '../../packages/muster/src/certs/authority.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
@@ -43,6 +43,22 @@ function warnings(): () => string {
   const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => spy.mockRestore());
   return () => spy.mock.calls.map(([text]) => text).join('\n');
+}
+
+async function loseData(server: NatsServer): Promise<void> {
+  await server.kill();
+  server.wipe();
+  await server.revive();
+}
+
+/** Repeats a call until its connection is back. */
+async function eventually(call: () => Promise<unknown>): Promise<void> {
+  await poll(() =>
+    call().then(
+      () => true,
+      () => undefined,
+    ),
+  );
 }
 
 function fileWith(text: string): string {
@@ -345,6 +361,89 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     const found: unknown[] = [];
     for (const name of names.toReversed()) for await (const { value } of reader.open(name).read()) found.push(value[0]);
     expect(found).toEqual([2, 1, 0]);
+  });
+
+  it('logs whose names are the same in UTF-8 stay apart after a loss of data', async () => {
+    const server = await natsServer();
+    const options = { servers: [server.url], report: () => {} };
+    const early = (await closing(natsLogs(options))).open('a\ud83c');
+    await early.append([Buffer.of(1)]);
+    await loseData(server);
+    const late = (await closing(natsLogs(options))).open('a\udf4e');
+    await late.append([Buffer.of(2)]);
+    await eventually(() => early.end());
+    expect(await early.append([Buffer.of(3)])).toBe(1);
+    expect(await late.end()).toBe(1);
+  });
+
+  it('a reader does not get the events of a topic that has taken its stream after a loss of data', async () => {
+    const server = await natsServer();
+    const options = { servers: [server.url], report: () => {} };
+    const early = await closing(jetStream(options));
+    const reader = await early.subscribe('x📦', { group: 'g' });
+    await loseData(server);
+    const late = await closing(jetStream(options));
+    for (const [n, topic] of ['x🚚', 'x📦'].entries()) {
+      await late.open(topic, { groups: ['g'] });
+      await late.publish(topic, messages(n, n), { producer });
+    }
+    expect(bytesOf(await take(reader, 1))).toEqual([1]);
+  });
+
+  it.for([
+    ['the same member, after a restart', true, true],
+    ['another member, after a restart', false, true],
+    ['another member, while the connection stays', false, false],
+  ] as const)('acknowledging a lost event spares the one in its place at %s', async ([, isSame, isRestart]) => {
+    const server = await natsServer();
+    const options = { servers: [server.url], report: () => {} };
+    const reader = await (await closing(jetStream(options))).subscribe('t', { group: 'g' });
+    await (await closing(jetStream(options))).publish('t', messages(1, 1), { producer });
+    const [lost, came] = [await take(reader, 1), performance.now()];
+    if (isRestart) await loseData(server);
+    else {
+      await manage([server], ({ streams }) => streams.delete('muster-events-t'));
+      await poll(async () => performance.now() - came > 1_100 || undefined);
+    }
+    const events = await closing(jetStream(options));
+    await events.open('t', { groups: ['g'] });
+    await events.publish('t', messages(2, 2), { producer });
+    const member = isSame ? reader : await events.subscribe('t', { group: 'g' });
+    expect(bytesOf(await take(member, 1))).toEqual([2]);
+    await eventually(async () => reader.behind?.());
+    await acknowledge(reader, lost);
+    expect(await reader.behind?.()).toBe(1);
+  });
+
+  it('a full topic takes no event that is behind a refused one', async () => {
+    const server = await natsServer();
+    const events = await closing(jetStream({ servers: [server.url], budget: 30_000 }));
+    await events.open('t', { groups: ['g'] });
+    const batch = [20_000, 20_000, 1].map((size, at) => ({
+      bytes: Buffer.alloc(size),
+      number: at + 1,
+      hasObject: false,
+    }));
+    await expect(events.publish('t', batch, { producer })).rejects.toMatchObject({ code: 'overloaded' });
+    const reader = await events.subscribe('t', { group: 'g' });
+    expect((await manage([server], ({ streams }) => streams.info('muster-events-t'))).state.messages).toBe(1);
+    await acknowledge(reader, await take(reader, 1));
+    await eventually(() => events.publish('t', batch, { producer }));
+    expect((await take(reader, 2)).map(({ bytes }) => bytes.length)).toEqual([20_000, 1]);
+  });
+
+  it('a long log is read although no server answers the request for a consumer', async () => {
+    const { url } = await natsServer('mappings { "$JS.API.CONSUMER.CREATE.>": "silence.>" }');
+    const silent = await closing(connectToNats({ servers: url }));
+    const requests = silent.subscribe('silence.>', { callback: () => {} });
+    await silent.flush();
+    const log = (await closing(natsLogs({ servers: [url], timeout: 4_000 }))).open('a');
+    for (let after = 0; after < 40; after += 1) await log.append([Buffer.of(after)], { after });
+    let count = 0;
+    for await (const _ of log.read()) count += 1;
+    expect(count).toBe(40);
+    await silent.flush();
+    expect(requests.getReceived()).toBeGreaterThan(0);
   });
 
   it('an event waits for a delay that is no whole number of nanoseconds', async () => {

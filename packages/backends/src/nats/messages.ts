@@ -39,6 +39,8 @@ export class Messages {
   readonly #singles = new Slots(singlesUnderWay);
   readonly #pages = new Slots(pagesUnderWay);
   #checking: Promise<unknown> | undefined;
+  /** Until when no consumer is asked for, because the last one did not come. */
+  #withoutConsumers = -Infinity;
 
   constructor(nats: NatsConnection, { config }: StreamInfo) {
     this.#nats = nats;
@@ -126,8 +128,10 @@ export class Messages {
       .ask(({ streams }) => streams.info(this.#stream))
       .finally(() => (this.#checking = undefined)));
 
-  /** Undefined: the account has no room for another one. */
+  /** Undefined: the account has no room for another one, or a cluster has given it to a member that is away. */
   async #newConsumer(subject: string, from: number): Promise<ConsumerInfo | undefined> {
+    const { clock, timeout } = this.#nats;
+    if (clock.now() < this.#withoutConsumers) return undefined;
     const config = {
       name: this.#nats.newInbox().replace('.', '-'),
       filter_subject: subject,
@@ -138,12 +142,18 @@ export class Messages {
       mem_storage: true,
       num_replicas: 1,
     } as const;
-    try {
-      return await this.#nats.ask(({ consumers }) => consumers.add(this.#stream, config));
-    } catch (error) {
-      if (isAnswer(error, 'tooManyConsumers')) return undefined;
-      throw error;
-    }
+    const made = await new Promise<ConsumerInfo | undefined>((resolve, reject) => {
+      // The caller needs the rest of its time to read without one. One that comes late expires.
+      const timer = clock.after(timeout / 4, () => resolve(undefined));
+      const failed = (error: BackendError): void =>
+        error.retryable || isAnswer(error, 'tooManyConsumers') ? resolve(undefined) : reject(error);
+      void this.#nats
+        .ask(({ consumers }) => consumers.add(this.#stream, config))
+        .then(resolve, failed)
+        .finally(() => timer.cancel());
+    });
+    if (made === undefined) this.#withoutConsumers = clock.now() + timeout;
+    return made;
   }
 
   /** The client's `fetch` bounds either messages or bytes, and servers may demand both. */
@@ -191,7 +201,7 @@ class DirectMessage implements StoredMessage {
 }
 
 /** What the subject for its acknowledgement says about a message from a consumer. */
-export function factsOf({ reply = '' }: Msg): { attempt: number; sequence: number; count: number; pending: number } {
+export function factsOf({ reply = '' }: Msg): Record<'attempt' | 'sequence' | 'count' | 'time' | 'pending', number> {
   const tokens = reply.split('.');
   // The longer form also names a domain and an account.
   const at = tokens.length > 9 ? 6 : 4;
@@ -199,6 +209,8 @@ export function factsOf({ reply = '' }: Msg): { attempt: number; sequence: numbe
     attempt: Number(tokens[at]),
     sequence: Number(tokens[at + 1]),
     count: Number(tokens[at + 2]),
+    // From nanoseconds to milliseconds.
+    time: Number(tokens[at + 3]?.slice(0, -6)),
     pending: Number(tokens[at + 4]),
   };
 }

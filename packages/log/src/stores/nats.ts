@@ -121,6 +121,8 @@ class NatsBackend implements LogBackend {
   readonly #read: Marks = new Marks();
   /** Of the names that `isAmbiguous` finds: whether each has the subject that they share. */
   readonly #isOwner: Map<string, boolean> = new Map();
+  /** Those of them for which the server has said so since it could last have lost its data. */
+  readonly #claimed: Set<string> = new Set();
 
   constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream) {
     this.#nats = nats;
@@ -233,12 +235,14 @@ class NatsBackend implements LogBackend {
 
   /** Of the names that share a subject, the first one that is used keeps it, and so finds what earlier builds have stored. */
   async #claim(log: string): Promise<void> {
-    if (!isAmbiguous(log) || this.#isOwner.has(log)) return;
+    if (!isAmbiguous(log) || this.#claimed.has(log)) return;
     const [subject, own] = [`${this.#wanted.config.name}.=owner-${tokenOf(log)}`, ownTokenOf(log)];
-    while (!this.#isOwner.has(log)) {
+    while (!this.#claimed.has(log)) {
       const owner = await this.#messages.newest(subject).catch((error: unknown) => this.#mend(error));
-      if (owner) this.#isOwner.set(log, Buffer.from(owner.data).toString() === own);
-      else await this.#store(subject, Buffer.from(own), 0);
+      if (owner) {
+        this.#isOwner.set(log, Buffer.from(owner.data).toString() === own);
+        this.#claimed.add(log);
+      } else await this.#store(subject, Buffer.from(own), 0);
     }
   }
 
@@ -250,7 +254,8 @@ class NatsBackend implements LogBackend {
     return stored.catch((error: unknown) => (isAnswer(error, 'wrongSequence') ? undefined : this.#mend(error)));
   }
 
-  #next(log: string, seq: number): Promise<StoredMessage | undefined> {
+  async #next(log: string, seq: number): Promise<StoredMessage | undefined> {
+    await this.#claim(log);
     return this.#messages.get({ seq, next_by_subj: this.#subject(log) }).catch((error: unknown) => this.#mend(error));
   }
 
@@ -267,8 +272,9 @@ class NatsBackend implements LogBackend {
     throw new BackendError('unreachable', `the stream ${this.#wanted.config.name} was away`, { cause: error });
   }
 
-  /** A stream that was made anew gives the same sequences to other messages. */
+  /** A stream that was made anew gives the same sequences to other messages, and shared subjects to other names. */
   #forget(): void {
+    this.#claimed.clear();
     this.#ends.clear();
     this.#read.clear();
   }

@@ -27,8 +27,11 @@ interface Held extends Delivery {
   readonly reply: string;
   readonly place: number;
   readonly hasObject: boolean;
+  /** When the server has stored it. This tells it from a message that has got its place after a loss of data. */
+  readonly time: number;
   /** How often the connection had been lost when it came. */
   readonly losses: number;
+  readonly came: number;
 }
 
 /** Milliseconds for which a request for messages stays with the server. */
@@ -39,6 +42,8 @@ const retryAfter = 100;
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
 const lastLook = 50;
+/** Milliseconds for which a message is taken to keep its place. A stream can be lost while the connection stays. */
+const trusted = 1_000;
 
 /** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
 export class JetStreamReader implements Subscription {
@@ -134,21 +139,62 @@ export class JetStreamReader implements Subscription {
 
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
     const { nats, places, topic } = this.#options;
-    const held = deliveries.flatMap(({ position }) => this.#held.get(position) ?? []);
+    const own = deliveries.flatMap((delivery) => this.#heldAs(delivery) ?? []);
+    const held = own.every((one) => this.#isTrusted(one)) ? own : await this.#retrying(() => this.#inPlace(own));
     const forgotten = held.filter(({ reply }) => reply === '');
-    await Promise.all(forgotten.map(({ place }) => this.#retrying(() => places.remove(topic, place))));
+    await Promise.all(forgotten.map((one) => this.#whileInPlace(one, () => places.remove(topic, one.place))));
     const objects = held.filter(({ hasObject, reply }) => hasObject && reply !== '');
     const plain = held.filter(({ hasObject, reply }) => !hasObject && reply !== '');
     const counted = this.#acknowledgeTogether(plain);
     // Who else needs an object is asked when the server has counted this acknowledgement.
     await Promise.all([
       counted,
-      ...objects.map(({ reply }) => this.#retrying(() => nats.call((connection) => connection.request(reply, ack)))),
+      ...objects.map((one) =>
+        this.#whileInPlace(one, () => nats.call((connection) => connection.request(one.reply, ack))),
+      ),
     ]);
-    for (const { position } of held) this.#held.delete(position);
+    for (const one of own) if (this.#heldAs(one)) this.#held.delete(one.position);
     if (this.#trimmer) return this.#trim(this.#trimmer, held);
     const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
+  }
+
+  /** The latest delivery of the same message. */
+  #heldAs(delivery: Delivery): Held | undefined {
+    const held = this.#held.get(delivery.position);
+    return held?.time === (delivery as Held).time ? held : undefined;
+  }
+
+  #isTrusted({ losses, came }: Held): boolean {
+    return losses === this.#losses && this.#options.nats.clock.now() - came < trusted;
+  }
+
+  /** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */
+  async #inPlace(all: readonly Held[]): Promise<readonly Held[]> {
+    const { places, topic } = this.#options;
+    const stream = await places.info(topic);
+    if (stream === undefined) return [];
+    const [created, first] = [Date.parse(stream.created), Date.parse(stream.state.first_ts)];
+    const found: Held[] = [];
+    // One by one, because each answer has the whole message.
+    for (const held of all) {
+      const { place, time, losses } = held;
+      if (place > stream.state.last_seq) continue;
+      // A server that was away may also have lost only the end of the stream.
+      const isSure = losses === this.#losses && time >= Math.max(created, first);
+      const stored = isSure ? time : await places.timeAt(topic, place);
+      if (stored === undefined ? time >= created : stored === time) found.push(held);
+    }
+    return found;
+  }
+
+  /** Repeats a call about a message until it succeeds, or the server has lost the message. */
+  async #whileInPlace(held: Held, call: () => Promise<unknown>): Promise<void> {
+    let attempts = 0;
+    await this.#retrying(async () => {
+      attempts += 1;
+      if (attempts === 1 || (await this.#inPlace([held])).length > 0) await call();
+    });
   }
 
   /** The server counts them in order, but later than it answers a flush. So the last one asks for an answer. */
@@ -191,10 +237,10 @@ export class JetStreamReader implements Subscription {
     await Promise.all(drafts.map(({ position }) => places.forgetDraft(topic, position)));
   }
 
-  async retry({ position }: Delivery, ms: number): Promise<void> {
-    const held = this.#held.get(position);
+  async retry(delivery: Delivery, ms: number): Promise<void> {
+    const held = this.#heldAs(delivery);
     if (held === undefined) return;
-    this.#held.delete(position);
+    this.#held.delete(held.position);
     const { nats } = this.#options;
     if (held.reply === '') return void nats.clock.after(ms, () => this.#offer({ ...held, attempt: held.attempt + 1 }));
     // The server takes a delay that is no whole number of 64 bits as none.
@@ -278,6 +324,9 @@ export class JetStreamReader implements Subscription {
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
     if (this.#config) return;
+    // After a loss of data, other names may own the tokens.
+    await places.claim(topic);
+    await places.claim(topic, group);
     this.#config = (await places.consumer(topic, group))?.config;
     if (this.#config === undefined) return this.#restore();
     this.#missing = undefined;
@@ -330,11 +379,12 @@ export class JetStreamReader implements Subscription {
     if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
     this.#isServed = true;
-    const { sequence: place, attempt } = factsOf(message);
+    const { sequence: place, attempt, time } = factsOf(message);
     this.#last = Math.max(this.#last ?? 0, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
-    this.#offer({ reply, place, position: `${place}`, bytes: data, attempt, hasObject, losses: this.#losses });
+    const [losses, came] = [this.#losses, this.#options.nats.clock.now()];
+    this.#offer({ reply, place, position: `${place}`, bytes: data, attempt, hasObject, time, losses, came });
   }
 
   #ended({ headers }: Msg): void {
@@ -361,12 +411,19 @@ export class JetStreamReader implements Subscription {
 
   /** Takes over messages that the server has forgotten. They may have been handled already. */
   async #recall(): Promise<void> {
-    const { places, topic } = this.#options;
+    const { nats, places, topic } = this.#options;
     this.#mayMiss = false;
     if (this.#trimmer) return;
     for (const message of await places.forgotten(topic))
       if (!this.#held.has(`${message.place}`))
-        this.#offer({ ...message, reply: '', position: `${message.place}`, attempt: 2, losses: this.#losses });
+        this.#offer({
+          ...message,
+          reply: '',
+          position: `${message.place}`,
+          attempt: 2,
+          losses: this.#losses,
+          came: nats.clock.now(),
+        });
   }
 
   /** So many of the messages that were asked for will not come. They are asked for again, unless the topic is over. */

@@ -17,7 +17,7 @@ import { waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
-import { isLog, Places } from './places.ts';
+import { isBounded, isLog, Places } from './places.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
@@ -124,7 +124,8 @@ class JetStream implements DurablePublisher, Subscriber {
     const unread: Message[] = [];
     for (let left = messages; left.length > 0;) {
       await this.#room(topic, known, signal);
-      const fitting = left.slice(0, known.room);
+      // A full stream may refuse one message and take the next, which would then be ahead of it.
+      const fitting = left.slice(0, isBounded(known.stream) ? 1 : known.room);
       known.room -= fitting.length;
       left = left.slice(fitting.length);
       const places = await this.#places.publish(topic, fitting, producer).catch((error: unknown) => {

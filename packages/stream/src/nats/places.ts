@@ -37,6 +37,11 @@ export function isLog(stream: StreamInfo | undefined): boolean {
   return stream?.config.retention === 'limits';
 }
 
+/** Whether the stream refuses messages when it is full. */
+export function isBounded({ config }: StreamInfo): boolean {
+  return config.discard === 'new' && (config.max_bytes > 0 || config.max_msgs > 0);
+}
+
 /** How the streams are kept. */
 interface Kept extends JetStreamOptions {
   readonly storage?: 'file' | 'memory' | undefined;
@@ -46,6 +51,7 @@ interface Forgotten {
   readonly place: number;
   readonly bytes: Uint8Array;
   readonly hasObject: boolean;
+  readonly time: number;
 }
 
 /**
@@ -254,8 +260,13 @@ export class Places {
 
   /** Whether a stream that is no log still has the message at a place: some group has not acknowledged it. Only its leader knows. */
   async has(topic: string, place: number): Promise<boolean> {
+    return (await this.timeAt(topic, place)) !== undefined;
+  }
+
+  /** When the message at a place was stored, according to the leader. */
+  async timeAt(topic: string, place: number): Promise<number | undefined> {
     const found = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), { seq: place }));
-    return (found ?? undefined) !== undefined;
+    return found?.time.getTime();
   }
 
   /**
@@ -271,7 +282,8 @@ export class Places {
       const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
       const message = await this.#asked(({ streams }) => streams.getMessage(stream, ask));
       if (!message || message.seq > floor) break;
-      found.push({ place: message.seq, bytes: message.data, hasObject: message.subject.endsWith('.object') });
+      const hasObject = message.subject.endsWith('.object');
+      found.push({ place: message.seq, bytes: message.data, hasObject, time: message.time.getTime() });
       place = message.seq + 1;
     }
     return found;
