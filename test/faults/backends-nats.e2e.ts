@@ -9,9 +9,11 @@ import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsOperator, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks, newFolder, poll } from '../../packages/backends/src/testing/servers.ts';
+import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { Authority } from '../../packages/muster/src/certs/authority.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
+import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
@@ -282,6 +284,9 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       const servers = [(await natsServer(config, false)).url];
       await uses.natsCore({ servers, credentialsFile: fileWith(credentials) });
       await expectNoneOpens({ servers, credentialsFile: fileWith(natsOperator().credentials) }, /refused the login/);
+      const content = '-----BEGIN USER NKEY SEED-----\nhunter2';
+      await expectNoneOpens({ servers, credentialsFile: content }, /"credentialsFile" must be the path/);
+      await expectNoneOpens({ servers, tls: { keyFile: content } }, /"keyFile" must be the path/);
       await expectNoneOpens({ servers, credentialsFile: fileWith('hunter2') }, /credentials file .* cannot be used/);
     });
 
@@ -444,6 +449,82 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     expect(count).toBe(40);
     await silent.flush();
     expect(requests.getReceived()).toBeGreaterThan(0);
+  });
+
+  it('a writer goes on after a full account has refused the append of another', async () => {
+    const server = await natsServer(
+      'no_auth_user: a\naccounts { A { jetstream { max_file: 100000 }, users: [{ user: a }] } }',
+    );
+    const open = async () => (await closing(natsLogs({ servers: [server.url] }))).open('a');
+    const [writer, other] = [await open(), await open()];
+    for (let after = 0; after < 3; after += 1) await writer.append([Buffer.of(after)], { after });
+    await expect(other.append([Buffer.alloc(200_000)])).rejects.toThrow('until it restarts');
+    expect(await writer.append([Buffer.of(3)], { after: 3 })).toBe(4);
+  });
+
+  it('a log is read from the right entry after another process has made its stream anew', async () => {
+    const server = await natsServer();
+    const store = await closing(natsLogs({ servers: [server.url] }));
+    const positions = async (after: number): Promise<number[]> => {
+      const found: number[] = [];
+      for await (const { position } of store.open('a').read({ after })) found.push(position);
+      return found;
+    };
+    for (const name of ['b', 'b', 'a']) await store.open(name).append([Buffer.of(1)]);
+    expect(await positions(0)).toEqual([1]);
+    await manage([server], ({ streams }) => streams.delete('MUSTER_LOG'));
+    const anew = (await closing(natsLogs({ servers: [server.url] }))).open('a');
+    for (let after = 0; after < 4; after += 1) await anew.append([Buffer.of(2)], { after });
+    await store.open('a').trim(1);
+    expect(await positions(1)).toEqual([2, 3, 4]);
+  });
+
+  it('a producer makes its groups again after another process has made its stream anew', async () => {
+    const server = await natsServer();
+    let ahead = 0;
+    const clock: Clock = { ...systemClock, now: () => systemClock.now() + ahead };
+    const events = await closing(jetStream({ servers: [server.url], clock }));
+    await events.open('t', { groups: ['g'] });
+    await events.publish('t', messages(1, 1), { producer });
+    await manage([server], ({ streams }) => streams.delete('muster-events-t'));
+    await (await closing(jetStream({ servers: [server.url] }))).open('t', {});
+    ahead = 1_000;
+    await events.publish('t', messages(2, 2), { producer });
+    expect((await manage([server], ({ consumers }) => consumers.info('muster-events-t', 'g'))).num_pending).toBe(1);
+  });
+
+  it('a consumer closes while an acknowledgement waits for a server that stays away', async () => {
+    const server = await natsServer();
+    const events = await closing(jetStream({ servers: [server.url], report: () => {} }));
+    const clock: Clock = { ...systemClock, after: (ms, fire) => systemClock.after(ms / 100, fire) };
+    const consumer = await StreamConsumer.open({ subscriber: events, topic: 't', group: 'g', clock });
+    const sender = new StreamProducer({ publisher: events });
+    await sender.send('t', 1);
+    await sender.close();
+    const event = await consumer.receive();
+    await server.kill();
+    const acknowledged = event?.acknowledge().catch((error: unknown) => error);
+    await consumer.close();
+    expect(await acknowledged).toMatchObject({ code: 'unavailable' });
+  });
+
+  it('no socket to a server that never greets stays open', async () => {
+    const closed: Promise<unknown>[] = [];
+    const mute = createServer((socket) => {
+      closed.push(
+        new Promise((resolve) =>
+          socket
+            .on('error', () => {})
+            .on('close', resolve)
+            .resume(),
+        ),
+      );
+    }).listen(0, '127.0.0.1');
+    onTestFinished(() => void mute.close());
+    await once(mute, 'listening');
+    const servers = [`127.0.0.1:${(mute.address() as AddressInfo).port}`];
+    await expect(natsLogs({ servers, timeout: 200 })).rejects.toMatchObject({ code: 'unavailable' });
+    await Promise.all(closed);
   });
 
   it('an event waits for a delay that is no whole number of nanoseconds', async () => {

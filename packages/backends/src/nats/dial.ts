@@ -34,6 +34,7 @@ interface Insides {
  */
 export async function dial(options: DialOptions, last?: Transport.ServerInfo): Promise<Transport.NatsConnection> {
   const given = options.servers.map((address) => partsOf(address).host);
+  checkPaths(options);
   const login = await loginOf(options);
   const all = [...new Set([...given, ...(last?.connect_urls ?? [])])];
   const start = (systemEntropy.bytes(1)[0] ?? 0) % all.length;
@@ -41,7 +42,7 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   let refusal: unknown;
   try {
     while (left.length > 0) {
-      const host = last === undefined && all.length === 1 ? (all[0] as string) : await firstToGreet(left, options);
+      const host = await firstToGreet(left, options);
       left = left.filter((other) => other !== host);
       // Members are announced by their IP addresses, which certificates seldom name.
       const tls = tlsOf(options, given.includes(host) ? host : (given[0] as string), last);
@@ -57,6 +58,14 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   const { code, detail } = failureOf(refusal);
   const text = `connecting to NATS at ${given.join(', ')} has failed: ${detail}`;
   throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
+}
+
+/** Errors about a file show its path, so that must not be the secret itself. */
+function checkPaths({ credentialsFile, tls }: DialOptions): void {
+  const { caFile, certFile, keyFile } = typeof tls === 'object' ? tls : {};
+  for (const [name, path = ''] of Object.entries({ credentialsFile, caFile, certFile, keyFile }))
+    if (/\n|---+ ?BEGIN|^SU[A-Z2-7]{56}$/.test(path))
+      throw new BackendError('refused', `"${name}" must be the path of a file, not its content`);
 }
 
 async function logIn(

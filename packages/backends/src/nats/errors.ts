@@ -13,8 +13,10 @@ const meanings = {
   tooManyPending: [10_121],
 } as const;
 
-/** No room in the account, the server or the stream. */
-const full: ReadonlySet<number> = new Set([10_002, 10_023, 10_028, 10_047, 10_122]);
+const accountFull = 10_002;
+const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects until it restarts';
+/** No room in the server or the stream. */
+const full: ReadonlySet<number> = new Set([10_023, 10_028, 10_047, 10_122]);
 /** The store has failed: it is full, unless it only stops or changes its leader. */
 const storeFailed = 10_077;
 /** No servers for a new stream; a stream or consumer is offline; an earlier write is still being replicated. */
@@ -57,6 +59,7 @@ export function failureOf(cause: unknown): BackendError {
   const failure = (kind: BackendErrorCode, detail: string): BackendError => new BackendError(kind, detail, { cause });
   if (typeof status === 'number') {
     const todo = advice[Number(code)];
+    if (code === accountFull) return failure('full', `${message} (${uncounted})`);
     return todo ? failure('refused', `${message}: ${todo}`) : failure(kindOf(Number(code), status, message), message);
   }
   switch (name) {

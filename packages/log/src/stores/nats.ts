@@ -138,12 +138,19 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
-    const sequence = this.#ends.get(log, first - 1) ?? (await this.#endAt(log, first - 1));
-    if (sequence === undefined) return false;
-    this.#ends.delete(log);
-    const stored = await this.#store(this.#subject(log), record, sequence);
-    if (stored !== undefined) this.#ends.set(log, last, stored);
-    return stored !== undefined;
+    let sequence = this.#ends.get(log, first - 1) ?? (await this.#endAt(log, first - 1));
+    while (sequence !== undefined) {
+      this.#ends.delete(log);
+      const stored = await this.#store(this.#subject(log), record, sequence);
+      if (stored !== undefined) {
+        this.#ends.set(log, last, stored);
+        return true;
+      }
+      // The server may expect another sequence although the log still ends there: see `Newest`.
+      const now = await this.#endAt(log, first - 1);
+      sequence = now === sequence ? undefined : now;
+    }
+    return false;
   }
 
   /** The sequence to expect if the log ends there; undefined if it does not. */
@@ -160,9 +167,10 @@ class NatsBackend implements LogBackend {
   async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
     const newest = await this.#newest(log);
     if (newest === undefined || readRecord(newest.data).last <= after) return;
-    let next = await this.#find(log, after, newest.sequence);
+    const marked = await this.#behindMark(log, after);
+    let next = marked?.sequence ?? (await this.#find(log, after, newest.sequence));
     for (let n = 1; next <= newest.sequence; n += 1) {
-      const message = await this.#next(log, next);
+      const message = marked?.sequence === next ? marked : await this.#next(log, next);
       if (message === undefined) return;
       this.#read.set(log, readRecord(message.data).last, message.sequence);
       yield [message.data];
@@ -176,10 +184,15 @@ class NatsBackend implements LogBackend {
     }
   }
 
+  /** The record behind the one that was read last, if it continues at the position. The stream may have been made anew. */
+  async #behindMark(log: string, after: number): Promise<StoredMessage | undefined> {
+    const known = this.#read.get(log, after);
+    const message = known === undefined ? undefined : await this.#next(log, known + 1);
+    return message && readRecord(message.data).first === after + 1 ? message : undefined;
+  }
+
   /** The sequence from which on the records lie that end behind the position: found by halving, because logs share the stream. */
   async #find(log: string, after: number, newest: number): Promise<number> {
-    const known = this.#read.get(log, after);
-    if (known !== undefined) return known + 1;
     if (after === 0) return 0;
     let [from, to] = [0, newest];
     while (from < to) {
@@ -195,7 +208,8 @@ class NatsBackend implements LogBackend {
     const newest = await this.#newest(log);
     if (newest === undefined || upTo === 0) return;
     const isAll = readRecord(newest.data).last <= upTo;
-    const seq = isAll ? newest.sequence : await this.#find(log, upTo, newest.sequence);
+    const kept = isAll ? newest : await this.#behindMark(log, upTo);
+    const seq = kept?.sequence ?? (await this.#find(log, upTo, newest.sequence));
     // To the server, 0 and 1 mean that everything goes.
     if (seq > 1) await this.#purge({ filter: this.#subject(log), seq });
   }

@@ -84,6 +84,8 @@ const rules: Rules<StreamConsumerOptions> = {
 
 /** Values that are fetched before it is their turn. */
 const fetchedAhead = 4;
+/** Milliseconds for which `close` waits for acknowledgements, which are repeated for as long as a server is away. */
+const closePatience = 10_000;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
 
@@ -274,8 +276,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /**
-   * Finishes the acknowledgements under way, and hands back what was not acknowledged. With `removeGroup` nobody will read for this group
-   * any more: producers no longer wait for it, and values that only it needed are removed. May be called twice.
+   * Waits up to 10 s for the acknowledgements under way, and hands back what was not acknowledged. With `removeGroup` nobody will read
+   * for this group any more: producers no longer wait for it, and values that only it needed are removed. May be called twice.
    */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(options);
@@ -289,7 +291,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   async #close(options: CloseOptions): Promise<void> {
     removeConsumer(this);
     this.#wake();
-    await this.#acknowledgements.settled();
+    await new Promise<void>((resolve) => {
+      const timer = this.#clock.after(closePatience, resolve);
+      void this.#acknowledgements.settled().then(() => (timer.cancel(), resolve()));
+    });
     await this.#remove(await this.#subscription.close(options));
     await this.#deadLetters?.close();
     await this.#removal.settled();

@@ -5,7 +5,7 @@ import type { Msg } from '@nats-io/transport-node';
 import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { Nats } from './connection.ts';
-import { ackWait, isLog, type Places } from './places.ts';
+import { ackWait, isLog, trusted, type Places } from './places.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
@@ -42,8 +42,6 @@ const retryAfter = 100;
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
 const lastLook = 50;
-/** Milliseconds for which a message is taken to keep its place. A stream can be lost while the connection stays. */
-const trusted = 1_000;
 
 /** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
 export class JetStreamReader implements Subscription {
@@ -174,6 +172,7 @@ export class JetStreamReader implements Subscription {
     const { places, topic } = this.#options;
     const stream = await places.info(topic);
     if (stream === undefined) return [];
+    // oxlint-disable-next-line no-restricted-globals -- reads no clock
     const [created, first] = [Date.parse(stream.created), Date.parse(stream.state.first_ts)];
     const found: Held[] = [];
     // One by one, because each answer has the whole message.

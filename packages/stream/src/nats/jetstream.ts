@@ -17,7 +17,7 @@ import { waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
-import { isBounded, isLog, Places } from './places.ts';
+import { isBounded, isLog, Places, trusted } from './places.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
@@ -40,6 +40,8 @@ interface Known {
   stream: StreamInfo;
   /** How often the connection had been lost by then. */
   losses: number;
+  /** When its room was found. */
+  looked: number;
 }
 
 /** What `open` has put on the server for a topic, and must put there again if the server loses it. */
@@ -261,6 +263,7 @@ class JetStream implements DurablePublisher, Subscriber {
       room: 0,
       stream,
       losses: this.#losses,
+      looked: -Infinity,
     }));
     this.#topics.set(topic, made);
     made.catch(() => this.#topics.delete(topic));
@@ -269,8 +272,11 @@ class JetStream implements DurablePublisher, Subscriber {
 
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
   async #room(topic: string, known: Known, signal: AbortSignal | undefined): Promise<void> {
-    if (known.losses !== this.#losses) [known.room, known.losses] = [0, this.#losses];
+    const { clock } = this.#nats;
+    if (known.losses !== this.#losses || clock.now() - known.looked >= trusted)
+      [known.room, known.losses] = [0, this.#losses];
     for (let attempt = 0; known.room <= 0; attempt += 1) {
+      known.looked = clock.now();
       known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
       const stored = known.stream.state.messages;
       // A log may have acknowledged messages, also behind a slow one, where they cannot be deleted yet.
@@ -278,7 +284,7 @@ class JetStream implements DurablePublisher, Subscriber {
       const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
       known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
-      await waitForRoom(attempt, this.#nats.clock, signal);
+      await waitForRoom(attempt, clock, signal);
     }
   }
 }

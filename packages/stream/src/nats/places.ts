@@ -15,6 +15,8 @@ const longestName = 255;
 
 /** Milliseconds after which an event goes to another reader whose reader was not heard. */
 export const ackWait = 10_000;
+/** Milliseconds for which a stream is taken to be the same one. It can be lost and made anew while the connection stays. */
+export const trusted = 1_000;
 /** Milliseconds after which a producer counts as dead that was not heard and has not ended its topic. */
 const producerLife = 3_600_000;
 
