@@ -89,6 +89,12 @@ describe.skipIf(lacksNamespaces)('A full disk', () => {
     },
   );
 
+  it.each(['log', 'alone'])('still lets %s be read and opened', async (feature) => {
+    expect(await onSmallDisk(feature, 'open fill=12000 flood fill check close open check')).toBe(
+      'open: ok, fill: ok, flood: full, fill: ok, check: ok, close: ok, open: ok, check: ok, exit 0',
+    );
+  });
+
   it('takes new objects in place of evicted ones, although the database does not shrink', async () => {
     expect(await onSmallDisk('lmdb', 'open fill=4000 flood evict write=500000 write check')).toBe(
       'open: ok, fill: ok, flood: full, evict: ok, write: ok, write: ok, check: ok, exit 0',

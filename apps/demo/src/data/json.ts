@@ -17,7 +17,9 @@ export function rowOf(line: string, key: string | undefined, where: string): Row
 /** Services answer with `{ "data": […], "next": … }` and the like. */
 function listIn(value: unknown, file: string, key: string | undefined): readonly unknown[] {
   const object = value as Readonly<Record<string, unknown>>;
-  const lists = Object.entries(object).filter(([, field]) => Array.isArray(field) && field[0] instanceof Object);
+  const lists = Object.entries(object).filter(
+    ([, field]) => Array.isArray(field) && field[0] instanceof Object && !Array.isArray(field[0]),
+  );
   const [only, ...others] = lists;
   if (only !== undefined && others.length === 0) return only[1] as readonly unknown[];
   const isRow = key === undefined ? lists.length === 0 : nameAmong(Object.keys(object), key) !== undefined;

@@ -65,9 +65,9 @@ export function readTable(file: string, text: string, { key, decimal, warn }: Re
   });
 }
 
-/** As numbers, the keys 1.10 and 1.1 would be the same, and NA would be none. */
+/** As numbers, the keys 1.10 and 1e3 would be other ones, and NA would be none. */
 function losesKeys({ values }: Column, cells: readonly string[]): boolean {
-  return values.includes(undefined) || new Set(values).size < new Set(cells).size;
+  return values.some((value, row) => String(value) !== cells[row]);
 }
 
 /**

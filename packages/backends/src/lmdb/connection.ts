@@ -71,6 +71,18 @@ export class LmdbConnection {
     }
   }
 
+  /** Makes room for a later write, and keeps it until the returned function is called. @throws BackendError `full`, `refused` */
+  keepRoom(change: Change): () => void {
+    const { reserve } = this.#shared;
+    try {
+      reserve.take(change);
+    } catch (error) {
+      reserve.done(change);
+      throw translated(error, `${this.path} cannot be written`);
+    }
+    return () => reserve.done(change);
+  }
+
   /** What the pages of the entries take. */
   usedBytes(): number {
     const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = this.database.getStats() as Pages;

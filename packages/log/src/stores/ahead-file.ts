@@ -73,10 +73,6 @@ export class AheadFile {
     return new AheadFile(file, (await file.stat()).size);
   }
 
-  async frames(): Promise<Frame[]> {
-    return [...unpackFrames(await this.#file.readFile())];
-  }
-
   /** Writes frames behind those that are there. If it fails, the next ones take their place. */
   async write(frames: readonly Frame[]): Promise<void> {
     const bytes = Buffer.concat(frames.map(packFrame));

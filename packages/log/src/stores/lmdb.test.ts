@@ -67,6 +67,22 @@ describe('A process that has its logs for itself', () => {
     expect(await textsOf(directory, 'a')).toEqual(all);
   });
 
+  it('leaves its entries to processes that share the directory after its crash, and overwrites none of theirs', async () => {
+    const first = place();
+    const store = await lmdbLogs({ directory: first, alone: true });
+    await store.open('a').append([Buffer.from('alone')]);
+    const directory = killed(first);
+    await store.close();
+    const share = async (text: string): Promise<void> => {
+      const shared = await lmdbLogs({ directory });
+      await shared.open('a').append([Buffer.from(text)]);
+      await shared.close();
+    };
+    await share('one');
+    await share('two');
+    expect(await textsOf(directory, 'a')).toEqual(['alone', 'one', 'two']);
+  });
+
   it('ignores an entry that was not written to its end, and what an older life has left behind it', async () => {
     const directory = place();
     const store = await lmdbLogs({ directory, alone: true });

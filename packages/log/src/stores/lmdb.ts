@@ -15,7 +15,7 @@ import type { LogStore } from '../log.ts';
 import type { Frame } from './ahead-file.ts';
 import { isPlain, keyOf, labelOf, nameOf } from './lmdb-names.ts';
 import { checkStore } from './options.ts';
-import { WriteAhead, type LateBackend } from './write-ahead.ts';
+import { recover, WriteAhead, type LateBackend } from './write-ahead.ts';
 
 export interface LmdbLogsOptions extends LogSeams {
   /** Where the database is: a directory of the caller's own, made with mode 0700 if there is none. */
@@ -59,6 +59,7 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
     const path = join(directory, 'logs.mdb');
     connection = await LmdbConnection.open('lmdb log', { path, fsync, useVersions: true });
     const lmdb = new LmdbBackend(connection, clock);
+    await recover(directory, lmdb);
     const backend = alone ? await WriteAhead.open(directory, { database: lmdb, clock, fsync }) : lmdb;
     const logs = new BackedLogs({ ...options, name, reach: 'machine', backend });
     return Object.assign(logs, { names: () => backend.names() });
@@ -123,19 +124,25 @@ class LmdbBackend implements LateBackend {
   }
 
   /** In one transaction, with the number of the last one, so that none is taken twice. */
-  async take(frames: readonly Frame[]): Promise<void> {
+  async take(frames: readonly Frame[], after?: number): Promise<void> {
     const newest = frames.at(-1);
     if (newest === undefined) return;
     const database = this.#database;
     const bytes = frames.reduce((sum, { record }) => sum + record.length, 0);
-    await this.#connection.commit({ entries: 2 * frames.length, bytes }, () =>
-      database.batch(() => {
-        for (const { log, record } of frames) this.#put(log, record, readRecord(record).last);
-        void database.put(['taken'], nothing, newest.number);
-      }),
-    );
+    const write = (): void => {
+      for (const { log, record } of frames) this.#put(log, record, readRecord(record).last);
+      void database.put(['taken'], nothing, newest.number);
+    };
+    await this.#connection.commit({ entries: 2 * frames.length, bytes }, () => {
+      if (after === undefined) return database.batch(write);
+      return after === 0 ? database.ifNoExists(['taken'], write) : database.ifVersion(['taken'], after, write);
+    });
     // Otherwise this turn goes on to read what was there before.
     database.resetReadTxn();
+  }
+
+  keepRoom(bytes: number): () => void {
+    return this.#connection.keepRoom({ entries: 2, bytes });
   }
 
   wake(log: string): void {

@@ -1,9 +1,10 @@
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { flush } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogErrorCode } from '../errors.ts';
-import { AheadFile, type Frame } from './ahead-file.ts';
+import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 
 /** A database that takes records of many logs at once. */
 export interface LateBackend extends LogBackend {
@@ -12,14 +13,32 @@ export interface LateBackend extends LogBackend {
   endOf(log: string): number;
   /** The number of the newest frame that it has taken. */
   readonly taken: number;
-  /** Stores all of them or none. */
-  take(frames: readonly Frame[]): Promise<void>;
+  /** Stores all of them or none. None: `after` is given, and `taken` is no longer that number. */
+  take(frames: readonly Frame[], after?: number): Promise<void>;
+  /** Keeps room for a record until the returned function is called. @throws if there is none */
+  keepRoom(bytes: number): () => void;
   /** Tells those who watch a log that it has grown. */
   wake(log: string): void;
 }
 
 /** The database gets records after this time in ms, or when they have so many bytes. */
 const [lateMs, mostBytes] = [1_000, 4 * 1024 * 1024];
+
+const fileNames = ['ahead-1', 'ahead-2'];
+
+/** Brings to the database what a process that had it for itself has left in its files. Others may be doing the same. */
+export async function recover(directory: string, database: LateBackend): Promise<void> {
+  const { taken } = database;
+  const read = (name: string): Promise<Buffer> =>
+    readFile(join(directory, name)).catch((error: NodeJS.ErrnoException) =>
+      error.code === 'ENOENT' ? Buffer.alloc(0) : Promise.reject(error),
+    );
+  const left = (await Promise.all(fileNames.map(read))).flatMap((bytes) => [...unpackFrames(bytes)]);
+  await database.take(
+    left.filter(({ number }) => number > taken).sort((a, b) => a.number - b.number),
+    taken,
+  );
+}
 
 interface UnflushedFrame {
   readonly frame: Frame;
@@ -54,6 +73,8 @@ export class WriteAhead implements LogBackend {
   /** Records in the files that the database does not have, and their bytes. */
   #kept: Frame[] = [];
   #bytes = 0;
+  /** What gives back the room that the database keeps for each record. */
+  readonly #rooms: Map<Frame, () => void> = new Map();
   #bringing: Promise<void> | undefined;
   #hasFailed = false;
   #timer: Timer | undefined;
@@ -65,18 +86,15 @@ export class WriteAhead implements LogBackend {
     this.#number = this.#taken = database.taken;
   }
 
-  /** Opens the files in a directory. What the last process has left there is in the database afterwards. */
+  /** Opens the files in a directory, after `recover`. */
   static async open(
     directory: string,
     { database, clock, fsync }: { readonly database: LateBackend; readonly clock: Clock; readonly fsync: boolean },
   ): Promise<WriteAhead> {
     const files: AheadFile[] = [];
     try {
-      for (const name of ['ahead-1', 'ahead-2']) files.push(await AheadFile.open(join(directory, name), fsync));
+      for (const name of fileNames) files.push(await AheadFile.open(join(directory, name), fsync));
       if (fsync) await flush(directory);
-      const left = (await Promise.all(files.map((each) => each.frames()))).flat();
-      const missing = left.filter(({ number }) => number > database.taken).sort((a, b) => a.number - b.number);
-      if (missing.length > 0) await database.take(missing);
       return new WriteAhead(database, clock, files as [AheadFile, AheadFile]);
     } catch (error) {
       await Promise.all(files.map((each) => each.close()));
@@ -97,7 +115,10 @@ export class WriteAhead implements LogBackend {
       if (this.#writing !== undefined) await new Promise<void>((resolve) => void this.#between.push(resolve));
       return false;
     }
+    // Without room for it, the database could neither be read nor emptied.
+    const release = this.#database.keepRoom(record.length);
     const frame = { number: (this.#number += 1), log, record };
+    this.#rooms.set(frame, release);
     this.#ends.set(log, { last, number: frame.number });
     try {
       return await new Promise<true>((resolve, reject) => {
@@ -105,6 +126,7 @@ export class WriteAhead implements LogBackend {
         this.#writing ??= this.#write();
       });
     } catch (error) {
+      this.#release(frame);
       if (before === undefined) this.#ends.delete(log);
       else this.#ends.set(log, before);
       throw error;
@@ -195,6 +217,7 @@ export class WriteAhead implements LogBackend {
       if (this.#isWriting) this.#between.push(() => resolve(this.#cut()));
       else resolve(this.#cut());
     });
+    for (const frame of frames) this.#release(frame);
     try {
       await this.#database.take(frames);
     } catch (error) {
@@ -209,6 +232,11 @@ export class WriteAhead implements LogBackend {
       if (this.#ends.get(log)?.number === number) this.#ends.delete(log);
       if (this.#safe.get(log) === number) this.#safe.delete(log);
     }
+  }
+
+  #release(frame: Frame): void {
+    this.#rooms.get(frame)?.();
+    this.#rooms.delete(frame);
   }
 
   /** All records that are safe. Later ones go to the other file, unless it is still needed. */

@@ -66,7 +66,11 @@ async function serve(args: Arguments, terminal: Terminal): Promise<number> {
       ...(grafana !== undefined && { grafana }),
       ...(logins !== undefined && { logins }),
       ...(tls && { tls }),
-      hosts: args.text('host')?.split(',') ?? [],
+      hosts:
+        args
+          .text('host')
+          ?.split(',')
+          .map((name) => name.trim()) ?? [],
       proxyChecksLogins: args.is('proxy-checks-logins'),
       always: args.is('always'),
     });
