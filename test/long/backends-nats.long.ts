@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsCluster, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks, poll } from '../../packages/backends/src/testing/servers.ts';
+import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
@@ -43,6 +44,26 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     const suite = await opened(members[0], 3);
     await suite.writeDuring(async () => members[0]?.freeze());
     await suite.expectRecovery();
+  });
+
+  it('give each position of a log with three replicas to one of the writers that race for it', async () => {
+    const servers = (await prepared(3)).map(({ url }) => url);
+    const open = async () => {
+      const store = await natsLogs({ servers, replicas: 3, timeout: 20_000 });
+      onTestFinished(() => store.close());
+      return store.open('race');
+    };
+    const [reader, ...writers] = await Promise.all([open(), open(), open(), open()]);
+    const acknowledged: string[] = [];
+    for (let round = 0; round < 100; round += 1) {
+      const appends = writers.map(
+        async (log, n) => `${await log.append([Buffer.from(`${round}.${n}`)])} ${round}.${n}`,
+      );
+      acknowledged.push(...(await Promise.all(appends)));
+    }
+    const found: string[] = [];
+    for await (const { position, value } of reader.read()) found.push(`${position} ${Buffer.from(value).toString()}`);
+    expect(found.toSorted()).toEqual(acknowledged.toSorted());
   });
 
   it('go on when the server with the only replica is back', async () => {

@@ -111,6 +111,11 @@ export class NatsConnection {
     return this.#info?.cluster !== undefined;
   }
 
+  /** Of the server, such as `2.9.10`. */
+  get version(): string {
+    return this.#info?.version ?? '';
+  }
+
   newHeaders(): MsgHdrs {
     return this.#options.transport.headers();
   }
@@ -174,11 +179,13 @@ export class NatsConnection {
     data?: Uint8Array | string,
     options?: Patience & { headers?: MsgHdrs },
   ): Promise<number> {
-    const answer = await this.request(subject, data, options);
-    const { seq, error } = acknowledgementIn(answer);
-    if (error) throw refusalOf(error);
-    if (seq === undefined) throw new BackendError('refused', `something else than JetStream answers on ${subject}`);
-    return seq;
+    return acknowledgementIn(await this.request(subject, data, options), subject).seq;
+  }
+
+  /** Like `store`. Undefined: the stream has another message with the same `Nats-Msg-Id`, and has not stored this one. */
+  async storeNew(subject: string, data: Uint8Array, headers: MsgHdrs): Promise<number | undefined> {
+    const { seq, duplicate } = acknowledgementIn(await this.request(subject, data, { headers }), subject);
+    return duplicate ? undefined : seq;
   }
 
   /** Uses the API of JetStream. */
@@ -341,7 +348,15 @@ function subscribe(client: Transport.NatsConnection, listener: Listener): void {
   listener.subscription = client.subscribe(listener.subject, { callback });
 }
 
-function acknowledgementIn(answer: Msg): { readonly seq?: number; readonly error?: ApiError } {
+/** @throws BackendError */
+function acknowledgementIn(answer: Msg, subject: string): { readonly seq: number; readonly duplicate: boolean } {
+  const { seq, duplicate = false, error } = contentOf(answer);
+  if (error) throw refusalOf(error);
+  if (seq === undefined) throw new BackendError('refused', `something else than JetStream answers on ${subject}`);
+  return { seq, duplicate };
+}
+
+function contentOf(answer: Msg): { readonly seq?: number; readonly duplicate?: boolean; readonly error?: ApiError } {
   try {
     return answer.json() ?? {};
   } catch {

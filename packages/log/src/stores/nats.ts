@@ -39,6 +39,8 @@ const rules: Rules<Omit<NatsLogsOptions, 'name' | keyof LogSeams>> = {
   report: aFunction,
 };
 
+type Stream = Awaited<ReturnType<typeof haveStream>>;
+
 /** Bytes of a message that are left to what is beside the values. */
 const headroom = 8_192;
 /** Records that are asked for one by one, before a consumer is made for the rest. */
@@ -96,7 +98,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
     if (risk) report(risk);
     nats.reportOutages(`The log store "${name}"`, report);
     const maxBytes = Math.min(1_000_000, nats.maxPayload - headroom);
-    const backend = new NatsBackend(nats, new Messages(nats, found), wanted);
+    const backend = new NatsBackend(nats, found, wanted);
     return new BackedLogs({ ...options, name, reach: 'network', timeout: nats.timeout, maxBytes, backend });
   } catch (cause) {
     await nats?.close();
@@ -115,6 +117,7 @@ class NatsBackend implements LogBackend {
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
+  readonly #mayHaveReplicas: boolean;
   readonly #watchers: Watchers = new Watchers();
   /** Sequence of the message that ends at a position: of each log the newest, and the one that was read last. */
   readonly #ends: Marks = new Marks();
@@ -124,9 +127,10 @@ class NatsBackend implements LogBackend {
   /** Those of them for which the server has said so since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
 
-  constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream) {
+  constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream) {
     this.#nats = nats;
-    this.#messages = messages;
+    this.#messages = new Messages(nats, stream);
+    this.#mayHaveReplicas = nats.isInCluster || stream.config.num_replicas > 1;
     this.#wanted = wanted;
     nats.hold(false);
     nats.observe({
@@ -264,7 +268,10 @@ class NatsBackend implements LogBackend {
   #store(subject: string, data: Uint8Array, behind: number): Promise<number | undefined> {
     const headers = this.#nats.newHeaders();
     headers.set('Nats-Expected-Last-Subject-Sequence', String(behind));
-    const stored = this.#nats.store(subject, data, { headers });
+    // With replicas, a server of 2.9 checks that before it orders the messages, so two can pass. It checks ids afterwards.
+    if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
+      headers.set('Nats-Msg-Id', `behind-${behind}`);
+    const stored = this.#nats.storeNew(subject, data, headers);
     return stored.catch((error: unknown) => (isAnswer(error, 'wrongSequence') ? undefined : this.#mend(error)));
   }
 
