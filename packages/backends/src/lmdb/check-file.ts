@@ -1,6 +1,7 @@
 import { open, stat } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { BackendError } from '../backend-error.ts';
+import { isCutOff, metaAt } from './cut-off.ts';
 
 /** Near the start of each database. */
 const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex');
@@ -8,11 +9,11 @@ const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex'
 const leastBytes = 2 * 4_096;
 
 /**
- * Refuses a file that has no whole head, such as one that was begun on a full disk, because lmdb crashes on it.
+ * Refuses a file that has no whole head, such as one that was begun on a full disk, or that is cut off, because lmdb crashes on it.
  * @throws BackendError `refused`; the system's error
  */
 export async function checkFile(path: string): Promise<void> {
-  // The second look is for a file that another process is creating now.
+  // The second look is for a file that another process is creating or changing now.
   if ((await isUsable(path)) || (await isUsable(path))) return;
   throw new BackendError(
     'refused',
@@ -25,8 +26,13 @@ async function isUsable(path: string): Promise<boolean> {
   if (size === 0) return true;
   const file = await open(path, 'r+');
   try {
-    const { buffer } = await file.read(Buffer.alloc(64), 0, 64, 0);
-    if (size >= leastBytes && buffer.includes(magic)) return true;
+    const read = async (at: number, bytes: number): Promise<Buffer> =>
+      (await file.read(Buffer.alloc(bytes), 0, bytes, at)).buffer;
+    const magicAt = (await read(0, 64)).indexOf(magic);
+    const isKnownLayout = magicAt === metaAt && endianness() === 'LE';
+    // Another process may have added pages since the size was taken.
+    const isWhole = async (): Promise<boolean> => !(await isCutOff(read, size)) || (await file.stat()).size > size;
+    if (size >= leastBytes && magicAt >= 0 && (!isKnownLayout || (await isWhole()))) return true;
     // Waits for a write that is under way.
     await file.sync();
     return false;
