@@ -32,7 +32,7 @@ export interface Log {
   end(): Promise<number>;
   /**
    * Reads the entries that are there now, in order.
-   * @throws LogError `trimmed` if entries behind `after` are gone; `conflict` if the log ends before `after`
+   * @throws LogError `trimmed` if entries behind `after` are gone; `conflict` if the log ends before `after`, or loses entries meanwhile
    */
   read(options?: ReadOptions): AsyncIterable<LogEntry>;
   /**

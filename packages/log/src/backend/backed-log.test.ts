@@ -18,6 +18,15 @@ class Counting extends MemoryBackend {
   }
 }
 
+it('A reader fails if its store loses entries that were there when it began', async () => {
+  const backend = new MemoryBackend();
+  const log = new BackedLogs({ name: 'memory', reach: 'process', backend }).open('a');
+  await log.append([Buffer.from('x')]);
+  const read = backend.read.bind(backend);
+  backend.read = (_, after) => read('empty', after);
+  await expect(log.read()[Symbol.asyncIterator]().next()).rejects.toMatchObject({ code: 'conflict' });
+});
+
 it('A follower waits for the next entry without asking its store again', async () => {
   const clock = virtualClock();
   const backend = new Counting();

@@ -14,6 +14,13 @@ export interface BackedLogOptions extends AppendsOptions {
   readonly closed: () => void;
 }
 
+/** How far a reader has come. */
+interface Place {
+  after: number | undefined;
+  /** The record that ends there, if the reader has seen it. */
+  seen?: Uint8Array | undefined;
+}
+
 /** A log over a backend. */
 export class BackedLog implements Log {
   readonly name: string;
@@ -36,17 +43,22 @@ export class BackedLog implements Log {
   }
 
   end(): Promise<number> {
-    return this.#end();
+    return this.#checkedEnd({ after: undefined });
   }
 
   async *read(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
     checkRead(options);
-    const end = await this.#checkedEnd(options);
+    const place: Place = { after: options.after };
+    const end = await this.#checkedEnd(place, options.signal);
     if (end === (options.after ?? 0)) return;
-    for await (const entry of this.#behind(options)) {
+    for await (const entry of this.#behind(place, options.signal)) {
       yield entry;
       if (entry.position >= end) return;
     }
+    throw new LogError('conflict', {
+      log: this.name,
+      detail: `it has lost the entries up to ${end} while it was read`,
+    });
   }
 
   async *follow(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
@@ -61,17 +73,16 @@ export class BackedLog implements Log {
       (error) => refusal.abort(this.#options.errorOf(error)),
     );
     const signals = [this.#closing.signal, options.signal, refusal.signal];
-    let { after } = options;
+    const place: Place = { after: options.after };
     let isChecked = false;
     let attempt = 0;
     try {
       for (;;) {
         const rung = bell.next();
         try {
-          if (!isChecked) await this.#checkedEnd(options);
+          if (!isChecked) await this.#checkedEnd(place, options.signal);
           isChecked = true;
-          for await (const entry of this.#behind({ ...options, after })) {
-            after = entry.position;
+          for await (const entry of this.#behind(place, options.signal)) {
             attempt = 0;
             yield entry;
           }
@@ -100,33 +111,33 @@ export class BackedLog implements Log {
     return this.#closed;
   }
 
-  #end(signal?: AbortSignal): Promise<number> {
-    return this.#call(async () => {
-      const newest = await this.#options.backend.newest(this.name);
-      return newest === undefined ? 0 : readRecord(newest).last;
-    }, signal);
-  }
-
   /** A reader that expects more than there is has read entries that the store has lost, or that another log had. */
-  async #checkedEnd({ after = 0, signal }: ReadOptions): Promise<number> {
-    const end = await this.#end(signal);
+  async #checkedEnd(place: Place, signal?: AbortSignal): Promise<number> {
+    const { after = 0 } = place;
+    const [end, newest] = await this.#call(async () => {
+      const record = await this.#options.backend.newest(this.name);
+      return [record === undefined ? 0 : readRecord(record).last, record] as const;
+    }, signal);
+    if (end === after) place.seen = newest;
     if (end >= after) return end;
     throw new LogError('conflict', { log: this.name, detail: `it ends at ${end}, before ${after}` });
   }
 
-  async *#behind({ after, signal }: ReadOptions): AsyncGenerator<LogEntry> {
+  async *#behind(place: Place, signal: AbortSignal | undefined): AsyncGenerator<LogEntry> {
     const pages = new Pages(this.#options.backend, this.name);
-    let at = after;
     try {
       for (;;) {
-        const page = await this.#call(() => pages.next(at ?? 0), signal);
+        const page = await this.#call(() => pages.next(place), signal);
         if (page === undefined) return;
         for (const bytes of page) {
           const { first, last, values } = readRecord(bytes);
+          const at = place.after;
+          if (place.seen && first <= (at ?? 0))
+            throw new LogError('conflict', { log: this.name, detail: `the entries up to ${at} were replaced` });
           if (at !== undefined && first > at + 1)
             throw new LogError('trimmed', { log: this.name, detail: `${at + 1} to ${first - 1} are gone` });
           for (const [n, value] of values.entries()) if (first + n > (at ?? 0)) yield { position: first + n, value };
-          at = last;
+          [place.after, place.seen] = [last, bytes];
         }
       }
     } finally {
@@ -160,8 +171,8 @@ class Pages {
     this.#log = log;
   }
 
-  async next(after: number): Promise<readonly Uint8Array[] | undefined> {
-    const reading = (this.#reading ??= this.#backend.read(this.#log, after)[Symbol.asyncIterator]());
+  async next({ after = 0, seen }: Place): Promise<readonly Uint8Array[] | undefined> {
+    const reading = (this.#reading ??= this.#backend.read(this.#log, after, seen)[Symbol.asyncIterator]());
     try {
       const { done, value } = await reading.next();
       return done === true ? undefined : value;

@@ -167,8 +167,7 @@ it('reads only a few MiB of a log ahead of its reader', async () => {
   await reading.next();
   // What it has read already, it still gives.
   await store.remove('large');
-  let ahead = 0;
-  while ((await reading.next()).done !== true) ahead += 1;
-  expect(ahead).toBe(4);
+  for (const position of [2, 3, 4, 5]) expect((await reading.next()).value?.position).toBe(position);
+  await expect(reading.next()).rejects.toMatchObject({ code: 'conflict' });
   await store.close();
 });

@@ -94,6 +94,17 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     expect(await Promise.all(names.map((name) => other.open(name).end()))).toEqual([2, 1, 1]);
   });
 
+  it.each([0, 1, 3])('fails a follower when its entries were lost, and %i others have come', async (count) => {
+    const log = (await opened({ url, prefix: `muster:lost${count}:` })).open('a');
+    for (const text of ['a', 'b']) await log.append([Buffer.from(text)]);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    for (const position of [1, 2]) expect(await follower.next()).toMatchObject({ value: { position } });
+    await command(server, 'DEL', `muster:lost${count}:a`);
+    const anew = (await opened({ url, prefix: `muster:lost${count}:` })).open('a');
+    for (let n = 0; n < count; n += 1) await anew.append([Buffer.from('x')]);
+    await expect(follower.next()).rejects.toMatchObject({ code: 'conflict' });
+  });
+
   it('keeps no process alive while nothing is under way', async () => {
     const before = openSockets(server);
     const store = await redisLogs({ url: server.url, prefix: 'idle:' });

@@ -4,6 +4,7 @@ import type { Argument, RedisOptions } from '@muster/backends/redis';
 import { aFunction, encodeName, type Rules } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import { BackedLogs, logErrorOf, type LogSeams } from '../backend/backed-logs.ts';
+import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 
@@ -40,16 +41,28 @@ call('PUBLISH', ARGV[4], ARGV[2])
 call('XADD', KEYS[1], ARGV[2] .. '-0', 'r', ARGV[3])
 return 1`);
 
-/** Reads from a position on, up to 256 records or 2 MiB: XRANGE knows no bytes. Answers with them, and with where to go on, if at all. */
+/** Bytes at the start of a record that include its id. */
+const headBytes = 16;
+
+/**
+ * Reads behind a position, up to 256 records or 2 MiB: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
+ * Given the head of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
+ */
 const page = redisScript(`
-local records, bytes, from = {}, 0, ARGV[1]
+if ARGV[2] ~= '' then
+  local id = ARGV[1] .. '-0'
+  local seen = call('XREVRANGE', KEYS[1], id, '-', 'COUNT', 1)[1]
+  if seen and (seen[1] ~= id or seen[2][2]:sub(1, #ARGV[2]) ~= ARGV[2]) then return {} end
+  if not seen and not call('XRANGE', KEYS[1], id, '+', 'COUNT', 1)[1] then return {} end
+end
+local records, bytes, from = {}, 0, '(' .. ARGV[1] .. '-0'
 while #records < 256 and bytes < 2097152 do
   local entry = call('XRANGE', KEYS[1], from, '+', 'COUNT', 1)[1]
   if not entry then return { records } end
   records[#records + 1] = entry[2][2]
   bytes, from = bytes + #entry[2][2], '(' .. entry[1]
 end
-return { records, from }`);
+return { records, from:match('%d+') }`);
 
 /** It always writes, for WAIT. A full Redis allows that after UNLINK. */
 const remove = redisScript(`
@@ -104,10 +117,14 @@ class RedisBackend implements LogBackend {
     return (await this.#newest(await this.#key(log)))?.[1][1];
   }
 
-  async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const keys = [await this.#key(log)];
-    for (let from: Argument | undefined = `${after + 1}`; from !== undefined;) {
-      const [records, next]: [Buffer[], Buffer?] = await this.#connection.run(page, keys, from);
+    for (let from: Argument | undefined = `${after}`, last = seen; from !== undefined;) {
+      const head = Buffer.from(last?.subarray(0, headBytes) ?? []);
+      const [records, next]: [Buffer[]?, Buffer?] = await this.#connection.run(page, keys, from, head);
+      if (records === undefined)
+        throw new LogError('conflict', { log, detail: `the entries up to ${String(from)} were lost or removed` });
+      last = records.at(-1);
       if (records.length > 0) yield records;
       from = next;
     }
