@@ -174,8 +174,9 @@ export class RedisReader implements Subscription {
     const { connection, blocking, key, group, consumer } = this.#options;
     const now = connection.clock.now();
     if (now >= this.#nextLook) {
-      type Due = [found: unknown[], next: number, state: number, largest: number];
-      const [found, next, state, largest] = await blocking.run<Due>(
+      type Due = [found: unknown[], next: number, state: number, largest: number, held: number];
+      const arrived = this.#held.size;
+      const [found, next, state, largest, held] = await blocking.run<Due>(
         scripts.again,
         this.#keys,
         group,
@@ -184,6 +185,8 @@ export class RedisReader implements Subscription {
       );
       if (state === 1) return undefined;
       this.#largest = largest;
+      // A read may reach the server long after its connection was given up.
+      if (held > arrived) this.#mayMiss = true;
       const usual = state === 2 ? times.lastLook : times.look;
       this.#nextLook = now + (next < 0 ? usual : Math.min(usual, next));
       if (found.length > 0) return triples(found);

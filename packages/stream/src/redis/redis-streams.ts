@@ -22,6 +22,8 @@ const { keysOf } = scripts;
 const known = 3_600_000;
 /** The names of encoded groups, and of those that belong to one reader. */
 const reservedGroup = /^~(~|[\w-]{22}$)/;
+/** Between the names of a topic and a group, in a key. */
+const again = '}:again:';
 
 /**
  * Stores events in Redis Streams. Works with one server, Sentinel or a cluster, Redis 6.2 or newer. What it has accepted survives a
@@ -69,7 +71,6 @@ class RedisStreams implements DurablePublisher, Subscriber {
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
-    const { behind = '', groups = [] } = this.#opened.get(`${producer} ${topic}`) ?? {};
     const unread: Message[] = [];
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
@@ -78,7 +79,9 @@ class RedisStreams implements DurablePublisher, Subscriber {
         hasObject ? `o${draft}` : 'm',
         asBuffer(bytes),
       ]);
-      const args = [producer, `${first}`, `${known}`, `${groups.length}`, ...groups, ...items];
+      const opened = this.#opened.get(`${producer} ${topic}`);
+      const { behind = '', groups = [] } = opened ?? {};
+      const args = [producer, `${first}`, `${known}`, `${opened ? groups.length : -1}`, ...groups, ...items];
       const [accepted, ...numbers] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
       if (accepted === undefined) {
         await this.#connection.write(scripts.open, keys, behind, producer, ...groups);
@@ -102,7 +105,8 @@ class RedisStreams implements DurablePublisher, Subscriber {
 
   async end(topic: string, producer: string): Promise<void> {
     const key = await this.#key(topic);
-    await this.#connection.write(scripts.end, keysOf(key, `drafts:${producer}`), producer);
+    const hasOpened = this.#opened.has(`${producer} ${topic}`);
+    await this.#connection.write(scripts.end, keysOf(key, `drafts:${producer}`), producer, hasOpened ? '1' : '0');
     this.#opened.delete(`${producer} ${topic}`);
   }
 
@@ -138,13 +142,24 @@ class RedisStreams implements DurablePublisher, Subscriber {
     // With nothing between the first braces, a cluster would spread the topic's keys. No encoded name is `_`.
     if (isCluster && /^(\}|$)/.test(topic)) return `${prefix}={${encodeName(topic) || '_'}}`;
     const released = `${prefix}{${topic}}`;
-    return (await this.#owns(released, topic)) ? released : `${prefix}={${encodeName(topic)}}`;
+    let isFree = await this.#owns(released, topic);
+    for (let at = topic.indexOf(again); isFree && at >= 0; at = topic.indexOf(again, at + 1))
+      isFree = await this.#shares(`${prefix}{${topic.slice(0, at)}}`, topic.slice(at + again.length), 'topics');
+    return isFree ? released : `${prefix}={${encodeName(topic)}}`;
   }
 
   async #group(topic: string, group: string): Promise<string> {
-    const isFree = !reservedGroup.test(group) && (await this.#owns(await this.#key(topic), topic, group));
+    const key = await this.#key(topic);
+    let isFree = !reservedGroup.test(group) && (await this.#owns(key, topic, group));
+    if (isFree && group.includes('}')) isFree = await this.#shares(key, group, 'groups');
     // As Redis lists it.
     return isFree ? Buffer.from(group).toString() : `~~${encodeName(group)}`;
+  }
+
+  /** The topic `a}:again:x` has the same key as the group `x}` of the topic `a`. The kind that comes first keeps such keys. */
+  async #shares(key: string, name: string, kind: 'groups' | 'topics'): Promise<boolean> {
+    const field = `~~${name.split('}', 1).join('')}`;
+    return String(await this.#connection.write(scripts.claim, keysOf(key, 'owners'), field, kind)) === kind;
   }
 
   /** Redis gets names as UTF-8, in which half of a surrogate pair is U+FFFD. It is asked each time, since it may have lost the owners. */

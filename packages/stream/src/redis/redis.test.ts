@@ -91,6 +91,45 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await events.close();
   });
 
+  it('delivers an event that a read of a connection long given up has taken', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('late', { group: 'a' });
+    await events.publish('late', messages(1, 1), { producer: 'one' });
+    await take(reader, 1);
+    await events.publish('late', messages(2, 2), { producer: 'one' });
+    const [consumer] = await command<{ name: string }[]>(server, 'XINFO', 'CONSUMERS', 'muster:{late}', 'a');
+    await command(server, 'XREADGROUP', 'GROUP', 'a', consumer?.name ?? '', 'STREAMS', 'muster:{late}', '>');
+    expect(bytesOf(await take(reader, 1))).toEqual([2]);
+  });
+
+  it.each([0, 1])('ends a topic that the server has lost, after %i more events', async (count) => {
+    const [events, topic] = [await opened(redisStreams({ url })), `ending${count}`];
+    await events.open(topic, { groups: ['a'], producer: 'one', behind: 5 });
+    await command(server, 'DEL', `muster:{${topic}}`, `muster:{${topic}}:topic`);
+    const reader = await events.subscribe(topic, { group: 'a' });
+    if (count > 0) {
+      await events.publish(topic, messages(1, 1), { producer: 'one' });
+      expect(await command(server, 'HGET', `muster:{${topic}}:topic`, 'behind')).toBe('5');
+      await acknowledge(reader, await take(reader, 1));
+    }
+    await events.end(topic, 'one');
+    expect(await reader.read(1)).toBeUndefined();
+  });
+
+  it.each(['group', 'topic'])('keeps a topic apart from a group with the same key, %s first', async (first) => {
+    const events = await opened(redisStreams({ url }));
+    const both = [
+      [first, 'x}'],
+      [`${first}}:again:x`, 'a'],
+    ] as const;
+    for (const [topic, group] of first === 'group' ? both : both.toReversed()) {
+      const reader = await events.subscribe(topic, { group });
+      await events.publish(topic, messages(1, 1), { producer: 'one' });
+      for (const event of await take(reader, 1)) await reader.retry?.(event, 60_000);
+      expect(await reader.behind?.()).toBe(1);
+    }
+  });
+
   it('counts no attempt for an event that a closed reader has handed back', async () => {
     const events = await redisStreams({ url });
     const one = await events.subscribe('handed-back', { group: 'a' });

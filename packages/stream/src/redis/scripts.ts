@@ -14,7 +14,8 @@ const large = 16 * 1024;
  *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large
  *     stream:readers    hash: by event, how many groups still have to acknowledge it; without an entry: one
  *     stream:over       hash: messages whose object is to be removed, behind the time at which somebody was told so
- *     stream:owners     hash: which name owns the topic's key (an empty field), or the name of a group; see `KeyOwners`
+ *     stream:owners     hash: which name owns the topic's key (an empty field), or the name of a group; see `KeyOwners`.
+ *                       Field ~~X: whether the keys that begin with `stream:again:X}` belong to groups or to topics
  *     stream:again:G    sorted set: events that group G gets again, by time
  *     stream:alive:C    consumer C lives: expires
  *     stream:last:P     number of the last message of producer P: expires
@@ -131,13 +132,15 @@ call('HSETNX', key('owners'), ARGV[1], ARGV[2])
 return call('HGET', key('owners'), ARGV[1])
 `);
 
-/** producer */
+/** producer, 1 if it has opened the topic: the server may have lost that. */
 export const end: Script = script(`
 evenIfFull()
 rewrite()
 if call('HGET', key('topic'), 'p:' .. ARGV[1]) == '1' then
   call('HSET', key('topic'), 'p:' .. ARGV[1], 0)
   call('HINCRBY', key('topic'), 'open', -1)
+elseif ARGV[2] == '1' then
+  call('HSETNX', key('topic'), 'open', 0)
 end
 if call('EXISTS', key('drafts:' .. ARGV[1])) == 1 then call('ZADD', key('drafts'), 0, ARGV[1])
 else call('ZREM', key('drafts'), ARGV[1]) end
@@ -150,22 +153,23 @@ call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
 `);
 
 /**
- * producer, number of the first message, milliseconds for which it is known, how many groups it has named, their names; then m, or o
- * and the number of its draft, and the bytes of each. Answers how many were accepted, the numbers that nobody reads, and, negative, those
- * whose object was removed. Answers with nothing if the server has lost a named group.
+ * producer, number of the first message, milliseconds for which it is known, how many groups it has named (-1: it has not opened the
+ * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, the numbers that
+ * nobody reads, and, negative, those whose object was removed. Answers with nothing if the server has lost the producer or a named group.
  */
 export const publish: Script = script(`
 local last = key('last:' .. ARGV[1])
 local number = tonumber(ARGV[2]) - 1
 local had = tonumber(call('GET', last) or '0')
 local all, length = groups(), call('XLEN', stream)
+if ARGV[4] ~= '-1' and not call('HGET', key('topic'), 'p:' .. ARGV[1]) then return {} end
 for i = 5, 4 + ARGV[4] do
   if not find(ARGV[i], all) and not call('HGET', key('topic'), 'g:' .. ARGV[i]) then return {} end
 end
 local readers, room, noted = #all, tonumber(call('HGET', key('topic'), 'behind') or '10000') - length, largest()
 local size = length > 0 and noted or 0
 local answer = { 0 }
-for i = 5 + ARGV[4], #ARGV, 2 do
+for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
   if number + 1 > had then
     if readers > 0 and room <= 0 then break end
     local kind, draft = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
@@ -226,9 +230,13 @@ end
 return 1
 `);
 
-/** group, consumer, most. Answers with events that are due again, as position, message, attempt; when the next one is due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; and `largest`. */
+/** group, consumer, most. Answers with events that are due again, as position, message, attempt; when the next one is due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; `largest`; and how many events the consumer had before. */
 export const again: Script = script(`
 local group, found, time, bytes = ARGV[1], {}, now(), 0
+local held = 0
+for _, each in ipairs(find(group) and call('XPENDING', stream, group)[4] or {}) do
+  if each[1] == ARGV[2] then held = tonumber(each[2]) end
+end
 local due = call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIMIT', 0, ARGV[3])
 for _, id in ipairs(due) do
   if bytes >= ${pageBytes} then break end
@@ -241,7 +249,7 @@ for _, id in ipairs(due) do
   end
 end
 local next = call('ZRANGE', key('again:' .. group), 0, 0, 'WITHSCORES')[2]
-return { found, next and math.max(0, next - time) or -1, stateOf(group), largest() }
+return { found, next and math.max(0, next - time) or -1, stateOf(group), largest(), held }
 `);
 
 /** group, positions, with m before those whose message surely names no object. Answers with the messages whose objects are to be removed, each behind its position, and with the state as `again` does. */
