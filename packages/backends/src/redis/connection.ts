@@ -116,7 +116,9 @@ export class RedisConnection {
 
   /** A command for the server that has this key. */
   send<T>(key: Argument, args: readonly Argument[]): Promise<T> {
-    return this.#attempt(key, args, this.#shared.servers.topology.addressOf(key), 0);
+    const { topology } = this.#shared.servers;
+    const attempt = (): Promise<T> => this.#attempt(key, args, topology.addressOf(key), 0);
+    return topology.catchingUp?.()?.then(attempt) ?? attempt();
   }
 
   async run<T>({ sha, text }: Script, keys: readonly Argument[], ...args: readonly Argument[]): Promise<T> {
@@ -171,7 +173,7 @@ export class RedisConnection {
       if (asks) socket.send(['ASKING']).catch(() => {}); // Without it, the command is refused.
       // A write may wait behind one WAIT, and then for its own.
       const reply = await (this.#replicas > 0
-        ? socket.confirm<T>(args, this.#replicas, Math.ceil(timeout * 0.4))
+        ? socket.confirm<T>(args, this.#replicas, Math.ceil(timeout * 0.4), () => servers.topology.vouch?.(address))
         : socket.send<T>(args));
       outage?.worked();
       return reply;

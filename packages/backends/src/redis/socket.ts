@@ -47,6 +47,8 @@ export class RedisSocket {
   readonly #ending = new AbortController();
   /** Those who wait until it takes no more requests. */
   readonly #watchers = new Set<() => void>();
+  /** The last change of each subscription that is under way. */
+  readonly #changes = new Map<string, Promise<unknown>>();
   #reason: BackendError | undefined;
   /** What requests wait for, until it is open. */
   #opening: Promise<void> | undefined;
@@ -100,16 +102,24 @@ export class RedisSocket {
 
   /**
    * Sends a write, and then waits up to `ms` until so many replicas have it. `WAIT` blocks later commands, so all writes
-   * that have left before one share it. @throws BackendError
+   * that have left before one share it, and the call of `vouch` that follows. @throws BackendError
    */
-  async confirm<T>(args: readonly Argument[], replicas: number, ms: number): Promise<T> {
+  async confirm<T>(
+    args: readonly Argument[],
+    replicas: number,
+    ms: number,
+    vouch: () => Promise<void> | undefined,
+  ): Promise<T> {
     if (this.#opening) await this.#opening;
     const [writing, number] = [this.send<T>(args), this.#sent];
     this.#unconfirmed += 1;
     try {
       const reply = await writing;
-      if (this.#waiting === undefined || this.#waiting.after < number)
-        this.#waiting = { after: this.#sent, reply: this.send(['WAIT', `${replicas}`, `${ms}`]) };
+      if (this.#waiting === undefined || this.#waiting.after < number) {
+        const vouched = async (count: number): Promise<number> => (count >= replicas && (await vouch()), count);
+        const after = this.#sent;
+        this.#waiting = { after, reply: this.send<number>(['WAIT', `${replicas}`, `${ms}`]).then(vouched) };
+      }
       const have = await this.#waiting.reply;
       if (have >= replicas) return reply;
       throw new BackendError('unconfirmed', `${have} of ${replicas} replicas have confirmed the write within ${ms} ms`);
@@ -121,11 +131,11 @@ export class RedisSocket {
 
   async subscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
     await this.#opening;
-    await this.#request(() => this.#client.subscribe(channel, hear, true));
+    await this.#inTurn(channel, () => this.#client.subscribe(channel, hear, true));
   }
 
   async unsubscribe(channel: string, hear: (message: Buffer) => void): Promise<void> {
-    await this.#request(() => this.#client.unsubscribe(channel, hear, true));
+    await this.#inTurn(channel, () => this.#client.unsubscribe(channel, hear, true));
   }
 
   /** Resolves when it takes no more requests, or the signal is aborted. */
@@ -193,6 +203,14 @@ export class RedisSocket {
     this.#checked = this.#options.clock.now();
     const list = (await this.#request(() => this.#client.sendCommand(['HELLO', '3']))) as unknown[];
     this.#options.check(new Map(list.flatMap((name, at) => (at % 2 ? [] : [[String(name), String(list[at + 1])]]))));
+  }
+
+  /** The client counts only confirmed listeners, so it would leave a channel that another one is just joining. */
+  #inTurn(channel: string, change: () => Promise<void>): Promise<unknown> {
+    const start = (): Promise<unknown> => this.#request(change);
+    const turn = this.#changes.get(channel)?.then(start, start) ?? start();
+    this.#changes.set(channel, turn);
+    return turn.finally(() => this.#changes.get(channel) === turn && this.#changes.delete(channel));
   }
 
   #request(start: () => Promise<unknown>): Promise<unknown> {

@@ -14,6 +14,10 @@ export interface Topology {
   /** Finds out for the first time. @throws BackendError */
   open(): Promise<void>;
   addressOf(key: Argument): string;
+  /** What a request waits for first, if the addresses may be out of date. It never fails. */
+  catchingUp?(): Promise<void> | undefined;
+  /** Makes sure that no other server takes the place of one that has confirmed a write. @throws BackendError `unconfirmed` */
+  vouch?(address: string): Promise<void>;
   /** A server has failed, so another one may take its place. Nobody waits for the answer. */
   doubt(address: string): void;
   /** A cluster's member has said where a key is, as `host:port`. Returns the address. */
@@ -29,6 +33,8 @@ export interface Asking {
 
 /** Minimum time between two questions about the topology, in ms. */
 const leastPause = 100;
+/** Milliseconds after which the sentinels are asked before the next request, and for which each of them is waited for. */
+const [staleMs, patienceMs] = [300, 500];
 
 export function topologyOf(options: RedisOptions, asking: Asking): Topology {
   const { url = 'redis://127.0.0.1:6379', cluster, sentinel } = options;
@@ -43,6 +49,9 @@ class Sentinels implements Topology {
   readonly #addresses: readonly string[];
   readonly #asking: Asking;
   readonly #pending = new Set<string>();
+  /** The sentinels that answer, each with the primary that it is replacing. */
+  readonly #present = new Map<string, string | undefined>();
+  #catchingUp: Promise<void> | undefined;
   #primary = '';
   /** The number of the last failover. A sentinel that is cut off knows only an earlier one. */
   #epoch = -1;
@@ -55,13 +64,32 @@ class Sentinels implements Topology {
   }
 
   open(): Promise<void> {
+    this.#asked = this.#asking.clock.now();
     return firstOf(this.#addresses.map((address) => this.#ask(address)));
   }
 
   addressOf(): string {
-    if (this.#asking.clock.now() - this.#asked >= leastPause)
+    const now = this.#asking.clock.now();
+    if (now - this.#asked >= staleMs) this.#catchingUp ??= this.#catchUp();
+    else if (now - this.#asked >= leastPause)
       for (const address of this.#addresses) if (!this.#pending.has(address)) this.#ask(address).catch(() => {});
+    if (now - this.#asked >= leastPause) this.#asked = now;
     return this.#primary;
+  }
+
+  catchingUp(): Promise<void> | undefined {
+    this.addressOf();
+    return this.#catchingUp;
+  }
+
+  /** The other replicas go on confirming writes after one was promoted. Only the sentinel that leads the failover knows of it. */
+  async vouch(address: string): Promise<void> {
+    const questions = this.#askAll();
+    await Promise.all([this.#briefly(questions), firstOf([...questions.values()])]).catch((cause: BackendError) => {
+      throw new BackendError('unconfirmed', `no sentinel confirms the primary: ${cause.detail}`, { cause });
+    });
+    if (address !== this.#primary || [...this.#present.values()].includes(address))
+      throw new BackendError('unconfirmed', 'the sentinels are replacing the primary that has taken the write');
   }
 
   /** Sentinels that were set up anew count from 0. */
@@ -69,16 +97,41 @@ class Sentinels implements Topology {
     if (address === this.#primary) this.#epoch = -1;
   }
 
+  async #catchUp(): Promise<void> {
+    await this.#briefly(this.#askAll());
+    this.#catchingUp = undefined;
+  }
+
+  #askAll(): Map<string, Promise<void>> {
+    const sentinels = this.#present.size > 0 ? [...this.#present.keys()] : this.#addresses;
+    return new Map(sentinels.map((sentinel) => [sentinel, this.#ask(sentinel)]));
+  }
+
+  /** Waits for the answers, but not for long. Nobody waits for a late sentinel again until it has answered. */
+  async #briefly(questions: ReadonlyMap<string, Promise<void>>): Promise<void> {
+    const late = new Set(questions.keys());
+    await new Promise<void>((resolve) => {
+      const timer = this.#asking.clock.after(patienceMs, resolve);
+      const answers = [...questions].map(([sentinel, question]) => question.then(() => late.delete(sentinel)));
+      void Promise.allSettled(answers).then(() => (timer.cancel(), resolve()));
+    });
+    for (const sentinel of late) this.#present.delete(sentinel);
+  }
+
   async #ask(sentinel: string): Promise<void> {
-    const { ask, leave, clock } = this.#asking;
-    this.#asked = clock.now();
+    const { ask, leave } = this.#asking;
     this.#pending.add(sentinel);
     const [facts, [host, port]] = await Promise.all([
       ask<unknown[]>(sentinel, 'SENTINEL', 'MASTER', this.#name),
       // During a failover, only this has the new address.
       ask<unknown[]>(sentinel, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', this.#name),
     ]).finally(() => this.#pending.delete(sentinel));
-    const epoch = Number(facts[facts.findIndex((name) => String(name) === 'config-epoch') + 1]);
+    const fact = (name: string): string =>
+      String(facts.find((_, at) => at % 2 === 1 && String(facts[at - 1]) === name) ?? '');
+    // In `wait_start` it only asks for votes.
+    const isReplacing = !['', 'wait_start'].includes(fact('failover-state'));
+    this.#present.set(sentinel, isReplacing ? addressAt(fact('ip'), fact('port'), sentinel) : undefined);
+    const epoch = Number(fact('config-epoch'));
     if (epoch < this.#epoch) return;
     const before = this.#primary;
     [this.#primary, this.#epoch] = [addressAt(String(host), String(port), sentinel), epoch];

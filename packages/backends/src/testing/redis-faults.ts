@@ -157,6 +157,18 @@ export function slowRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
     await primary.kill();
   });
 
+  it('lose nothing in a failover on command, in which the other replica goes on confirming', async () => {
+    const [primary] = await lab.replicated(2);
+    const sentinel = await lab.sentinel(primary, 2);
+    const suite = await working(subjects({ sentinel: { name: 'main', addresses: [sentinel.url] }, ...safe }));
+    await suite.writeDuring(async () => {
+      await untilSays(sentinel, /OK/, 'SENTINEL', 'FAILOVER', 'main');
+      const another = new RegExp(`^\\[(?!.*"${primary.port}")`);
+      await untilSays(sentinel, another, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'main');
+    });
+    await suite.expectRecovery();
+  });
+
   it('refuse, by name, options that do not fit the servers', async () => {
     const [[member], single] = await Promise.all([lab.cluster(), lab.server()]);
     const sentinel = await lab.sentinel(single, 0);

@@ -120,7 +120,8 @@ export interface Address {
   cut(): void;
 }
 
-export async function addressOf(first: TestServer): Promise<Address> {
+/** `delay`: milliseconds that bytes take in each direction. */
+export async function addressOf(first: TestServer, delay = 0): Promise<Address> {
   let target = first;
   const sockets: Socket[] = [];
   const silent = new Set<Socket>();
@@ -131,7 +132,8 @@ export async function addressOf(first: TestServer): Promise<Address> {
       [far, near],
     ] as const) {
       sockets.push(from.on('error', () => {}).on('close', () => silent.has(from) || to.destroy()));
-      from.on('data', (bytes) => silent.has(from) || to.write(bytes));
+      const pass = (bytes: Buffer): unknown => silent.has(from) || to.write(bytes);
+      from.on('data', delay > 0 ? (bytes: Buffer) => void setTimeout(pass, delay, bytes) : pass);
     }
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

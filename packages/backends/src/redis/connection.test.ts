@@ -1,0 +1,19 @@
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { addressOf, command, RedisLab } from '../testing/redis-servers.ts';
+import { lacks } from '../testing/servers.ts';
+import { RedisConnection } from './connection.ts';
+
+describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
+  it('keeps a channel for a listener that comes while another one leaves', async () => {
+    const server = await new RedisLab('redis-server').server();
+    const redis = await RedisConnection.open({ url: (await addressOf(server, 20)).url }, { kind: 'test' });
+    onTestFinished(() => redis.close());
+    const deaf = { hear: () => {}, listening: () => {}, failed: () => {} };
+    redis.listen('news', deaf)();
+    // So that the two answers come one by one.
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    await new Promise<void>((listening) => void redis.listen('news', { ...deaf, listening }));
+    await redis.send('', ['PING']);
+    expect(await command(server, 'PUBLISH', 'news', '')).toBe(1);
+  });
+});

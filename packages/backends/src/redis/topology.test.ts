@@ -1,0 +1,73 @@
+import { systemClock } from '@muster/base';
+import { expect, it } from 'vitest';
+import { BackendError } from '../backend-error.ts';
+import { topologyOf, type Topology } from './topology.ts';
+
+interface Sentinel {
+  /** The port of the primary that it names. */
+  names: number;
+  state?: string;
+  fault?: 'away' | 'silent';
+}
+
+const [old, next] = ['redis://host:1', 'redis://host:2'];
+
+/** Two sentinels that watch the primary `old`, on a clock that only `pass` moves. */
+async function watched(): Promise<{ topology: Topology; a: Sentinel; b: Sentinel; pass: () => void }> {
+  const [a, b]: [Sentinel, Sentinel] = [{ names: 1 }, { names: 1 }];
+  const timers: (() => void)[] = [];
+  let now = 0;
+  const after = (_: number, fire: () => void): object => (timers.push(fire), { cancel: () => {} });
+  const ask = async (address: string, _: string, question: string): Promise<unknown> => {
+    const { names, state, fault } = address === 'redis://a' ? a : b;
+    if (fault === 'away') throw new BackendError('unreachable', 'nobody is there');
+    if (fault === 'silent') await new Promise(() => {});
+    if (question !== 'MASTER') return ['host', names];
+    return ['ip', 'host', 'port', 1, 'config-epoch', names, ...(state ? ['failover-state', state] : [])];
+  };
+  const asking = { ask, leave: () => {}, clock: { ...systemClock, now: () => now, after } };
+  const topology = topologyOf({ sentinel: { name: 'main', addresses: ['redis://a', 'redis://b'] } }, asking as never);
+  await topology.open();
+  const pass = (): void => {
+    now += 1_000;
+    for (const fire of timers.splice(0)) fire();
+  };
+  return { topology, a, b, pass };
+}
+
+it('asks the sentinels before the first request after a pause, and not before the next', async () => {
+  const { topology, b, pass } = await watched();
+  b.names = 2;
+  pass();
+  await topology.catchingUp?.();
+  expect([topology.addressOf(''), topology.catchingUp?.()]).toEqual([next, undefined]);
+});
+
+it('vouches for no primary that one sentinel is replacing, and for its successor at once', async () => {
+  const { topology, b } = await watched();
+  b.state = 'wait_start';
+  await topology.vouch?.(old);
+  b.state = 'wait_promotion';
+  await expect(topology.vouch?.(old)).rejects.toMatchObject({ code: 'unconfirmed' });
+  Object.assign(b, { state: 'reconf_slaves', names: 2 });
+  await topology.vouch?.(next);
+});
+
+it('waits for a silent sentinel only once', async () => {
+  const { topology, a, pass } = await watched();
+  a.fault = 'silent';
+  const first = topology.vouch?.(old);
+  await new Promise((resolve) => setImmediate(resolve));
+  pass();
+  await first;
+  await expect(topology.vouch?.(old)).resolves.toBeUndefined();
+});
+
+it('keeps its primary while no sentinel answers, but does not vouch for it', async () => {
+  const { topology, a, b, pass } = await watched();
+  a.fault = b.fault = 'away';
+  pass();
+  await topology.catchingUp?.();
+  expect(topology.addressOf('')).toBe(old);
+  await expect(topology.vouch?.(old)).rejects.toThrow(/no sentinel confirms/);
+});
