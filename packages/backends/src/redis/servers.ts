@@ -113,14 +113,15 @@ export class RedisServers {
     } = this.#options;
     const isSentinel = sentinel !== undefined && lane === this.#questions;
     const isSecure = tls !== undefined || cluster.some((seed) => seed.startsWith('rediss:'));
+    const login = isSentinel ? {} : { username, password, database, ...loginIn(cluster) };
     try {
       return new RedisSocket({
         library,
         clock,
         tls,
         follows,
-        url: isSecure ? address.replace(/^redis:/i, 'rediss:') : address,
-        login: isSentinel ? {} : { username, password, database, ...loginIn(cluster) },
+        url: completed(isSecure ? address.replace(/^redis:/i, 'rediss:') : address, login),
+        login,
         timeout: timeout + lane.blocks,
         linger: lane === this.#questions ? 0 : linger,
         check: (facts) => this.#check(facts, address, isSentinel),
@@ -149,6 +150,16 @@ export class RedisServers {
 
 export function notCluster(cause?: unknown): BackendError {
   return new BackendError('refused', 'this server is a member of a Redis Cluster: use the option cluster', { cause });
+}
+
+/** The client ignores both options as soon as the address has a user or a password. */
+function completed(address: string, { username = '', password = '' }: RedisOptions): string {
+  if (address.startsWith('unix:')) return address;
+  const url = new URL(address);
+  if (!url.username === !url.password) return address;
+  url.username ||= encodeURIComponent(username);
+  url.password ||= encodeURIComponent(password);
+  return url.href;
 }
 
 function loginIn(seeds: readonly string[]): object {

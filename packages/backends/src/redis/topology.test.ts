@@ -71,3 +71,14 @@ it('keeps its primary while no sentinel answers, but does not vouch for it', asy
   expect(topology.addressOf('')).toBe(old);
   await expect(topology.vouch?.(old)).rejects.toThrow(/no sentinel confirms/);
 });
+
+it('asks another member of a cluster than the one that has failed', async () => {
+  let now = 0;
+  const asked: string[] = [];
+  const ask = async (address: string): Promise<unknown> => (asked.push(address), []);
+  const topology = topologyOf({ cluster: [old, next] }, { ask, clock: { now: () => (now += 1_000) } } as never);
+  await topology.open();
+  topology.doubt(old);
+  topology.doubt(old);
+  expect(asked.slice(2)).toEqual([next, next]);
+});

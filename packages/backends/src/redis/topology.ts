@@ -162,8 +162,10 @@ class Cluster implements Topology {
     return this.#owners[slotOf(key)] ?? this.#next();
   }
 
-  doubt(): void {
-    if (this.#asking.clock.now() - this.#asked >= leastPause) this.#ask(this.#next()).catch(() => {});
+  doubt(address: string): void {
+    if (this.#asking.clock.now() - this.#asked < leastPause) return;
+    const member = this.#next();
+    this.#ask(member === address ? this.#next() : member).catch(() => {});
   }
 
   moved(key: Argument, to: string, from: string, isForGood: boolean): string {
