@@ -295,9 +295,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       const timer = this.#clock.after(closePatience, resolve);
       void this.#acknowledgements.settled().then(() => (timer.cancel(), resolve()));
     });
-    await this.#remove(await this.#subscription.close(options));
-    await this.#deadLetters?.close();
-    await this.#removal.settled();
+    try {
+      await this.#remove(await this.#subscription.close(options));
+    } finally {
+      await this.#deadLetters?.close();
+      await this.#removal.settled();
+    }
   }
 
   #cancel({ reason }: AbortSignal): void {

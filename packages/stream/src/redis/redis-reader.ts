@@ -1,5 +1,5 @@
 import { isRefusal } from '@muster/backends/redis';
-import { backoffDelay, pause, type Timer } from '@muster/base';
+import { backoffDelay, ClusterError, pause, type Timer } from '@muster/base';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { EventsConnection } from './connection.ts';
@@ -57,6 +57,8 @@ export class RedisReader implements Subscription {
   #refusal: unknown;
   /** Bytes of the largest event that may come next, as far as it is known. */
   #largest = 0;
+  /** Events that one read asks for at most. It shrinks when an answer has not arrived in time, and grows again slowly. */
+  #pace = Infinity;
   /** The topic has ended, and the group has acknowledged everything. */
   #isOver = false;
   /** Ends a read that waits for events. */
@@ -98,11 +100,13 @@ export class RedisReader implements Subscription {
     while (!this.#isClosed && !this.#isOver) {
       if (this.#refusal) throw this.#refusal;
       try {
-        const found = await this.#untilOver(this.#look(most));
+        const found = await this.#untilOver(this.#look(Math.min(most, this.#pace)));
+        this.#pace += 1;
         for (const { position, isPlain = false } of found ?? []) this.#held.set(position, isPlain);
         if (found === undefined || found.length > 0) return found;
       } catch (error) {
         if (this.#isClosed) break;
+        if (isRetryable(error)) this.#pace = Math.ceil(this.#fitting(most) / 4);
         await this.#mend(error);
       }
     }
@@ -149,7 +153,8 @@ export class RedisReader implements Subscription {
     const { connection, group, consumer } = this.#options;
     try {
       return deliveriesIn(await connection.run(scripts.depart, this.#keys, group, consumer, removeGroup ? '1' : '0'));
-    } catch {
+    } catch (error) {
+      if (removeGroup && group !== consumer) throw error;
       return []; // Other readers find that it is gone.
     }
   }
@@ -208,7 +213,7 @@ export class RedisReader implements Subscription {
 
   /** Redis limits an answer only by the number of events. */
   #fitting(most: number): number {
-    return Math.min(most, Math.ceil(scripts.pageBytes / this.#largest));
+    return Math.min(most, this.#pace, Math.ceil(scripts.pageBytes / this.#largest));
   }
 
   /** Events that the server has given to this reader, and that have not arrived. */
@@ -231,9 +236,10 @@ export class RedisReader implements Subscription {
     this.#mayMiss = true;
     this.#nextLook = 0;
     const { connection, group } = this.#options;
-    if (isRefusal((error as Error).cause, 'NOGROUP'))
-      await connection.run(scripts.join, this.#keys, group, '0').catch((next: unknown) => this.#mend(next));
-    else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
+    if (isRefusal((error as Error).cause, 'NOGROUP')) {
+      const joining = connection.run(scripts.join, this.#keys, group, '0');
+      if ((await joining.catch((next: unknown) => this.#mend(next))) === -1) throw takenForDead();
+    } else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
     else if (!this.#isClosed) throw error;
   }
 
@@ -255,6 +261,11 @@ export class RedisReader implements Subscription {
   #tell(): void {
     if (this.#remove && this.#left.length > 0) this.#remove(this.#left.splice(0));
   }
+}
+
+function takenForDead(): ClusterError {
+  const text = `This consumer without a group was not heard for ${times.life / 1_000} s, so it has missed events: open a new one, with a group to keep its place.`;
+  return new ClusterError('fenced', text);
 }
 
 function entriesIn(answer: unknown): Found[] {

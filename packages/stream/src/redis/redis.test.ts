@@ -130,6 +130,33 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     }
   });
 
+  it('keeps the events of a consumer without a group when nobody was heard, as after an outage', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('outage');
+    await events.publish('outage', messages(1, 1), { producer: 'one' });
+    await command(server, 'HSET', 'muster:{outage}:topic', 'heard', 1);
+    (await forget('outage')).close();
+    await events.subscribe('outage');
+    expect(bytesOf(await take(reader, 1))).toEqual([1]);
+  });
+
+  it('fails a consumer without a group that was taken for dead, since it has missed events', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('missed');
+    (await forget('missed')).close();
+    await events.subscribe('missed');
+    await expect(reader.read(1)).rejects.toMatchObject({ code: 'fenced' });
+  });
+
+  it('says that a group could not be removed, and keeps its events', async () => {
+    const events = await opened(redisStreams({ url: await userFor(server, ['~muster:*', 'redisStreams']), report }));
+    const reader = await events.subscribe('stays', { group: 'a' });
+    await events.publish('stays', messages(1, 1), { producer: 'one' });
+    await command(server, 'ACL', 'SETUSER', 'muster', '-xgroup');
+    await expect(reader.close({ removeGroup: true })).rejects.toMatchObject({ code: 'unauthorized' });
+    expect(await command(server, 'XLEN', 'muster:{stays}')).toBe(1);
+  });
+
   it('counts no attempt for an event that a closed reader has handed back', async () => {
     const events = await redisStreams({ url });
     const one = await events.subscribe('handed-back', { group: 'a' });

@@ -11,13 +11,14 @@ const large = 16 * 1024;
  *     stream            the events: field m or, if the event names an object, o
  *     stream:topic      hash: behind; open, the producers that have not ended it, and had, whether there were any;
  *                       p:PRODUCER; since:GROUP, the last event that was accepted before a group that reads older ones;
- *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large
+ *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large;
+ *                       heard, the last sign of life of any consumer; grace, until when no group of one reader is removed
  *     stream:readers    hash: by event, how many groups still have to acknowledge it; without an entry: one
  *     stream:over       hash: messages whose object is to be removed, behind the time at which somebody was told so
  *     stream:owners     hash: which name owns the topic's key (an empty field), or the name of a group; see `KeyOwners`.
  *                       Field ~~X: whether the keys that begin with `stream:again:X}` belong to groups or to topics
  *     stream:again:G    sorted set: events that group G gets again, by time
- *     stream:alive:C    consumer C lives: expires
+ *     stream:alive:C    consumer C lives, or (`gone`) was taken for dead and has lost its own group: expires
  *     stream:last:P     number of the last message of producer P: expires
  *     stream:drafts:P   hash: by number, messages for objects that producer P is storing
  *     stream:drafts     sorted set: producers with drafts, by the time at which they count as dead
@@ -89,9 +90,10 @@ local function handBack(group, consumer, wasAttempt)
   call('XGROUP', 'DELCONSUMER', stream, group, consumer)
 end
 local function leave(group, last)
-  for _, each in ipairs(call('XPENDING', stream, group, '-', '+', 1000000)) do release(each[1]) end
-  eachAfter(last, release)
+  local held = call('XPENDING', stream, group, '-', '+', 1000000)
   call('XGROUP', 'DESTROY', stream, group)
+  for _, each in ipairs(held) do release(each[1]) end
+  eachAfter(last, release)
   call('DEL', key('again:' .. group))
 end
 `;
@@ -192,14 +194,19 @@ if size ~= noted then call('HSET', key('topic'), 'largest', size) end
 return answer
 `);
 
-/** consumer, milliseconds for which it counts as alive. Answers with the keys that `sweep` needs. */
+/** consumer, milliseconds for which it counts as alive. Answers with the keys that `sweep` needs. If nobody was heard for long, the
+ * server may have been away, so the others get time to come back. */
 export const live: Script = script(`
 evenIfFull()
-call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2])
+if call('GET', key('alive:' .. ARGV[1])) ~= 'gone' then call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2]) end
+local time = now()
+local wasQuiet = time - (call('HGET', key('topic'), 'heard') or time) > ARGV[2] * 2 / 3
+call('HSET', key('topic'), 'heard', time)
 local needed = {}
 local function need(name) needed[#needed + 1] = key(name) end
 for _, group in ipairs(groups()) do
   need('again:' .. group[2])
+  if isTemporary(group[2]) and wasQuiet then call('HSETNX', key('topic'), 'grace', time + ARGV[2]) end
   if isTemporary(group[2]) then need('alive:' .. group[2]) end
   for _, consumer in ipairs(call('XINFO', 'CONSUMERS', stream, group[2])) do need('alive:' .. consumer[2]) end
 end
@@ -219,9 +226,10 @@ eachAfter(info['last-delivered-id'], function() count = count + 1 end)
 return count
 `);
 
-/** group, position after which it begins. Answers 1 if it is new. */
+/** group, position after which it begins. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
 export const join: Script = script(`
 if find(ARGV[1]) then return 0 end
+if isTemporary(ARGV[1]) and call('GET', key('alive:' .. ARGV[1])) == 'gone' then return -1 end
 evenIfFull()
 call('XGROUP', 'CREATE', stream, ARGV[1], ARGV[2], 'MKSTREAM')
 if ARGV[2] ~= '$' then
@@ -287,10 +295,15 @@ return over
 export const sweep: Script = script(`
 local function isDead(consumer) return isDeclared('alive:' .. consumer) and call('EXISTS', key('alive:' .. consumer)) == 0 end
 evenIfFull()
+local isEarly = tonumber(call('HGET', key('topic'), 'grace') or '0') > now()
+if not isEarly then call('HDEL', key('topic'), 'grace') end
 for _, each in ipairs(groups()) do
   local info = fields(each)
   if isTemporary(info.name) then
-    if isDead(info.name) then leave(info.name, info['last-delivered-id']) end
+    if not isEarly and isDead(info.name) then
+      leave(info.name, info['last-delivered-id'])
+      call('SET', key('alive:' .. info.name), 'gone', 'EX', 86400)
+    end
   elseif isDeclared('again:' .. info.name) then
     for _, one in ipairs(call('XINFO', 'CONSUMERS', stream, info.name)) do
       local consumer = fields(one).name
