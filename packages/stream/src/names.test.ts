@@ -81,7 +81,7 @@ describe.skipIf(lacks('nats-server'))('On NATS,', () => {
     const receiver = await open();
     const trucks = await receiver.subscribe('x🚚', { group: 'all' });
     const parcels = await receiver.subscribe('x📦', { group: 'all' });
-    await vi.waitFor(() => sender.open('other'), { timeout: 30_000 });
+    await vi.waitFor(() => sender.open('other', {}), { timeout: 30_000 });
     await sender.publish('x📦', messages(1, 1), { producer });
     await sender.publish('x🚚', messages(2, 2), { producer });
     expect([bytesOf(await take(parcels, 1)), bytesOf(await take(trucks, 1))]).toEqual([[1], [2]]);
