@@ -1,5 +1,6 @@
 import { ClusterError, systemClock } from '@muster/base';
 import { expect, it } from 'vitest';
+import type { Delivery } from '../events.ts';
 import { RedisReader } from './redis-reader.ts';
 
 it('A reader asks for fewer events when an answer does not arrive in time', async () => {
@@ -15,4 +16,22 @@ it('A reader asks for fewer events when an answer does not arrive in time', asyn
   };
   const reader = new RedisReader({ connection, blocking: connection, key: 'a', group: 'g', consumer: 'c' } as never);
   expect(await reader.read(256)).toHaveLength(1);
+});
+
+it('A reader that looks for missed events does not repeat one that it acknowledges meanwhile', async () => {
+  const entry = (position: string): unknown => [Buffer.from(position), [Buffer.from('m'), Buffer.of(1)]];
+  let held = 0;
+  const connection = {
+    clock: { ...systemClock, now: () => held * 1_000 },
+    run: async () => [[], -1, 0, 0, held],
+    async send(key: string, args: readonly string[]) {
+      if (args.at(-1) !== '0') return [key, args.at(-1) === '>' ? [entry('1-0')] : []];
+      await reader.acknowledge(first);
+      return [key, [entry('1-0'), entry('2-0')]];
+    },
+  };
+  const reader = new RedisReader({ connection, blocking: connection, key: 'a', group: 'g', consumer: 'c' } as never);
+  const first: readonly Delivery[] = (await reader.read(9)) ?? [];
+  held = 2;
+  expect(await reader.read(9)).toMatchObject([{ position: '2-0' }]);
 });

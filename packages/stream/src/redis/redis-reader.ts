@@ -220,12 +220,14 @@ export class RedisReader implements Subscription {
   async #missed(most: number): Promise<readonly Found[]> {
     const { blocking, key, group, consumer } = this.#options;
     const missed: Found[] = [];
+    // Some may be acknowledged while an answer that lists them is on its way.
+    const arrived = new Set(this.#held.keys());
     for (let after = '0'; missed.length < most;) {
       const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(500)}`, 'STREAMS', key, after];
       const own = entriesIn(await blocking.send(key, read));
       const last = own.at(-1);
       if (last === undefined) break;
-      missed.push(...own.filter(({ position }) => !this.#held.has(position)));
+      missed.push(...own.filter(({ position }) => !arrived.has(position)));
       after = last.position;
     }
     return missed.slice(0, most);
