@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { RedisOptions } from '../redis/options.ts';
 import { slotOf } from '../redis/slot.ts';
 import { FaultSuite, type Subjects } from './fault-suite.ts';
-import { addressOf, command, documented, untilSays, userFor, type RedisLab } from './redis-servers.ts';
+import { addressOf, command, documented, untilCopied, untilSays, userFor, type RedisLab } from './redis-servers.ts';
 import { poll, type TestServer } from './servers.ts';
 
 /** The three features, by the names of their functions. `size`: bytes of each item. */
@@ -125,8 +125,9 @@ export function slowRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
   it('acknowledge no repeated write that the replica lacks', async () => {
     const primary = await lab.server();
     const line = await addressOf(primary);
-    await lab.server(`replicaof 127.0.0.1 ${line.port}`);
+    const replica = await lab.server(`replicaof 127.0.0.1 ${line.port}`);
     await untilSays(primary, /state=online/, 'INFO', 'replication');
+    await untilCopied(primary, [replica]);
     const suite = await working(subjects({ url: primary.url, ...safe }));
     line.silence();
     const refused = suite.expectRefusal(/./);

@@ -21,6 +21,12 @@ export async function untilSays(server: TestServer, pattern: RegExp, ...args: re
   await poll(async () => pattern.test(JSON.stringify(await command(server, ...args).catch(() => ''))) || undefined);
 }
 
+/** Polls until the replicas have a new write. One that is online may get none for another second. */
+export async function untilCopied(primary: TestServer, replicas: readonly TestServer[]): Promise<void> {
+  await command(primary, 'SET', 'copied', 'yes');
+  for (const replica of replicas) await untilSays(replica, /yes/, 'GET', 'copied');
+}
+
 /** The permissions that the reference lists in these rows, for a prefix. */
 export function documented(rows: readonly string[], prefix = 'muster:'): string[] {
   const page = readFileSync(new URL('../../../../docs/reference/redis.md', import.meta.url), 'utf8');
@@ -57,6 +63,7 @@ export class RedisLab {
     const of = `replicaof 127.0.0.1 ${primary.port}`;
     const others = await Promise.all(Array.from({ length: replicas }, () => this.server(of, ...settings)));
     await untilSays(primary, new RegExp(`(state=online.*){${replicas}}`), 'INFO', 'replication');
+    await untilCopied(primary, others);
     return [primary, ...others];
   }
 
