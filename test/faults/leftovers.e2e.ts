@@ -129,6 +129,8 @@ describe.concurrent('Work that goes on after its job', () => {
       'a blocking command that a loading client sends',
       'a blocking command that a kept client will repeat',
       'a stream on a kept session of HTTP/2',
+      'a UDP server',
+      'a connection that its closed server has accepted',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };

@@ -43,7 +43,7 @@ const aWebPage: Rule = {
   is: 'an http or https URL without a user',
 };
 
-const aListOfHosts: Rule = {
+export const aListOfHosts: Rule = {
   holds: (value) =>
     Array.isArray(value) &&
     [...(value as unknown[])].every((one) => typeof one === 'string' && hostnameOf(one) !== undefined),

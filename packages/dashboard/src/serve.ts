@@ -3,8 +3,8 @@ import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { ClusterError, systemClock } from '@muster/base';
-import { openDashboard } from './dashboard.ts';
+import { checkOptions, ClusterError, systemClock } from '@muster/base';
+import { aListOfHosts, openDashboard } from './dashboard.ts';
 import { foreignHost, isOwnHost } from './http/same-origin.ts';
 import { send, sendFailure } from './http/serve-node.ts';
 import { Gate } from './login/gate.ts';
@@ -38,6 +38,7 @@ export interface DashboardServer extends AsyncDisposable {
  */
 export async function serveDashboard(options: ServeOptions): Promise<DashboardServer> {
   const { listen = '127.0.0.1:7190', hosts = [], logins, proxyChecksLogins, tls, ...rest } = options;
+  checkOptions({ hosts }, { hosts: aListOfHosts }, { of: 'the dashboard' });
   const { clock = systemClock } = options.seams ?? {};
   const { host, port } = addressOf(listen);
   const isSecure = tls !== undefined || (rest.publicUrl?.startsWith('https:') ?? false);

@@ -31,6 +31,18 @@ describe('A value of ctx.local', () => {
     expect(steps).toEqual(['load', 'closed', 'load']);
   });
 
+  it('can be dropped and loaded again while its load hangs, and is closed if that ends', async () => {
+    const { locals, close } = counting();
+    const user = job();
+    let finish!: (value: string) => void;
+    const first = locals.get(user, 'key', () => new Promise<string>((resolve) => (finish = resolve)), { close });
+    await locals.drop(user, 'key');
+    expect([await locals.get(user, 'key', () => 'second'), locals.isClosing]).toEqual(['second', false]);
+    finish('first');
+    await first;
+    await expect.poll(() => close.mock.calls).toEqual([['first']]);
+  });
+
   it('is replaced after 5 s if its close never ends', async () => {
     const { clock, locals, load } = counting();
     const user = job();

@@ -21,6 +21,7 @@ interface User extends Holder {
 interface Local extends Holder {
   readonly key: string;
   isOver: boolean;
+  isLoaded: boolean;
   readonly value: Promise<unknown>;
   readonly loader: User;
   readonly close: ((value: never) => unknown) | undefined;
@@ -91,16 +92,20 @@ export class Locals {
     const value = closing.length === 0 ? start() : Promise.all(closing).then(start);
     const local: Local = Object.assign(holder, {
       key,
+      isLoaded: false,
       value,
       close,
       users: new Set<Holder>(),
       state: 'current' as const,
     });
     this.#all.set(key, local);
-    value.catch(() => {
-      if (this.#all.get(key) === local) this.#all.delete(key);
-      local.isOver = true;
-    });
+    value.then(
+      () => (local.isLoaded = true),
+      () => {
+        if (this.#all.get(key) === local) this.#all.delete(key);
+        local.isOver = true;
+      },
+    );
     return local;
   }
 
@@ -123,9 +128,14 @@ export class Locals {
     local.users.delete(user);
     if (local.state !== 'dropped' || local.users.size > 0) return;
     local.state = 'closed';
-    const closed = this.#close(local);
-    this.#closing.set(local, closed);
-    await closed;
+    const close = (): Promise<void> => {
+      const closed = this.#close(local);
+      this.#closing.set(local, closed);
+      return closed;
+    };
+    // A load may never end, so nobody waits for it.
+    if (local.isLoaded) await close();
+    else local.value.then(close, () => undefined);
   }
 
   async #close(local: Local): Promise<void> {

@@ -1,4 +1,5 @@
 import { subscribe } from 'node:diagnostics_channel';
+import type { Socket as UdpSocket } from 'node:dgram';
 import type { ClientRequest } from 'node:http';
 import type { ClientHttp2Stream } from 'node:http2';
 import type { Server } from 'node:net';
@@ -54,8 +55,31 @@ export function followRequests(follower: Follower): () => void {
     const holder = follower.holder();
     if (holder === undefined) return;
     follower.add({ holder, what: 'a server', isOpen: () => server.listening, counts: () => hasRef(server) });
+    // These outlive `close`, and Node 20 runs their listeners in no job's context.
+    server.prependListener('connection', (socket) =>
+      follower.add({
+        holder,
+        what: 'a connection to its server',
+        isOpen: () => !socket.destroyed,
+        counts: () => hasRef(socket),
+      }),
+    );
   });
+  subscribe('udp.socket', (message) => followUdp((message as { readonly socket: UdpSocket }).socket, follower));
   return followHttp2(started);
+}
+
+/** A socket that only sends, as for metrics, may stay. One that takes messages is a server. */
+function followUdp(socket: UdpSocket, follower: Follower): void {
+  const holder = follower.holder();
+  if (holder === undefined) return;
+  let [isOpen, isReferenced] = [true, true];
+  const [ref, unref] = [socket.ref.bind(socket), socket.unref.bind(socket)];
+  socket.ref = () => ((isReferenced = true), ref());
+  socket.unref = () => ((isReferenced = false), unref());
+  socket.once('close', () => (isOpen = false));
+  const counts = (): boolean => isReferenced && socket.listenerCount('message') > 0;
+  follower.add({ holder, what: 'a UDP server', isOpen: () => isOpen, counts });
 }
 
 /** Node 20 publishes no streams of HTTP/2, and to load that module would slow every start. So it is followed once user code has loaded it. */
