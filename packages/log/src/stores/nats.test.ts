@@ -1,6 +1,6 @@
 import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { lacks, openSockets, startNats, type TestServer } from '../../../backends/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
@@ -29,6 +29,18 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
       expect(found).toEqual(Array.from({ length: 300 - after }, (_, n) => `${after + n}`));
     }
     await store.close();
+  });
+
+  it.each([1, 2, 3])('fails a follower when its entries were lost, and %i others have come', async (count) => {
+    const options = { servers: [server.url], stream: `LOST${count}` };
+    const [one, other] = [await natsLogs(options), await natsLogs(options)];
+    onTestFinished(async () => void (await Promise.all([one.close(), other.close()])));
+    for (const text of ['a', 'b']) await one.open('a').append([Buffer.from(text)]);
+    const follower = one.open('a').follow()[Symbol.asyncIterator]();
+    for (const position of [1, 2]) expect(await follower.next()).toMatchObject({ value: { position } });
+    await other.remove('a');
+    for (let n = 0; n < count; n += 1) await other.open('a').append([Buffer.from('x')]);
+    await expect(follower.next()).rejects.toMatchObject({ code: 'conflict' });
   });
 
   it('appends once and in order while connections are cut', async () => {

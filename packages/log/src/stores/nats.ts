@@ -20,6 +20,7 @@ import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs, logErrorOf } from '../backend/backed-logs.ts';
 import { readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
+import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
 
@@ -168,10 +169,13 @@ class NatsBackend implements LogBackend {
     return (await this.#newest(log))?.data;
   }
 
-  async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const newest = await this.#newest(log);
-    if (newest === undefined || readRecord(newest.data).last <= after) return;
-    const marked = await this.#behindMark(log, after);
+    const end = newest === undefined ? 0 : readRecord(newest.data).last;
+    const marked = end > after ? await this.#behindMark(log, after) : undefined;
+    if (seen !== undefined && marked === undefined && !(await this.#goesOnFrom(log, seen, newest)))
+      throw new LogError('conflict', { log, detail: `the entries up to ${after} were lost or removed` });
+    if (newest === undefined || end <= after) return;
     let next = marked?.sequence ?? (await this.#find(log, after, newest.sequence));
     for (let n = 1; next <= newest.sequence; n += 1) {
       const message = marked?.sequence === next ? marked : await this.#next(log, next);
@@ -186,6 +190,15 @@ class NatsBackend implements LogBackend {
         if (next > newest.sequence) return;
       }
     }
+  }
+
+  /** Whether the log still has this record, or has trimmed it. */
+  async #goesOnFrom(log: string, seen: Uint8Array, newest: Newest | undefined): Promise<boolean> {
+    const { last } = readRecord(seen);
+    if (newest === undefined || readRecord(newest.data).last < last) return false;
+    if (Buffer.compare(newest.data, seen) === 0) return true;
+    const there = await this.#next(log, await this.#find(log, last - 1, newest.sequence));
+    return there === undefined || readRecord(there.data).first > last || Buffer.compare(there.data, seen) === 0;
   }
 
   /** The record behind the one that was read last, if it continues at the position. The stream may have been made anew. */
