@@ -31,6 +31,12 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     await Promise.all([server.stop(), proxy.stop()]);
   });
 
+  /** The test's own client loses what it is asked while it reconnects. */
+  async function revive(): Promise<void> {
+    await server.revive();
+    await poll(() => connection.request('$JS.API.INFO', '', { timeout: 500 }).catch(() => undefined));
+  }
+
   connectorSuite({ describe, it }, 'natsConnector', {
     open: () => natsConnector(options()),
     openSmall: () => natsConnector({ ...options(), budget: 200_000 }),
@@ -49,7 +55,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
         const servers = [`nats://127.0.0.1:${await proxy.start()}`];
         return natsConnector({ ...options(), servers, timeout: 200, report, clock: quickClock });
       },
-      faults: { ...proxy.faults, 'is killed': { begin: () => server.kill(), end: () => server.revive() } },
+      faults: { ...proxy.faults, 'is killed': { begin: () => server.kill(), end: revive } },
     },
   });
 
