@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
+import { childrenOfThreads, Forks } from './forks.ts';
 import { LeftoverCheck } from './leftover-check.ts';
 import { Turn } from '../turn.ts';
 
@@ -55,9 +56,12 @@ describe('leftovers of a job', () => {
   });
 
   it('may include a process after one was started, however many jobs started none before', () => {
-    const quiet = settled(() => false);
+    // Other test files in this process may have children.
+    const others = new Set(childrenOfThreads(new Set()));
+    const forks = new Forks();
+    forks.settle();
     const said: string[] = [];
-    const look = (): void => quiet.check((verdict) => void said.push(verdict));
+    const look = (): void => void said.push(forks.happened((pid) => others.has(pid), false) ? 'forked' : 'clean');
     look();
     look();
     spawnSync('true');
