@@ -9,7 +9,7 @@ import { catalogue, metricProducer, MetricsSnapshot, Registry } from '@muster/me
 import { objectServer } from '@muster/store/server';
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import { afterAll, describe, expect, it } from 'vitest';
-import { lacks } from '../../packages/backends/src/testing/servers.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { pages, readPage } from '../harness/pages.ts';

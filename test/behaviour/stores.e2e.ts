@@ -16,7 +16,7 @@ import {
   startNats,
   startRedis,
   type TestServer,
-} from '../../packages/backends/src/testing/servers.ts';
+} from '../../packages/store/src/testing/servers.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-stores-'));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));

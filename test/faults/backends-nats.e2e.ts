@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsOperator, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, newFolder, poll } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, newFolder, poll } from '../../packages/store/src/testing/servers.ts';
 import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { Authority } from '../../packages/muster/src/certs/authority.ts';

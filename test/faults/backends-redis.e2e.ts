@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { quickRedisFaults } from '../../packages/backends/src/testing/redis-faults.ts';
 import { RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
-import { freePort, lacks, newFolder } from '../../packages/backends/src/testing/servers.ts';
+import { freePort, lacks, newFolder } from '../../packages/store/src/testing/servers.ts';
 import { redisSubjects } from '../harness/redis-subjects.ts';
 
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));

@@ -3,7 +3,7 @@ import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
-import { lacks } from '../../packages/backends/src/testing/servers.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { Cgroup, hasCgroup } from '../../packages/testkit/dist/chaos/process/cgroup.js';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';

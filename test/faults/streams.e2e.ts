@@ -10,7 +10,7 @@ import { jetStream } from '@muster/stream/nats';
 import { redisStreams } from '@muster/stream/redis';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
 import { command } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks, poll, startNats, startRedis } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, poll, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'muster-streams-'));
 const camera = fileURLToPath(new URL('../fixtures/objects/camera.mjs', import.meta.url));

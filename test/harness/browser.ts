@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
 import { chromium } from 'playwright-core';
-import { lacks } from '../../packages/backends/src/testing/servers.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 
 /** Debian's name; others call it so too. */
 const command = process.env['CHROMIUM'] ?? 'chromium';

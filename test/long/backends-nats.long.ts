@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsCluster, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, poll } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, poll } from '../../packages/store/src/testing/servers.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';

@@ -1,7 +1,7 @@
 import { describe } from 'vitest';
 import { quickRedisFaults, slowRedisFaults } from '../../packages/backends/src/testing/redis-faults.ts';
 import { RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks } from '../../packages/backends/src/testing/servers.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { redisSubjects } from '../harness/redis-subjects.ts';
 
 /** Not on the PATH: its folder also has a `redis-server`. */

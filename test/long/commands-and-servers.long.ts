@@ -8,7 +8,7 @@ import { Cluster } from 'muster';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { natsCluster, natsOperator, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { command, RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
-import { freePort, lacks } from '../../packages/backends/src/testing/servers.ts';
+import { freePort, lacks } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';

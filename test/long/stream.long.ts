@@ -2,7 +2,7 @@ import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { redisStreams } from '../../packages/stream/src/redis/index.ts';
-import { lacks, startBroker } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { throughRestarts } from '../../packages/stream/src/testing/restarts.ts';
 
 const events = rounds(200_000);

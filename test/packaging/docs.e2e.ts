@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
-import { lacks, startBroker } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { missingTypes } from '../harness/declarations.ts';
 import { Lab } from '../harness/lab.ts';

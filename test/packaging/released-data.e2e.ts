@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFi
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { S3Server } from '../../packages/store/src/testing/s3-server.ts';
-import { lacks, startNats, startRedis } from '../../packages/backends/src/testing/servers.ts';
+import { lacks, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
 import type { RawNats, RawRedis } from '../released/raw.ts';
 import { fillNats, fillRedis } from '../released/raw.ts';
 import { compressed, url, values } from '../released/values.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { S3Server } from '../../packages/store/src/testing/s3-server.ts';
-import { startNats, startRedis } from '../../packages/backends/src/testing/servers.ts';
+import { startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
 import { rawNats, rawRedis } from './raw.ts';
 import { compressed, url, values } from './values.ts';
 

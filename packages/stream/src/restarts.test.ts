@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lacks, startBroker } from '../../backends/src/testing/servers.ts';
+import { lacks, startBroker } from '../../store/src/testing/servers.ts';
 import { jetStream } from './nats/index.ts';
 import { redisStreams } from './redis/index.ts';
 import { throughRestarts } from './testing/restarts.ts';

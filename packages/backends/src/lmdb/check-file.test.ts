@@ -2,7 +2,7 @@ import { rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { expect, it, onTestFinished } from 'vitest';
-import { newFolder } from '../testing/servers.ts';
+import { newFolder } from '../../../store/src/testing/servers.ts';
 import { checkFile } from './check-file.ts';
 
 it.each([

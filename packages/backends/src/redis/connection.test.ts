@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { addressOf, command, RedisLab } from '../testing/redis-servers.ts';
-import { lacks } from '../testing/servers.ts';
+import { lacks } from '../../../store/src/testing/servers.ts';
 import { RedisConnection } from './connection.ts';
 
 describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {

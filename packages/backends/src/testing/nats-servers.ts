@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, nkeys } from '@nats-io/transport-node';
 import { onTestFinished } from 'vitest';
-import { freePort, newFolder, poll, start, type TestServer } from './servers.ts';
+import { freePort, newFolder, poll, start, type TestServer } from '../../../store/src/testing/servers.ts';
 
 export interface NatsServer extends TestServer {
   /** Removes what it has stored. It must have been killed. */

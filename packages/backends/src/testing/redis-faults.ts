@@ -4,7 +4,7 @@ import type { RedisOptions } from '../redis/options.ts';
 import { slotOf } from '../redis/slot.ts';
 import { FaultSuite, type Subjects } from './fault-suite.ts';
 import { addressOf, command, documented, untilCopied, untilSays, userFor, type RedisLab } from './redis-servers.ts';
-import { poll, type TestServer } from './servers.ts';
+import { poll, type TestServer } from '../../../store/src/testing/servers.ts';
 
 /** The three features, by the names of their functions. `size`: bytes of each item. */
 export type RedisSubjects = (options: RedisOptions, size?: number) => Subjects;

@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createClient } from '@redis/client';
 import { onTestFinished } from 'vitest';
-import { freePort, newFolder, poll, start, type TestServer } from './servers.ts';
+import { freePort, newFolder, poll, start, type TestServer } from '../../../store/src/testing/servers.ts';
 
 /** Runs one command over a connection of its own. */
 export async function command<T = string>(

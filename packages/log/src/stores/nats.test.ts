@@ -2,7 +2,7 @@ import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
-import { lacks, openSockets, startNats, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, openSockets, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';

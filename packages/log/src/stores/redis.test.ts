@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
-import { lacks, openSockets, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, openSockets, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';

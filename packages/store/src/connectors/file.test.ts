@@ -15,7 +15,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import { connectorSuite } from '../testing/index.ts';
 import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../../../backends/src/testing/servers.ts';
+import { newFolder } from '../testing/servers.ts';
 import { fileConnector } from './file.ts';
 
 const root = newFolder('file-connector');

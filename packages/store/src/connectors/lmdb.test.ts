@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { connectorSuite } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { newFolder } from '../../../backends/src/testing/servers.ts';
+import { newFolder } from '../testing/servers.ts';
 import { lmdbConnector } from './lmdb.ts';
 
 const root = newFolder('lmdb-connector');

@@ -7,7 +7,7 @@ import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { quickClock } from '../testing/quick-clock.ts';
-import { lacks, openSockets, poll, startNats, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, openSockets, poll, startNats, type TestServer } from '../testing/servers.ts';
 import { natsConnector } from './nats.ts';
 
 describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {

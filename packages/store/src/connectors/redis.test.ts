@@ -9,7 +9,7 @@ import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { quickClock } from '../testing/quick-clock.ts';
-import { lacks, openSockets, poll, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, openSockets, poll, startRedis, type TestServer } from '../testing/servers.ts';
 import type { Connector } from '../connector.ts';
 import { redisConnector } from './redis.ts';
 

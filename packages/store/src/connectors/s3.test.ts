@@ -8,7 +8,7 @@ import { pattern, same } from '../testing/pattern.ts';
 import { quickClock } from '../testing/quick-clock.ts';
 import { S3Server, wrongSignature } from '../testing/s3-server.ts';
 import { access, bucket, startMinio, startSeaweed, type BucketServer } from '../testing/s3-servers.ts';
-import { lacks, poll } from '../../../backends/src/testing/servers.ts';
+import { lacks, poll } from '../testing/servers.ts';
 import { s3Connector, type S3ConnectorOptions } from './s3.ts';
 
 let prefixes = 0;

@@ -10,7 +10,7 @@ import { MemoryConnector } from '../connectors/memory.ts';
 import { connectorSuite } from '../testing/connector-suite.ts';
 import { lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
-import { poll } from '../../../backends/src/testing/servers.ts';
+import { poll } from '../testing/servers.ts';
 import { linkedPorts } from './linked-ports.ts';
 import { serveObjects, type ObjectServer, type ObjectServerOptions, type ServerSeams } from './object-server.ts';
 import { ServerConnector } from './server-connector.ts';

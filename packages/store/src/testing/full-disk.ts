@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import type { Fault } from './faults.ts';
-import { lacks } from '../../../backends/src/testing/servers.ts';
+import { lacks } from './servers.ts';
 
 /** Whether the tests with a full disk must be skipped. */
 export function lacksFullDisk(): boolean {

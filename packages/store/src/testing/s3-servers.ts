@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AwsClient } from 'aws4fetch';
 import type { S3Access } from './s3-server.ts';
-import { freePort, newFolder, poll, start, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { freePort, newFolder, poll, start, type TestServer } from './servers.ts';
 
 export const bucket = 'objects';
 export const access: S3Access = { accessKeyId: 'muster', secretAccessKey: 'a secret/of+signs' };

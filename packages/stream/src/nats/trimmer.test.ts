@@ -2,7 +2,7 @@ import { jetstream, jetstreamManager, type JetStreamManager } from '@nats-io/jet
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { MemoryConnector, Store } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { lacks, poll, startNats, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, poll, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';

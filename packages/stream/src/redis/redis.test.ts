@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
-import { lacks, startRedis, type TestServer } from '../../../backends/src/testing/servers.ts';
+import { lacks, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
