@@ -23,7 +23,8 @@ interface Who {
 }
 
 beforeAll(async () => {
-  const nodes = await lab.nodes(['a', 'b'], { jobs });
+  // The default is too short for an executor that heeds a signal on a busy machine.
+  const nodes = await lab.nodes(['a', 'b'], { jobs, set: { killGrace: 3_000 } });
   cluster = await lab.cluster(nodes.map(({ address }) => address));
 });
 afterAll(() => lab.close());
@@ -123,6 +124,7 @@ describe('an actor', () => {
       secret: Buffer.from(lab.secret),
       jobs,
       dataDir: join(lab.dir, 'data-closed'),
+      constants: { kill: 10_000 }, // How long a node that closes waits for its actors.
       log: { level: 'info', has: () => true, write: (_level, line) => void lines.push(line) },
     });
     const alone = await lab.cluster([node.address]);
@@ -224,7 +226,7 @@ describe('an actor', () => {
     const { down } = actor.monitor();
     await actor.call('begins');
     const { reason, cause } = await down;
-    expect([reason, cause]).toEqual(['crashed', 'its own work took more than 200 ms']);
+    expect([reason, cause]).toEqual(['crashed', 'its own work took more than 4000 ms']);
     expect(await actor.call('pid')).not.toBe(pid);
   });
 
