@@ -3,11 +3,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
-import { freePort } from '../harness/ports.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
 const lab = new Lab();

@@ -9,11 +9,10 @@ import { catalogue, metricProducer, MetricsSnapshot, Registry } from '@muster/me
 import { objectServer } from '@muster/store/server';
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import { afterAll, describe, expect, it } from 'vitest';
-import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { freePort, lacks } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { pages, readPage } from '../harness/pages.ts';
-import { freePort } from '../harness/ports.ts';
 import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
@@ -117,7 +116,7 @@ describe('Real processes', () => {
     const cluster = await lab.cluster([node.address]);
     await cluster.call('put', { times: 3 });
     const line = 'muster_store_operation_duration_seconds_count{store="counted",operation="put"} 3\n';
-    await until('the executor has reported its store', async () => (await read(url)).includes(line), 20_000);
+    await until('the executor has reported its store', async () => (await read(url)).includes(line));
   });
 
   it('show how far a pipeline is whose catalog is on the node', async () => {
@@ -130,7 +129,7 @@ describe('Real processes', () => {
     await batches.put({ text: ['one', 'two', 'three'] });
     await (await batches.claim(['text'], 1, { task: 'read' }))?.ack();
     const line = 'muster_batch_rows{catalog="corpus",partition="main",task="read",state="ready"} 2\n';
-    await until('the executor has reported its catalog', async () => (await read(url)).includes(line), 20_000);
+    await until('the executor has reported its catalog', async () => (await read(url)).includes(line));
     await batches.close();
   });
 

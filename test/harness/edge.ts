@@ -1,5 +1,5 @@
+import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Lab } from './lab.ts';
-import { freePort } from './ports.ts';
 import type { Worker } from './worker.ts';
 
 /** A port at which a service accepts nodes. */

@@ -3,11 +3,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
-import { freePort } from '../harness/ports.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab();

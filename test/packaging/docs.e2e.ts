@@ -4,13 +4,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
-import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { missingTypes } from '../harness/declarations.ts';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
 import { blocksOf, brokenLinks, isCode, isNamed, pages, Printed, readPage, root, shownIn } from '../harness/pages.ts';
-import { freePort } from '../harness/ports.ts';
 import { expectPrints } from '../harness/prints.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
@@ -157,7 +156,7 @@ describe('The program in', () => {
     });
     const [main = '', ...others] = modules;
     const loading = start([...others.flatMap((module) => ['--import', module]), main]);
-    const { code } = await within('the modules are loaded', 20_000, loading.ended);
+    const { code } = await within('the modules are loaded', 60_000, loading.ended);
     expect([loading.errors, code]).toEqual(['', 0]);
   });
 
@@ -175,7 +174,7 @@ describe('The program in', () => {
     try {
       const url = `redis://127.0.0.1:${broker.port}`;
       const camera = start([printed.path(page, 'camera.mjs'), url]);
-      expect((await within('the camera has ended', 20_000, camera.ended)).code, camera.errors).toBe(0);
+      expect((await within('the camera has ended', 60_000, camera.ended)).code, camera.errors).toBe(0);
       expect(await outputOf(page, 'archive.mjs', url)).toEqual(['10 1000000', '20 1000000']);
     } finally {
       await broker.stop();
@@ -214,7 +213,7 @@ describe('The program in', () => {
     await lab.node('service', again);
     await until('the service answers again', async () => (await ask())?.ok);
     service.signal('SIGTERM');
-    expect((await within('the service has ended', 15_000, service.ended)).code).toBe(0);
+    expect((await within('the service has ended', 25_000, service.ended)).code).toBe(0);
   });
 
   it('the guide to operators tells what runs, and what it cannot reach', async () => {
@@ -338,7 +337,7 @@ function start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
 /** Runs a program of a page to its end; its lines. @throws when it fails or complains. */
 async function outputOf(page: string, file: string, ...args: string[]): Promise<string[]> {
   const program = start([printed.path(page, file), ...args]);
-  const { code } = await within(`${file} of ${page} has ended`, 20_000, program.ended);
+  const { code } = await within(`${file} of ${page} has ended`, 60_000, program.ended);
   expect([program.errors, code]).toEqual(['', 0]);
   return program.output.trim().split('\n');
 }

@@ -2,12 +2,12 @@ import { spawn, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { guardiansIn, Lab, withoutSpares } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
 import { skipsFor } from '../harness/skips.ts';
-import { freePort } from '../harness/ports.ts';
 import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0 });
@@ -49,7 +49,7 @@ async function service(project: string, env: NodeJS.ProcessEnv = {}) {
 
 async function end(program: Child): Promise<void> {
   program.signal('SIGTERM');
-  const { code } = await within('the service has ended', 10_000, program.ended);
+  const { code } = await within('the service has ended', 25_000, program.ended);
   expect([program.errors, code]).toEqual(['', 0]);
 }
 

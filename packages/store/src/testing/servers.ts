@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
-import { connect, createServer, type AddressInfo } from 'node:net';
+import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -133,13 +133,33 @@ function hasRoom(path: string): boolean {
   return bavail * bsize > 2 ** 31;
 }
 
+/**
+ * Linux picks ports for others from 32,768 on, and a Redis cluster also takes the one that is 10,000 higher. Only every second one is
+ * given out, for programs that also take the next.
+ */
+const ports = { first: 11_000, count: 4_500 };
+
+/** A port that no other program is given as long as this process lives, also while its server is away. */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, 'close');
-  return port;
+  for (let tried = 0; tried < ports.count; tried += 1) {
+    const port = ports.first + 2 * ((process.pid + tried) % ports.count);
+    // Other processes of tests see by this name that the port is taken.
+    const claim = await listening({ path: `\0muster-test-port-${port}` });
+    const probe = claim?.unref() && (await listening({ port, host: '127.0.0.1' }));
+    if (probe === undefined) continue;
+    await once(probe.close(), 'close');
+    return port;
+  }
+  throw new Error(`None of ${ports.count} ports from ${ports.first} on is free.`);
+}
+
+/** Undefined: somebody else listens there. */
+function listening(options: ListenOptions): Promise<Server | undefined> {
+  const server = createServer().listen(options);
+  return once(server, 'listening').then(
+    () => server,
+    () => undefined,
+  );
 }
 
 async function answers(port: number): Promise<void> {
