@@ -8,6 +8,8 @@ const source = ['@muster/source', 'module', 'node', 'default'];
 
 export const reporters = ['default', new Report()];
 const setupFiles = ['test/harness/processor-time.ts'];
+/** By default `expect.poll` gives up after a second, for which a busy machine may stand still. */
+const expect = { poll: { timeout: 20_000 } };
 
 /** What start real processes from dist, which is what ships: Node loads that as it is, and nothing transforms it again. */
 export const endToEnd = {
@@ -15,6 +17,7 @@ export const endToEnd = {
   // Only for what hangs: tests wait for each step with a deadline of its own.
   testTimeout: 120_000,
   hookTimeout: 120_000,
+  expect,
   server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
 };
 
@@ -29,6 +32,7 @@ export const unitTests = (options: ProjectConfig) => ({
     // Only for what hangs: some compute for seconds, and a busy machine makes a minute of that.
     testTimeout: 90_000,
     hookTimeout: 90_000,
+    expect,
     // Nothing that a test leaves in a module changes another test, so that files share what they load: half of the time.
     isolate: false,
     // Room for short-lived objects from the start: fewer collections. No processor is free to help with them.

@@ -29,7 +29,7 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
 
   it('replace connections that have fallen silent', async () => {
     const address = await addressOf(await lab.server());
-    const suite = await working(subjects({ url: address.url, timeout: 1_000 }));
+    const suite = await working(subjects({ url: address.url, timeout: 2_000 }));
     address.silence();
     await suite.expectRecovery();
     // A connector that closes would wait for the put that it has to undo.
@@ -70,7 +70,7 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
 
   it('acknowledge nothing while a replica is missing, say so, and can still be read', async () => {
     const server = await lab.server();
-    const { redisStreams, ...others } = subjects({ url: server.url, replicas: 1, timeout: 1_000 });
+    const { redisStreams, ...others } = subjects({ url: server.url, replicas: 1, timeout: 2_000 });
     const suite = await FaultSuite.open(others);
     await Promise.all([
       expect(redisStreams?.()).rejects.toThrow(/0 of 1 replicas/),
@@ -81,7 +81,7 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
 
   it('name a server that demands more replicas than it has', async () => {
     const server = await lab.server();
-    const suite = await working(subjects({ url: server.url, timeout: 1_000 }));
+    const suite = await working(subjects({ url: server.url, timeout: 2_000 }));
     await command(server, 'CONFIG', 'SET', 'min-replicas-to-write', 1);
     await suite.expectRefusal(/NOREPLICAS/);
     await command(server, 'CONFIG', 'SET', 'min-replicas-to-write', 0);

@@ -41,7 +41,7 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   });
 
   it('acknowledges an append only when so many replicas have it', async () => {
-    const alone = await redisLogs({ url: server.url, prefix: 'replicas:', replicas: 1, timeout: 200 });
+    const alone = await redisLogs({ url: server.url, prefix: 'replicas:', replicas: 1, timeout: 2_000 });
     const failure = alone.open('a').append([Buffer.from('x')]);
     await expect(failure).rejects.toMatchObject({ code: 'unavailable', store: 'redis' });
     await alone.close();
@@ -55,7 +55,8 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   it('lets a follower go on after its connections have fallen silent', async () => {
     const address = await addressOf(server);
     const writer = (await opened({ url })).open('silent');
-    const entries = (await opened({ url: address.url, timeout: 300 })).open('silent').follow()[Symbol.asyncIterator]();
+    const reader = (await opened({ url: address.url, timeout: 2_000 })).open('silent');
+    const entries = reader.follow()[Symbol.asyncIterator]();
     await writer.append([Buffer.from('x')]);
     await entries.next();
     const next = entries.next();

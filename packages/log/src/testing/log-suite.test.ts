@@ -5,8 +5,8 @@ import type { LogStore } from '../log.ts';
 import { MemoryBackend } from '../stores/memory.ts';
 import { logSuite } from './index.ts';
 
-/** Sentences of the suite that do not hold for a store. */
-async function failures(makeBackend: () => LogBackend): Promise<string[]> {
+/** Sentences of the suite that do not hold for a store, or not within `ms`. */
+async function failures(makeBackend: () => LogBackend, ms: number): Promise<string[]> {
   const tests: [string, () => Promise<void>][] = [];
   const tools = {
     describe: (_: string, body: () => void) => body(),
@@ -15,7 +15,7 @@ async function failures(makeBackend: () => LogBackend): Promise<string[]> {
   const open = (): LogStore => new BackedLogs({ name: 'it', reach: 'process', backend: makeBackend() });
   logSuite(tools, 'it', { open, seeds: [1] });
   const failed: string[] = [];
-  const late = (): Promise<never> => new Promise((_, reject) => setTimeout(reject, 500));
+  const late = (): Promise<never> => new Promise((_, reject) => setTimeout(reject, ms).unref());
   for (const [name, body] of tests) await Promise.race([body(), late()]).catch(() => failed.push(name));
   return failed;
 }
@@ -46,7 +46,7 @@ class MixesLogs extends MemoryBackend {
 }
 
 it('The suite has nothing against a store that is right', async () => {
-  expect(await failures(() => new MemoryBackend())).toEqual([]);
+  expect(await failures(() => new MemoryBackend(), 30_000)).toEqual([]);
 });
 
 it.each([
@@ -63,5 +63,5 @@ it.each([
   ['does not wake its followers', NeverWakes, 'gives followers what is there, and then what comes'],
   ['takes two names for one', MixesLogs, 'keeps logs apart, whatever their names are'],
 ])('The suite finds a store that %s', async (_, Broken, sentence) => {
-  expect(await failures(() => new Broken())).toContain(sentence);
+  expect(await failures(() => new Broken(), 500)).toContain(sentence);
 });

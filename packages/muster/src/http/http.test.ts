@@ -64,32 +64,32 @@ describe('fromRequest', () => {
   it('is aborted when the client goes away, with a reason that says so', async () => {
     const signals: AbortSignal[] = [];
     const client = ask(await serve((req) => void signals.push(fromRequest(req), fromRequest({ raw: req }))));
-    await vi.waitFor(() => expect(signals).toHaveLength(2));
+    await expect.poll(() => signals).toHaveLength(2);
     expect(signals[0]).toBe(signals[1]);
     expect(signals[0]?.aborted).toBe(false);
     client.destroy();
-    await vi.waitFor(() => expect(signals[0]?.aborted).toBe(true));
+    await expect.poll(() => signals[0]?.aborted).toBe(true);
     expect(signals[0]?.reason).toMatchObject({ code: 'cancelled', message: 'The HTTP client has gone.' });
   });
 
   it('leaves requests alone that were answered, on a connection that more come over', async () => {
     const requests: { signal: AbortSignal; res: ServerResponse }[] = [];
     const client = ask(await serve((req, res) => void requests.push({ signal: fromRequest(req), res })), 3);
-    await vi.waitFor(() => expect(requests).toHaveLength(3));
+    await expect.poll(() => requests).toHaveLength(3);
     const finished = Promise.all(requests.slice(0, 2).map(({ res }) => once(res, 'finish')));
     for (const { res } of requests.slice(0, 2)) res.end('done');
     await finished;
     client.destroy();
-    await vi.waitFor(() => expect(requests[2]?.signal.aborted).toBe(true));
+    await expect.poll(() => requests[2]?.signal.aborted).toBe(true);
     expect(requests.map(({ signal }) => signal.aborted)).toEqual([false, false, true]);
   });
 
   it('is aborted at once for a client that has gone before', async () => {
     const gone: IncomingMessage[] = [];
     const client = ask(await serve((req) => void gone.push(req)));
-    await vi.waitFor(() => expect(gone).toHaveLength(1));
+    await expect.poll(() => gone).toHaveLength(1);
     client.destroy();
-    await vi.waitFor(() => expect(gone[0]?.socket.destroyed).toBe(true));
+    await expect.poll(() => gone[0]?.socket.destroyed).toBe(true);
     expect(gone.map((req) => fromRequest(req).aborted)).toEqual([true]);
   });
 
@@ -100,12 +100,12 @@ describe('fromRequest', () => {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const client = http2.connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
     const [first] = [client.request(), client.request()].map((stream) => stream.on('error', () => undefined));
-    await vi.waitFor(() => expect(signals).toHaveLength(2));
+    await expect.poll(() => signals).toHaveLength(2);
     first?.close(http2.constants.NGHTTP2_CANCEL);
-    await vi.waitFor(() => expect(signals[0]?.aborted).toBe(true));
+    await expect.poll(() => signals[0]?.aborted).toBe(true);
     expect(signals[1]?.aborted).toBe(false);
     client.destroy();
-    await vi.waitFor(() => expect(signals[1]?.aborted).toBe(true));
+    await expect.poll(() => signals[1]?.aborted).toBe(true);
   });
 
   it("takes a request of the fetch standard, and Hono's context", () => {
@@ -188,9 +188,9 @@ describe('Rows as NDJSON', () => {
           void sendNdjson(res, rows).then(() => (state = 'over'));
         }),
       );
-      await vi.waitFor(() => expect(state).toBe('asked'));
+      await expect.poll(() => state).toBe('asked');
       client.destroy();
-      await vi.waitFor(() => expect([state, rows.isEnded]).toEqual(['over', true]));
+      await expect.poll(() => [state, rows.isEnded]).toEqual(['over', true]);
     }
   });
 
@@ -213,7 +213,7 @@ describe('Rows as NDJSON', () => {
     expect(rows.made).toBeLessThan(2_500);
     let bytes = 0;
     client.on('data', (chunk) => (bytes += chunk.length)).resume();
-    await vi.waitFor(() => expect([rows.made, bytes > 3_000 * size]).toEqual([3_000, true]), 10_000);
+    await expect.poll(() => [rows.made, bytes > 3_000 * size]).toEqual([3_000, true]);
     client.destroy();
   });
 
@@ -259,9 +259,9 @@ describe('Rows as server-sent events', () => {
     const client = ask(await serve((_req, res) => void sendSse(res, rows, { heartbeat: 5 })));
     let text = '';
     client.on('data', (chunk) => (text += String(chunk)));
-    await vi.waitFor(() => expect(text.split('\n:\n\n').length).toBeGreaterThan(2));
+    await expect.poll(() => text.split('\n:\n\n').length).toBeGreaterThan(2);
     client.destroy();
-    await vi.waitFor(() => expect(rows.isEnded).toBe(true));
+    await expect.poll(() => rows.isEnded).toBe(true);
   });
 
   it('take no id that would begin a field of its own, and give text of many lines as that', async () => {

@@ -196,7 +196,7 @@ describe('A connection with TLS', () => {
     const address = `wss://127.0.0.1:${(other.address() as AddressInfo).port}`;
     const error = await failure(on, on.transport.dial(address, { ...dialling(on), expect: 'another' }));
     expect(error).toMatchObject({ code: 'unauthorized', detail: 'expect' });
-    await expect.poll(() => open.size, { timeout: 1_000 }).toBe(0);
+    await expect.poll(() => open.size).toBe(0);
   });
 
   it('is bound to its proof, so that forwarding a proof does not work', async () => {

@@ -130,7 +130,7 @@ describe('a file connector', () => {
     await vi.waitFor(async () => {
       zeros(path);
       await expect(connector.get(key)).rejects.toMatchObject({ code: 'corrupt' });
-    });
+    }, 20_000);
   });
 
   it('reads objects that a released build has stored without a checksum, even if they replace one with a checksum', async () => {

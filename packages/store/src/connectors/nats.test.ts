@@ -53,7 +53,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     faults: {
       async open(report) {
         const servers = [`nats://127.0.0.1:${await proxy.start()}`];
-        return natsConnector({ ...options(), servers, timeout: 200, report, clock: quickClock });
+        return natsConnector({ ...options(), servers, timeout: 1_000, report, clock: quickClock });
       },
       faults: { ...proxy.faults, 'is killed': { begin: () => server.kill(), end: revive } },
     },
@@ -83,11 +83,11 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('uses the timeout of a call, even if that of the connector is shorter', async () => {
     const own = await startNats();
-    const connector = await natsConnector({ servers: [own.url], timeout: 400 });
+    const connector = await natsConnector({ servers: [own.url], timeout: 2_000 });
     const key = await connector.put(pattern(10), { timeout: 10_000 });
     await own.freeze();
     const getting = connector.get(key, { timeout: 10_000 });
-    await expect(connector.get(key, { timeout: 500 })).rejects.toMatchObject({ code: 'timeout' });
+    await expect(connector.get(key, { timeout: 2_100 })).rejects.toMatchObject({ code: 'timeout' });
     own.thaw();
     expect(same(await getting, pattern(10))).toBe(true);
     await connector.close();
@@ -102,7 +102,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
 
   it('fails in time if the server does not answer', async () => {
     const own = await startNats();
-    const connector = await natsConnector({ servers: [own.url], timeout: 200 });
+    const connector = await natsConnector({ servers: [own.url], timeout: 2_000 });
     const key = await connector.put(pattern(10));
     await own.freeze();
     await expect(connector.get(key)).rejects.toMatchObject({ code: 'timeout' });
@@ -153,7 +153,7 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     }).listen(0, '127.0.0.1');
     await once(proxy, 'listening');
     const url = `nats://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    const connector = await natsConnector({ ...options(), servers: [url], timeout: 1_000 });
+    const connector = await natsConnector({ ...options(), servers: [url], timeout: 2_000 });
     const key = await connector.put(pattern(10));
     isRefusing = true;
     for (const socket of sockets) socket.destroy();

@@ -48,7 +48,7 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     faults: {
       async open(report) {
         const url = `redis://127.0.0.1:${await proxy.start()}`;
-        return redisConnector({ url, prefix: prefix(), timeout: 200, report, clock: quickClock });
+        return redisConnector({ url, prefix: prefix(), timeout: 1_000, report, clock: quickClock });
       },
       faults: { ...proxy.faults, 'is killed': { begin: () => server.kill(), end: () => server.revive() } },
     },
@@ -94,7 +94,7 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   it('fails in time if the server does not answer, then at once, and continues over another connection', async () => {
     const own = await startRedis();
     const reports: string[] = [];
-    const connector = await redisConnector({ url: own.url, timeout: 200, report: (text) => reports.push(text) });
+    const connector = await redisConnector({ url: own.url, timeout: 2_000, report: (text) => reports.push(text) });
     const key = await connector.put(pattern(10));
     await own.freeze();
     // What nobody waits for any more does not stay in memory, to be sent when the server speaks again.

@@ -36,8 +36,8 @@ describe('a read that blocks', () => {
   it('ends at its deadline, and ignores a late answer', () => {
     const read = reader();
     expect(() => read.read('k', { never: true }, 20)).toThrow(expect.objectContaining({ code: 'timeout' }));
-    expect(() => read.read('k', { bytes: [9], ms: 60 }, 20)).toThrow(expect.objectContaining({ code: 'timeout' }));
-    expect([...read.read('k', { bytes: [3], ms: 100 }, 10_000)]).toEqual([3]);
+    expect(() => read.read('k', { bytes: [9], ms: 1_500 }, 20)).toThrow(expect.objectContaining({ code: 'timeout' }));
+    expect([...read.read('k', { bytes: [3], ms: 1_600 }, 10_000)]).toEqual([3]);
   });
 });
 

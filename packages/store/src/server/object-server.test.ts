@@ -409,7 +409,7 @@ describe('an object server', () => {
   it('ends with its owner, unless it was told to stay', async () => {
     const [plain, held] = [await serve(), await serve()];
     const client = connector(held);
-    await client.hold(client.newToken(), 100);
+    await client.hold(client.newToken(), 2_000);
     plain.orphaned();
     held.orphaned();
     await plain.closed;

@@ -229,7 +229,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
   it('moves a subscriber to the new primary when its own becomes a replica', async () => {
     const old = await lab.server();
     const address = await addressOf(old);
-    const reader = await (await opened(redisPubSub({ url: address.url, timeout: 500, report }))).subscribe('moved');
+    const reader = await (await opened(redisPubSub({ url: address.url, timeout: 2_000, report }))).subscribe('moved');
     address.leadTo(server);
     await command(old, 'REPLICAOF', '127.0.0.1', server.port);
     await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:moved');

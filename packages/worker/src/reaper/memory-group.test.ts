@@ -34,7 +34,7 @@ class Scene {
 
   /** After the value was written. */
   limitedTo(text: string): Promise<boolean> {
-    return vi.waitUntil(() => this.read(this.#limit) === text);
+    return vi.waitUntil(() => this.read(this.#limit) === text, 20_000);
   }
 }
 

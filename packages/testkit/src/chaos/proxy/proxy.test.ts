@@ -92,7 +92,7 @@ describe('A proxy', () => {
 
   it('sends recorded bytes again', async () => {
     const { proxy, near, heard } = await pair();
-    proxy.fault({ kind: 'replay', bytes: 3, after: 100, direction: 'up' });
+    proxy.fault({ kind: 'replay', bytes: 3, after: 1_500, direction: 'up' });
     near.write('abc');
     await until('they come twice', () => heard() === 'hello abcabc');
     expect([...proxy.fired]).toEqual(['replay']);
@@ -119,7 +119,7 @@ describe('A proxy', () => {
 
   it('drops everything for a while, and then resets the connection', async () => {
     const { proxy, near, heard, lost } = await pair();
-    proxy.fault({ kind: 'timeout', after: 50 });
+    proxy.fault({ kind: 'timeout', after: 1_500 });
     near.write('nobody hears this');
     await until('the link is over', lost);
     expect(heard()).toBe('hello ');
@@ -148,8 +148,8 @@ describe('A proxy', () => {
   it('plays a schedule, and logs the faults and their effects', async () => {
     const { proxy, near, heard } = await pair();
     proxy.play([
-      { at: 0, fault: { kind: 'hold', direction: 'up' }, ms: 60 },
-      { at: 120, fault: { kind: 'corrupt', after: 0, direction: 'up' } },
+      { at: 0, fault: { kind: 'hold', direction: 'up' }, ms: 1_500 },
+      { at: 3_000, fault: { kind: 'corrupt', after: 0, direction: 'up' } },
     ]);
     await until('the first has begun', () => proxy.log.some(({ event }) => event === 'fault'));
     near.write('one ');
@@ -183,7 +183,7 @@ describe('A proxy', () => {
       far.end();
       wire.cut();
     }
-    await until('all sockets are closed', () => (descriptorsOf(process.pid) ?? 0) <= before, 2_000);
+    await until('all sockets are closed', () => (descriptorsOf(process.pid) ?? 0) <= before);
   });
 
   it('does not report a fault without an effect as fired', async () => {

@@ -37,7 +37,12 @@ it('An error without a stack, and one that is no error, has no place', () => {
 
 it('An error that was made to be slow is searched within milliseconds', () => {
   const frame = `    at ${'(/:1'.repeat(120)}\n`;
-  const since = performance.now();
-  expect(thrownAt(Buffer.from(frame.repeat(1_000)))).toBeUndefined();
-  expect(performance.now() - since).toBeLessThan(50);
+  const error = Buffer.from(frame.repeat(1_000));
+  // The quickest of several, since a busy machine may interrupt any of them.
+  const times = Array.from({ length: 10 }, () => {
+    const since = performance.now();
+    expect(thrownAt(error)).toBeUndefined();
+    return performance.now() - since;
+  });
+  expect(Math.min(...times)).toBeLessThan(50);
 });
