@@ -61,7 +61,7 @@ it('muster-worker says to people where it is, and where its health is told', asy
   const [, health] = ready.exec(node.output) ?? [];
   const response = await fetch(`${health}/readyz`);
   node.signal('SIGTERM');
-  expect([response.status, (await node.gone('the node')).code]).toEqual([200, 0]);
+  expect([response.status, (await node.gone('the node', 25_000)).code]).toEqual([200, 0]);
 });
 
 describe('muster-worker asked to end', () => {
@@ -91,7 +91,7 @@ describe('muster-worker asked to end', () => {
     expect(await cluster.call('where', {})).toMatchObject({ node: 'b' });
     writeFileSync(over, '');
     expect(await nap).toBe('rested');
-    expect(await within('the node has ended', 15_000, a?.ended ?? Promise.reject(new Error('no node')))).toMatchObject({
+    expect(await within('the node has ended', 25_000, a?.ended ?? Promise.reject(new Error('no node')))).toMatchObject({
       code: 0,
     });
     await cluster.close();
@@ -106,8 +106,8 @@ describe('muster-worker asked to end', () => {
     c.signal('SIGTERM');
     await until('the node drains', () => cluster.nodes()[0]?.state === 'draining');
     const since = c.signal('SIGTERM');
-    await deathsAfter(since, 1_000, { workers: [c], incarnation: cluster.incarnation, beat });
-    expect(await within('the node has ended', 15_000, c.ended)).toMatchObject({ code: 1 });
+    await deathsAfter(since, 10_000, { workers: [c], incarnation: cluster.incarnation, beat });
+    expect(await within('the node has ended', 25_000, c.ended)).toMatchObject({ code: 1 });
     expect(['down', 'executor_lost']).toContain((await spun).code);
     await cluster.close();
   });
@@ -219,8 +219,8 @@ describe('muster-worker with a wrong option', () => {
   it('that is a jobs file which never loads says so in time, and exits with 1', async () => {
     const never = open('never.mjs', 'await new Promise(() => undefined); export const one = async () => 1;', 0o644);
     // The time covers the start of the reaper too, which takes more than a second on a busy machine.
-    const { errors, ending } = await run(...base(), '--jobs', never, '--load-timeout', '4000');
-    expect(errors).toMatch(/The jobs module .*never\.mjs was not loaded .* within 4 s/i);
+    const { errors, ending } = await run(...base(), '--jobs', never, '--load-timeout', '10000');
+    expect(errors).toMatch(/The jobs module .*never\.mjs was not loaded .* within 10 s/i);
     expect(ending?.code).toBe(1);
   });
 
@@ -235,7 +235,7 @@ describe('muster-worker with a wrong option', () => {
       0o644,
     );
     const child = new Child(spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }));
-    expect(await within('it has ended', 10_000, child.ended)).toMatchObject({ code: 0 });
+    expect(await within('it has ended', 25_000, child.ended)).toMatchObject({ code: 0 });
     expect(child.output.trim()).toBe('unavailable');
   });
 

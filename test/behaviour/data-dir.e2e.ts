@@ -42,7 +42,7 @@ it('A node does not start on a data directory that a later build has changed', a
   mkdirSync(dataDir);
   writeFileSync(join(dataDir, 'format'), '2\n');
   const node = lab.launch('later', { dataDir });
-  await node.gone('the node');
+  await node.gone('the node', 25_000);
   expect(node.errors).toContain(`${dataDir} has format "2" of a later version; this one supports format 1.`);
   expect(readdirSync(dataDir)).toEqual(['format']);
 });

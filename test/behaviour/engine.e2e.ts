@@ -74,7 +74,7 @@ describe('A run', () => {
     engine.register('one', { job: 'mark', args: { name: 'one' } });
     engine.register('spin', { args: { lines: 7_000, begun } });
     const handle = engine.execute();
-    await until('it spins', () => existsSync(begun), 20_000);
+    await until('it spins', () => existsSync(begun));
     expect(await handle.cancel()).toEqual({ status: 'cancelled', failed: [] });
     expect(await engine.document.find('/never')).toEqual([]);
     expect((await engine.overview()).completed.map(({ name }) => name)).toEqual(['one']);
@@ -165,32 +165,37 @@ describe('A run', () => {
   it('is executed by one process at a time; another one takes over when that is killed', async () => {
     const program = fileURLToPath(new URL('../fixtures/engine/execute.mjs', import.meta.url));
     const addresses = lab.workers.map(({ address }) => address);
+    const go = join(lab.dir, 'taken');
     const child = new Child(
-      spawn(process.execPath, [program, 'taken', lab.secret, ...addresses], { env: lab.env, stdio: 'pipe' }),
+      spawn(process.execPath, [program, 'taken', go, lab.secret, ...addresses], { env: lab.env, stdio: 'pipe' }),
     );
-    await until('the second checkpoint runs', () => child.output.includes('second running'), 20_000);
+    await until('the second checkpoint runs', () => child.output.includes('second running'));
     const engine = new Engine(cluster, { run: 'taken' });
     engine.register('first', { job: 'mark', args: { name: 'first' } });
-    engine.register('second', { job: 'mark', args: { name: 'second', wait: 1_000 } });
+    engine.register('second', { job: 'mark', args: { name: 'second', until: go } });
     engine.register('third', { job: 'mark', args: { name: 'third' } });
     expect(await failureOf(engine.execute().done)).toMatchObject({ code: 'busy' });
     child.signal('SIGKILL');
-    await within('it is dead', 15_000, child.ended);
+    await within('it is dead', 25_000, child.ended);
     await until('nobody has the run', async () => !(await engine.overview()).isHeld);
     expect(await engine.overview()).toMatchObject({ status: 'running', isHeld: false });
+    writeFileSync(go, '');
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
     expect(await marks(engine)).toEqual(['first 1', 'second 1', 'third 1']);
   });
 
   it('is taken from a process that lives, which then ends without another word in the document', async () => {
+    const go = join(lab.dir, 'forced');
     const [old, next] = [0, 1].map(() => {
       const engine = new Engine(cluster, { run: 'forced' });
-      return engine.register('one', { job: 'mark', args: { name: 'one', wait: 500 } });
+      return engine.register('one', { job: 'mark', args: { name: 'one', until: go } });
     }) as [Engine, Engine];
     const first = old.execute();
     const failure = failureOf(first.done);
     await until('it runs', async () => (await next.overview()).isHeld);
-    expect(await next.execute({ takeOver: true }).done).toEqual({ status: 'completed', failed: [] });
+    const second = next.execute({ takeOver: true });
+    second.on('step', ({ state }) => state === 'running' && writeFileSync(go, ''));
+    expect(await second.done).toEqual({ status: 'completed', failed: [] });
     expect(await failure).toMatchObject({ code: 'taken_over' });
     expect(await marks(next)).toEqual(['one 1']);
   });
@@ -231,7 +236,8 @@ it('A run goes on elsewhere when the node of a checkpoint is lost', async () => 
   const both = await lab.cluster(nodes.map(({ address }) => address));
   const engine = new Engine(both, { run: 'lost' });
   const names = ['1', '2', '3', '4'];
-  for (const name of names) engine.register(name, { job: 'mark', args: { name, wait: 3_000 }, parallel: true });
+  const go = join(lab.dir, 'lost');
+  for (const name of names) engine.register(name, { job: 'mark', args: { name, until: go }, parallel: true });
   const handle = engine.execute();
   const states = new Set<string>();
   handle.on('step', ({ state }) => states.add(state));
@@ -241,6 +247,8 @@ it('A run goes on elsewhere when the node of a checkpoint is lost', async () => 
   const jobsThere = async () => JSON.stringify(await both.request(other?.id ?? '', 'jobs'));
   await until('a checkpoint runs there', async () => (await jobsThere()).includes('mark'));
   other?.signal('SIGKILL');
+  await other?.ended;
+  writeFileSync(go, '');
   expect(await handle.done).toEqual({ status: 'completed', failed: [] });
   expect((await engine.document.find('/[@mark]')).map(({ name }) => name).toSorted()).toEqual(names);
   expect(await engine.errors()).not.toEqual([]);

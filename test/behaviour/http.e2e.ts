@@ -93,7 +93,7 @@ describe.each(Object.keys(services))('A service with %s', (name) => {
     const client = ask(path);
     await beating(beat, 1);
     client.destroy();
-    await until('no job runs', async () => (await jobsAt(cluster, [node])) === 0, 2_000);
+    await until('no job runs', async () => (await jobsAt(cluster, [node])) === 0);
   });
 
   it('slows the rows of a client that reads slowly, and gives it all of them', async () => {

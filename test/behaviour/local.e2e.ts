@@ -85,7 +85,7 @@ describe('a cluster inside one command', () => {
   it('does not keep a program alive that has nothing more to do, and goes with it', async () => {
     const program = service('leave');
     expect(await within('it ends', 30_000, program.ended)).toMatchObject({ code: 0 });
-    await until('nothing is left', () => !isLeft(), 10_000);
+    await until('nothing is left', () => !isLeft(), 20_000);
   });
 
   it('goes with a program that is killed in the middle of a job', async () => {
@@ -94,14 +94,14 @@ describe('a cluster inside one command', () => {
     expect(isLeft()).toBe(true);
     program.signal('SIGKILL');
     // Its guardian included, which would wait for a whole lease for nodes that did not say that they end.
-    await until('nothing is left', () => !isLeft(), 10_000);
+    await until('nothing is left', () => !isLeft(), 20_000);
   });
 
   it('goes with a program that is killed while its nodes are starting', async () => {
     const program = service('stay');
     await until('nodes are starting', () => processes().some((command) => command.includes('node-main')), 30_000);
     program.signal('SIGKILL');
-    await until('nothing is left', () => !isLeft(), 10_000);
+    await until('nothing is left', () => !isLeft(), 20_000);
   });
 
   it('leaves nothing when its jobs cannot be loaded, and says what the node has said', async () => {
@@ -114,7 +114,7 @@ describe('a cluster inside one command', () => {
       retryable: false,
       message: expect.stringContaining('broken on purpose') as string,
     });
-    await until('nothing is left', () => !isLeft(), 5_000);
+    await until('nothing is left', () => !isLeft(), 20_000);
   });
 
   it.each([

@@ -52,7 +52,7 @@ describe('the log of a node', () => {
     const end = async (node: Child): Promise<string> => {
       await until('it is ready', () => node.output.includes('is ready'));
       node.signal('SIGTERM');
-      expect((await within('it ends', 10_000, node.ended)).code).toBe(0);
+      expect((await within('it ends', 25_000, node.ended)).code).toBe(0);
       return node.errors;
     };
     const [plain, silent] = await Promise.all([end(start('plain')), end(start('silent', '--log-level', 'warn'))]);
@@ -74,6 +74,6 @@ describe('the log of a node', () => {
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     await cluster.close();
     node.signal('SIGTERM');
-    expect(await within('it ends', 10_000, node.ended)).toMatchObject({ signal: 'SIGKILL' });
+    expect(await within('it ends', 25_000, node.ended)).toMatchObject({ signal: 'SIGKILL' });
   });
 });

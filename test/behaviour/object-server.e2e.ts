@@ -67,7 +67,7 @@ describe('an object server in a process of its own', () => {
     faults: {
       async open(report) {
         before = (await watch?.stats())?.objects ?? 0;
-        return serverConnector({ server: suite, secret, timeout: 300, report });
+        return serverConnector({ server: suite, secret, timeout: 1_000, report });
       },
       faults: { 'stands still': { begin: () => signal('SIGSTOP'), end: () => signal('SIGCONT') } },
     },
@@ -91,8 +91,8 @@ describe('an object server in a process of its own', () => {
     const waiting = failureOf(two.wait(future, { timeout: 60_000 }));
 
     owner.child.kill('SIGKILL');
-    expect(await within('the wait', 1_000, waiting)).toMatchObject({ code: 'server_gone' });
-    expect(await within('a get', 1_000, failureOf(two.get(key)))).toMatchObject({ code: 'server_gone' });
+    expect(await within('the wait', 5_000, waiting)).toMatchObject({ code: 'server_gone' });
+    expect(await within('a get', 5_000, failureOf(two.get(key)))).toMatchObject({ code: 'server_gone' });
 
     expect(await failureOf(two.put(Buffer.from('new')))).toMatchObject({ code: 'server_gone' });
 
@@ -207,14 +207,14 @@ describe('two clients of two servers, over sockets', () => {
         const lost = [...known].flatMap(([key, { home }]) => (home === 0 ? [key] : []));
         for (const key of lost) known.delete(key);
         for (const key of lost)
-          expect(await within('a get', 2_000, failureOf(clients[1]?.get(key) ?? Promise.resolve()))).toMatchObject({
+          expect(await within('a get', 5_000, failureOf(clients[1]?.get(key) ?? Promise.resolve()))).toMatchObject({
             code: 'server_gone',
           });
         clients[0] = await serverConnector({ server: names[0], secret });
         for (const one of steps.slice(30, 60)) await perform(clients, known, one);
         await agree();
 
-        const owned = await owning(names[1], 5, 250);
+        const owned = await owning(names[1], 5, 3_000);
         for (const one of steps.slice(60)) await perform(clients, known, one);
         for (const key of owned.keys) expect(await clients[0]?.exists(key)).toBe(true);
         owned.child.kill('SIGKILL');

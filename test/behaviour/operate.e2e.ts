@@ -45,7 +45,7 @@ async function muster(...args: string[]): Promise<Said> {
     pause,
     end: new AbortController().signal,
   };
-  const code = await within(`muster ${args.join(' ')} has ended`, 20_000, main(args, terminal, String));
+  const code = await within(`muster ${args.join(' ')} has ended`, 60_000, main(args, terminal, String));
   return { output, errors, ending: { code } };
 }
 
@@ -61,7 +61,8 @@ function fileWith(name: string, text: string, mode = 0o600): string {
 }
 
 beforeAll(async () => {
-  [a, b] = await lab.nodes(['a', 'b'], { set: { heartbeat: 500 } });
+  // `kill`: how long an operator waits for the end of what he has killed.
+  [a, b] = await lab.nodes(['a', 'b'], { set: { heartbeat: 500, kill: 10_000 } });
   cluster = await lab.cluster([a?.address ?? '', b?.address ?? ''], { id: 'report' });
   for (const role of ['observer', 'operator']) {
     const { output } = await muster('key', '--role', role, '--secret', lab.secretFile);
@@ -173,7 +174,7 @@ describe('muster looks', () => {
     });
     drawn.signal('SIGINT');
     said.signal('SIGTERM');
-    await within('both have ended', 15_000, Promise.all([drawn.ended, said.ended]));
+    await within('both have ended', 25_000, Promise.all([drawn.ended, said.ended]));
     expect(codes([drawn, said])).toEqual([0, 0]);
     expect([drawn.errors, said.errors]).toEqual(['', '']);
     for (const line of said.output.trim().split('\n')) expect(JSON.parse(line)).toMatchObject({ failures: [] });
@@ -197,7 +198,7 @@ describe('muster looks', () => {
     const code = main(['watch', '--every', '700', ...there()], terminal, () => '');
     await until('it has drawn thrice', () => drawn.length > 2);
     end.abort();
-    expect(await within('it has ended', 15_000, code)).toBe(0);
+    expect(await within('it has ended', 25_000, code)).toBe(0);
     expect(new Set(pauses)).toEqual(new Set([700]));
     const pictures = drawn.map((picture) => picture.replaceAll('\u001b', '^'));
     for (const picture of pictures) expect(picture).toMatch(/^\^\[HNODE .*\^\[K\n[^]*\^\[J$/);
@@ -207,7 +208,7 @@ describe('muster looks', () => {
     const child = start(['watch', ...there(), '--every', '100']);
     await until('it says something', () => child.output !== '');
     child.hangUp();
-    expect((await within('it has ended', 15_000, child.ended)).code).toBe(0);
+    expect((await within('it has ended', 25_000, child.ended)).code).toBe(0);
   });
 });
 
@@ -239,7 +240,10 @@ describe('muster kills', () => {
   );
 
   it('a stream by its reference: its reader hears of it behind the rows, and its neighbours in the executor run on', async () => {
-    const user = await lab.cluster([a?.address ?? '']);
+    // The stream ends with its next row, which a busy machine may delay beyond the usual grace.
+    const { address } = await lab.node('e', { set: { killGrace: 20_000 } });
+    const access = ['--nodes', address, '--secret', lab.secretFile];
+    const user = await lab.cluster([address]);
     const [beat, otherBeat] = [lab.beat(), lab.beat()];
     const read = async (dir: string): Promise<number> => {
       let rows = 0;
@@ -248,12 +252,12 @@ describe('muster kills', () => {
     };
     const failed = failureOf(read(beat));
     await beating(beat, 1);
-    const { jobs } = json(await muster('ps', ...there(), '--job', 'tick', '--json')) as unknown as {
+    const { jobs } = json(await muster('ps', ...access, '--job', 'tick', '--json')) as unknown as {
       jobs: { ref: string }[];
     };
     const kept = failureOf(read(otherBeat));
     await beating(otherBeat, 1);
-    expect((await muster('kill', jobs[0]?.ref ?? '', ...there())).ending?.code).toBe(0);
+    expect((await muster('kill', jobs[0]?.ref ?? '', ...access)).ending?.code).toBe(0);
     expect((await failed).code).toBe('killed');
     const since = now();
     await until('the other beats on', () => lastBeat(otherBeat) > since + 300);
@@ -339,15 +343,17 @@ describe('muster drain', () => {
     const c = await lab.node('c');
     const user = await lab.cluster([c.address]);
     const beat = lab.beat();
-    const nap = user.call('nap', { ms: 6_000, beat });
+    const over = join(lab.dir, 'nap-is-over');
+    const nap = user.call('nap', { ms: 0, beat, until: over });
     await beating(beat, 1);
     const draining = start(['drain', 'c', '--nodes', `${nodes()},${c.address}`, '--secret', lab.secretFile]);
     await until('the node drains', () => user.nodes()[0]?.state === 'draining');
     const { output } = await muster('nodes', '--nodes', c.address, '--secret', lab.secretFile);
     expect(output).toMatch(/^c +ws:\S+ +draining +1 /m);
+    writeFileSync(over, '');
     expect(await nap).toBe('rested');
-    expect(await within('the node has ended', 10_000, c.ended)).toMatchObject({ code: 0 });
-    await within('the command has ended', 15_000, draining.ended);
+    expect(await within('the node has ended', 25_000, c.ended)).toMatchObject({ code: 0 });
+    await within('the command has ended', 25_000, draining.ended);
     expect(draining.output).toBe('c drains: 1 job may run for another 30s.\nc has ended.\n');
     expect([draining.errors, draining.ending?.code]).toEqual(['', 0]);
     await user.close();
@@ -365,7 +371,7 @@ describe('muster drain', () => {
     expect(first.ending?.code).toBe(0);
     const second = await muster('drain', ...args, '--time', '100');
     expect(json(second)).toMatchObject({ nodes: [{ node: 'd', ms: 100, ended: true }] });
-    expect(await within('the node has ended', 15_000, d.ended)).toMatchObject({ code: 0 });
+    expect(await within('the node has ended', 25_000, d.ended)).toMatchObject({ code: 0 });
     expect((await failed).code).toBe('maintenance');
     await user.close();
   });
@@ -396,7 +402,7 @@ describe('muster says', () => {
     const watching = start(['watch', '--nodes', gone, '--secret', lab.secretFile, '--every', '100', '--json']);
     await until('it has looked thrice', () => watching.output.split('\n').length > 3);
     watching.signal('SIGINT');
-    expect((await within('it has ended', 15_000, watching.ended)).code).toBe(0);
+    expect((await within('it has ended', 25_000, watching.ended)).code).toBe(0);
     expect(watching.output).toContain('"unreachable"');
   });
 

@@ -25,7 +25,7 @@ async function run(program: string, ...args: string[]): Promise<Child> {
   const child = new Child(
     spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
   );
-  await within(`${args[0]} has ended`, 20_000, child.ended);
+  await within(`${args[0]} has ended`, 60_000, child.ended);
   return child;
 }
 

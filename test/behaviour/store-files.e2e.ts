@@ -56,7 +56,7 @@ describe.skipIf(lacks('redis-server'))('A server with a password', () => {
     const started = new Child(child);
     onTestFinished(async () => {
       child.kill();
-      await started.gone('the object server');
+      await started.gone('the object server', 25_000);
     });
     await until('the object server has started', () => started.output + started.errors !== '');
     expect(started.output + started.errors).toContain('is ready');

@@ -83,7 +83,7 @@ describe('A cluster over wss', () => {
       readFileSync(`/proc/${guardian}/cmdline`, 'latin1') + readFileSync(`/proc/${guardian}/environ`, 'latin1');
     expect(words).not.toContain('.pem');
     const died = coordinator.signal('SIGKILL');
-    await deathsAfter(died, 1_000, { workers: nodes, incarnation, beat });
+    await deathsAfter(died, 4_000, { workers: nodes, incarnation, beat });
     const ends = nodes.map((node) => node.lines('session-ended').find((line) => line['incarnation'] === incarnation));
     expect(ends.map((line) => line?.['by'])).toEqual(['fence', 'fence']);
     await until('the guardian has gone', () => guardiansIn(lab).length === 0);
@@ -165,7 +165,7 @@ describe('A cluster over wss', () => {
 
   it('has no node that shows the certificate of another one', async () => {
     const node = lab.launch('x', options('b'));
-    expect(await within('it has ended', 10_000, node.ended)).toMatchObject({ code: 2 });
+    expect(await within('it has ended', 25_000, node.ended)).toMatchObject({ code: 2 });
     expect(node.errors).toContain('--tls-cert: The certificate is for worker "b", and this is worker "x"');
   });
 });

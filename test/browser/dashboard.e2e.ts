@@ -31,7 +31,8 @@ let operator: Operator;
 const servers: { close(): unknown }[] = [];
 
 beforeAll(async () => {
-  nodes = await lab.nodes(['a', 'b']);
+  // `kill`: how long an operator waits for the end of what he has killed.
+  nodes = await lab.nodes(['a', 'b'], { set: { kill: 10_000 } });
   const addresses = nodes.map(({ address }) => address);
   cluster = await lab.cluster(addresses, { id: 'shop' });
   observer = operate({ nodes: addresses, secret: lab.secret });
@@ -312,10 +313,10 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     const stop = new AbortController();
     const call = cluster.call('spin', { beat: lab.beat() }, { signal: stop.signal }).catch(() => undefined);
     const row = page.getByRole('row', { name: /spin/ }).first();
-    await row.getByText('runs').waitFor({ timeout: 5_000 });
+    await row.getByText('runs').waitFor();
     stop.abort();
     await call;
-    await row.getByText('stopped').waitFor({ timeout: 5_000 });
+    await row.getByText('stopped').waitFor();
     await context.close();
   });
 
@@ -395,7 +396,7 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     await first.close();
     await page.getByText('Connection lost').waitFor();
     await open({ listen: `127.0.0.1:${port}` });
-    await page.getByText('Healthy').waitFor({ timeout: 15_000 });
+    await page.getByText('Healthy').waitFor();
     await context.close();
   });
 
@@ -411,7 +412,7 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     const row = page.getByRole('row', { name: /spin c/ }).first();
     await row.getByText('runs').waitFor();
     lost.signal('SIGKILL');
-    await page.getByText('c does not answer').first().waitFor({ timeout: 5_000 });
+    await page.getByText('c does not answer').first().waitFor({ timeout: 10_000 });
     await row.getByText('not known').waitFor();
     await there.close();
     await call;

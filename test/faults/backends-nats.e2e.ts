@@ -168,7 +168,7 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       });
       await once(proxy, 'listening');
       const servers = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`];
-      const suite = await FaultSuite.open(natsSubjects({ servers, timeout: 1_000 }));
+      const suite = await FaultSuite.open(natsSubjects({ servers, timeout: 2_000 }));
       for (const socket of sockets) socket.unpipe();
       await suite.expectRefusal(/answer|silent/);
       await suite.expectRecovery();

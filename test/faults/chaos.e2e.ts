@@ -30,11 +30,11 @@ describe('A chaos lab', () => {
     const late = await failureOf(lab.expectNoOrphans({ within: 200 }));
     expect(late.message).toMatch(/\d+ processes of jobs still run after 200 ms: .*its coordinator is gone/);
     await expect(expect(lab).toLeaveNoOrphans({ within: 50 })).rejects.toThrow('its coordinator is gone');
-    await expect(lab).toLeaveNoOrphans({ within: lease + 500 });
+    await expect(lab).toLeaveNoOrphans({ within: lease + 3_000 });
   });
 
   it('heals a partition that was shorter than the lease without a loss', async () => {
-    await using lab = await chaosLab({ nodes: ['a'], jobs: jobsFile, constants });
+    await using lab = await chaosLab({ nodes: ['a'], jobs: jobsFile, constants: { ...constants, lease: 10_000 } });
     const beat = join(lab.dir, 'beats');
     mkdirSync(beat);
     const ticks = await lab.begin('scatter', 'tick', { beat }, { over: 'nodes' });

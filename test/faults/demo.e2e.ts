@@ -34,7 +34,7 @@ describe('The demo', () => {
   });
 
   it('kills a coordinator in three ways, and leaves nothing', { timeout: 120_000 }, async () => {
-    const demo = run('main.js', ...oneRow, '--lease', '2000', '--jobs', '4');
+    const demo = run('main.js', ...oneRow, '--lease', '4000', '--jobs', '4');
     const { code } = await within('the demo has ended', 110_000, demo.ended);
     expect([demo.errors, code]).toEqual(['', 0]);
     expect(nodesOf(lab, demo)).toHaveLength(2);
@@ -63,7 +63,7 @@ describe('The demo', () => {
     const [, dir = ''] = /below (\S+) …/.exec(demo.output) ?? [];
     const talk = async (...words: string[]): Promise<[string, string, number | null]> => {
       const child = run('talk.js', dir, ...words);
-      const { code } = await within(`talk ${words.join(' ')} has ended`, 20_000, child.ended);
+      const { code } = await within(`talk ${words.join(' ')} has ended`, 60_000, child.ended);
       return [child.output.trim(), child.errors.trim(), code];
     };
     const prefix = JSON.stringify({ field: 'name', text: 'so' });
@@ -105,7 +105,7 @@ describe('The demo', () => {
       started.push(child);
       if (line.includes(' watch '))
         await until('it draws', () => child.output.includes('No jobs.') && child.signal('SIGINT'));
-      const { code } = await within(`${line} has ended`, 20_000, child.ended);
+      const { code } = await within(`${line} has ended`, 60_000, child.ended);
       return [child.output, child.errors, code];
     };
     const [seen = '', watched = '', drained = ''] = lines;
@@ -114,7 +114,7 @@ describe('The demo', () => {
     expect(await muster(drained)).toEqual(['n1 drains: it has no jobs.\nn1 has ended.\n', '', 0]);
 
     demo.signal('SIGINT');
-    expect((await within('the demo has ended', 20_000, demo.ended)).code).toBe(0);
+    expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
     expect(demo.output).toContain('none of it is left.');
     await leavesNothing(lab);
   });
@@ -140,7 +140,7 @@ describe('The demo', () => {
     await until('the queries go on', () => demo.output.includes('The queries go on'), 50_000);
     expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
     demo.signal('SIGINT');
-    expect((await within('the demo has ended', 20_000, demo.ended)).code).toBe(0);
+    expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
     await leavesNothing(lab);
   });
 

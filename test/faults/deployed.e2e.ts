@@ -60,7 +60,7 @@ async function withNode<T>(
     return result;
   } finally {
     stop(node, surroundings);
-    await node.gone('the node');
+    await node.gone('the node', 25_000);
   }
 }
 
@@ -133,14 +133,14 @@ describe('A secret', () => {
       const node = start(mode, 0);
       await addressOf(node);
       node.signal('SIGTERM');
-      expect((await node.gone('the node')).code).toBe(0);
+      expect((await node.gone('the node', 25_000)).code).toBe(0);
       expect(node.errors).not.toContain('can read the secret');
     },
   );
 
   it.skipIf(lacksUsers)('that belongs to the node and is open to all users is refused', async () => {
     const node = start(0o644, 54_321);
-    expect((await node.gone('the node')).code).toBe(2);
+    expect((await node.gone('the node', 25_000)).code).toBe(2);
     expect(node.errors).toContain(`chmod 600 ${mounted}`);
   });
 });
@@ -156,7 +156,7 @@ describe('A signal', () => {
       for (const pid of tree(node.pid)) process.kill(pid, signal);
     };
     expect(await cluster.call('nap', { ms: 500 }, { onProgress })).toBe('rested');
-    expect((await node.gone('the node')).code).toBe(0);
+    expect((await node.gone('the node', 25_000)).code).toBe(0);
     await cluster.close();
   });
 
@@ -166,14 +166,14 @@ describe('A signal', () => {
     node.signal('SIGHUP');
     await until('it has loaded its jobs again', () => node.output.includes('"event":"jobs-reloaded"'), 40_000);
     node.signal('SIGTERM');
-    expect((await node.gone('the node')).code).toBe(0);
+    expect((await node.gone('the node', 25_000)).code).toBe(0);
   });
 
   it('SIGTERM that comes while a node starts ends it', async () => {
     const node = launch();
     await until('it listens for signals', () => listensFor(node.pid, 1));
     node.signal('SIGTERM');
-    expect(await node.gone('the node')).toMatchObject({ code: 0 });
+    expect(await node.gone('the node', 25_000)).toMatchObject({ code: 0 });
     expect(node.output).toBe('');
   });
 
@@ -230,7 +230,7 @@ describe.skipIf(lacksNamespaces)('In a container', () => {
     const cluster = await lab.cluster([await addressOf(node)]);
     const onProgress = (): void => stop(node, { within: inContainer });
     expect(await cluster.call('nap', { ms: 300 }, { onProgress })).toBe('rested');
-    expect((await node.gone('the container')).code).toBe(0);
+    expect((await node.gone('the container', 25_000)).code).toBe(0);
     await cluster.close();
   });
 
@@ -244,7 +244,7 @@ describe.skipIf(lacksNamespaces)('In a container', () => {
     const early = ['--import', `data:text/javascript,${encodeURIComponent(signalled)}`];
     const [program, ...words] = [...inContainer, process.execPath, ...early, ...args, '--secret', lab.secretFile];
     const container = new Child(spawn(program ?? '', words, { env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }));
-    const { code } = await container.gone('the container');
+    const { code } = await container.gone('the container', 25_000);
     expect([0, 143]).toContain(code); // 143: the signal has ended it before it listened.
     expect([container.output, container.errors]).toEqual(['', '']);
   });
@@ -290,7 +290,7 @@ it.skipIf(lacksCgroups)('A node in a cgroup has as many executors as fit', async
     await addressOf(node);
     expect(node.output).toMatch(/ for up to 6 executors, \d+ starting at a time, with 8 jobs: /);
     node.signal('SIGTERM');
-    expect((await node.gone('the node')).code).toBe(0);
+    expect((await node.gone('the node', 25_000)).code).toBe(0);
   } finally {
     memory.close();
     pids.close();

@@ -36,7 +36,7 @@ async function withFewDescriptors(program: string): Promise<unknown> {
     }),
   );
   onTestFinished(() => void (child.ending === undefined && child.signal('SIGKILL')));
-  const { code } = await within('the program has ended', 20_000, child.ended);
+  const { code } = await within('the program has ended', 60_000, child.ended);
   expect([child.errors, code]).toEqual(['', 0]);
   return JSON.parse(child.output) as unknown;
 }

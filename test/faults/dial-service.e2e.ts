@@ -7,7 +7,7 @@ import { formatRoleKey } from '@muster/rexi';
 import { afterEach, describe, expect, it } from 'vitest';
 import { Child, now } from '../harness/child.ts';
 import { edge, place } from '../harness/edge.ts';
-import { tell } from '../harness/evidence.ts';
+import { beating, tell } from '../harness/evidence.ts';
 import type { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
@@ -39,20 +39,24 @@ describe('A node that dials a service', () => {
       'unauthorized',
       expect.stringContaining('use the same secret for both'),
     ]);
-    expect(worker?.errors).toMatch(/use the same secret for both.*a service cannot be reached/);
+    await until('the node says so', () =>
+      /use the same secret for both.*a service cannot be reached/.test(worker?.errors ?? ''),
+    );
   });
 
   it('finishes its jobs when it drains, while others take the new ones', async () => {
     const { lab, port, accept } = await place(labs);
     const [a, b] = await edge(lab, port, ['a', 'b']);
     const cluster = await lab.cluster([], { accept, minNodes: 2 });
-    const slow = cluster.call('nap', { ms: 1_000 }, { node: 'a' });
-    await until('it runs', () => cluster.nodes().some(({ id, load }) => id === 'a' && load > 0));
+    const [beat, over] = [lab.beat(), join(lab.dir, 'nap-is-over')];
+    const slow = cluster.call('nap', { ms: 0, beat, until: over }, { node: 'a' });
+    await beating(beat, 1);
     a?.signal('SIGTERM');
     await until('it drains', () => cluster.nodes().find(({ id }) => id === 'a')?.state === 'draining');
     expect(await cluster.call('where')).toMatchObject({ node: 'b' });
+    writeFileSync(over, '');
     await slow;
-    expect((await within('the node has ended', 10_000, a?.ended ?? Promise.reject(new Error('no node')))).code).toBe(0);
+    expect((await within('the node has ended', 25_000, a?.ended ?? Promise.reject(new Error('no node')))).code).toBe(0);
     expect(b?.ending).toBeUndefined();
   });
 
@@ -60,7 +64,7 @@ describe('A node that dials a service', () => {
     const { lab, port, accept } = await place(labs);
     await edge(lab, port, ['a']);
     const cluster = await lab.cluster([], { accept, minNodes: 1, rest: 1_000 });
-    await until('it rests', () => cluster.nodes()[0]?.state === 'resting', 10_000);
+    await until('it rests', () => cluster.nodes()[0]?.state === 'resting');
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
   });
 
@@ -84,7 +88,7 @@ describe('A node that dials a service', () => {
 describe('An operator who cannot reach the nodes of a service', () => {
   it('sees and kills their jobs through the service', async () => {
     const { lab, port, accept } = await place(labs);
-    await edge(lab, port, ['a', 'b']);
+    await edge(lab, port, ['a', 'b'], ['--set', 'kill=10000']);
     const cluster = await lab.cluster([], { accept, minNodes: 2 });
     await using operator = operate({ nodes: [], through: accept.listen, secret: lab.secret, role: 'operator' });
     const call = failureOf(cluster.call('hold', { beat: lab.beat() }));

@@ -76,8 +76,15 @@ it.skipIf(lacks('redis-server'))(
       const before = count();
       const heal = ways.get(id)?.[side]?.fault({ kind: 'hold' });
       await new Promise((resolve) => setTimeout(resolve, 3_000)); // twice the lease
-      for (const key of keys)
-        homes.add(((await clusters[1 - side]?.actor('account', key).call('read')) as Account | undefined)?.node ?? '');
+      for (const key of keys) {
+        // On a busy machine, the short lease may also run out where nothing is held.
+        const read = async (): Promise<unknown> =>
+          clusters[1 - side]
+            ?.actor('account', key)
+            .call('read')
+            .catch(() => undefined);
+        homes.add(((await until('the other service reads', read)) as Account).node);
+      }
       heal?.();
       await until('both go on', () => count() > before + 10);
     }
@@ -94,5 +101,5 @@ it.skipIf(lacks('redis-server'))(
     expect(count()).toBeGreaterThan(50);
     expect(homes.size).toBe(2);
   },
-  90_000,
+  240_000,
 );

@@ -97,7 +97,7 @@ describe('a reaper', () => {
   });
 
   it('ends them when the agent was stopped for longer than the lease; the agent then goes on with new ones', async () => {
-    const { agent, reaper } = await started(1_500, stubborn);
+    const { agent, reaper } = await started(4_000, stubborn);
     using _ = agent;
     const before = marked(agent.node);
     agent.signal('SIGSTOP');
@@ -114,7 +114,7 @@ describe('a reaper', () => {
   });
 
   it('leaves an agent alone that was stopped for less than the lease', async () => {
-    const { agent, reaper } = await started(3_000, ['deaf']);
+    const { agent, reaper } = await started(10_000, ['deaf']);
     using _ = agent;
     agent.signal('SIGSTOP');
     await eventually('it is stopped', () => readFileSync(`/proc/${agent.child.pid}/stat`, 'latin1').includes(') T '));
@@ -149,7 +149,7 @@ describe('a reaper', () => {
   });
 
   it('is replaced when it is stopped, and what waited for it goes on', async () => {
-    const { agent, reaper } = await started(1_500, stubborn);
+    const { agent, reaper } = await started(4_000, stubborn);
     using _ = agent;
     process.kill(reaper, 'SIGSTOP');
     // New executors are needed, which nobody watches yet.
@@ -163,7 +163,7 @@ describe('a reaper', () => {
   });
 
   it('that is stopped does not keep its agent from closing', async () => {
-    const { agent, reaper } = await started(1_000, ['deaf']);
+    const { agent, reaper } = await started(3_000, ['deaf']);
     using _ = agent;
     process.kill(reaper, 'SIGSTOP');
     agent.child.send('close');

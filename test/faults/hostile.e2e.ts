@@ -136,7 +136,7 @@ describe('A peer that says what its role may not', () => {
     const before = beats();
     // Nodes send a guardian nothing but answers.
     const asking = setInterval(() => role === 'guardian' && peer.say(samples.heartbeat), 200);
-    await until(`the ${role} still hears heartbeats`, () => peer.end ?? beats() > before + 1, 3_500);
+    await until(`the ${role} still hears heartbeats`, () => peer.end ?? beats() > before + 1);
     clearInterval(asking);
     expect(peer.end).toBeUndefined();
   }

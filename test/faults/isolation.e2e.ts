@@ -18,11 +18,12 @@ let roomy: Cluster;
 
 beforeAll(async () => {
   const jobs = jobsFile('isolation.mjs');
-  const start = async (id: string, executors: string): Promise<Cluster> => {
+  const start = async (id: string, executors: string, constants = {}): Promise<Cluster> => {
     const args = ['--inline', '--spares', '1', '--executors', executors];
-    return lab.cluster([(await lab.node(id, { args, jobs })).address]);
+    return lab.cluster([(await lab.node(id, { args, jobs })).address], { constants });
   };
-  [cluster, roomy] = await Promise.all([start('a', '1'), start('b', '4')]);
+  // A job that heeds its signal must not be killed because the machine is busy.
+  [cluster, roomy] = await Promise.all([start('a', '1'), start('b', '4', { killGrace: 20_000 })]);
 });
 afterAll(() => lab.close());
 

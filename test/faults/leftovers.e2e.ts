@@ -325,7 +325,7 @@ describe.concurrent('A timer of an actor', () => {
   });
 
   it('keeps messages waiting even if it cancels itself', async (test) => {
-    const actor = (await start(test)).cluster.actor('patient', 'one');
+    const actor = (await start(test)).cluster.actor('debouncing', 'one');
     await actor.call('debounce');
     expect(await actor.call('isFlushing')).toBe(false);
   });

@@ -128,7 +128,7 @@ describe('A borrow that was passed to a job', () => {
   /** A job that reads what it has borrowed and then ends like that; resolves with its outcome when nobody has borrowed it any more. */
   async function ending(end: string, kill?: AbortController): Promise<unknown> {
     const owned = await owners.put({ n: 5 });
-    const lent = await owned.borrow({ ms: 3_000 });
+    const lent = await owned.borrow({ ms: 10_000 });
     const options = kill && { signal: kill.signal, onProgress: () => kill.abort() };
     const outcome = await cluster.call('read', { lent, end }, options).catch(({ code }: { code: string }) => code);
     await isFree(owned);

@@ -45,7 +45,7 @@ export function nodesOf(lab: Lab, { output }: Child): { id: string; pid: number 
 
 /** Nothing of it is there any more: processes, sockets, files. */
 export async function leavesNothing(lab: Lab): Promise<void> {
-  await until('nothing is left', () => leftovers(lab).length === 0, 15_000).catch((error: unknown) => {
+  await until('nothing is left', () => leftovers(lab).length === 0).catch((error: unknown) => {
     throw new Error(`${String(error)} There are: ${leftovers(lab).join('; ')}`);
   });
 }

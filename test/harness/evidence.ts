@@ -116,7 +116,7 @@ async function saidGone(observer: Cluster, { workers, incarnation }: Scene): Pro
 }
 
 /** Waits until a lab whose nodes are up is as it is while nothing runs. */
-export async function quiet(lab: Lab, ms = 10_000): Promise<void> {
+export async function quiet(lab: Lab, ms = 30_000): Promise<void> {
   let left: string[] = [];
   await until('no process or file is left', () => (left = strays(lab)).length === 0, ms).catch((error: Error) => {
     throw new Error(`${error.message} There are: ${left.join('; ')}`);

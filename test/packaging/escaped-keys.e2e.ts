@@ -49,7 +49,7 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
       expect(await cluster.stream('rows').toArray()).toEqual([row]);
       await expect(cluster.call('fails')).rejects.toMatchObject({ cause: { cause: row } });
     });
-  }, 60_000);
+  });
 
   it.skipIf(isMissing)(
     `fail only their own job for a coordinator of ${release}`,

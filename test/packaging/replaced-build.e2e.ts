@@ -122,8 +122,9 @@ describe.skipIf(isMissing)('While a node works', () => {
     const { folder, pid, address } = await start('a', ownBuild);
     const child = fork(join(folder.path, 'service.mjs'), [lab.secret, address], { env: lab.env, execArgv: [] });
     await once(child, 'message');
+    // Both begin to read their build a second after their start, and nothing tells when they have it.
+    await pause(8_000);
     const stop = load(await lab.cluster([address]));
-    await pause(2_000); // Both keep their build when they have nothing more urgent to do.
     for (const [x, replace] of [() => folder.remove(), () => folder.put(old)].entries()) {
       replace();
       await killOwn(pid, child.pid ?? 0);

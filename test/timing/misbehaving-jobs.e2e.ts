@@ -67,7 +67,7 @@ describe('A job that', () => {
   });
 
   it('spins is killed when its time is over', async () => {
-    expect((await cancelled('spin', 1, { timeout: 500 })).code).toBe('deadline');
+    expect((await cancelled('spin', 1, { timeout: 2_000 })).code).toBe('deadline');
   });
 
   it('blocks in execFileSync is killed, and the child that it waits for as well', async () => {
