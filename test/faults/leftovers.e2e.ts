@@ -1,10 +1,11 @@
 import type { Cluster } from '@muster/coordinator';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import type { Writable } from 'node:stream';
 import type { TestContext } from 'vitest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -131,12 +132,32 @@ describe.concurrent('Work that goes on after its job', () => {
       'a stream on a kept session of HTTP/2',
       'a UDP server',
       'a connection that its closed server has accepted',
+      'a download that an accepted connection has started',
+      'a load that was dropped before it ended',
     ]) {
       const { cause } = (await cluster.call('fails', { way, ports }).catch((error: unknown) => error)) as {
         cause: { pid: number };
       };
       expect(cause.pid).toBeGreaterThan(0);
       await until(`the process with ${way} is replaced`, async () => (await cluster.call('pid')) !== cause.pid);
+    }
+  });
+
+  it('ends if it is an unreferenced server that gets messages', async (test) => {
+    const { cluster } = await start(test);
+    const udp = createSocket('udp4');
+    test.onTestFinished(() => void udp.close());
+    for (const kind of ['tcp', 'udp']) {
+      const { pid, port } = (await cluster.call('listensUnreferenced', kind)) as { pid: number; port: number };
+      await until(`the process with the ${kind} server has ended`, () => {
+        if (hasEnded(pid)) return true;
+        if (kind === 'udp') udp.send('ping', port, '127.0.0.1');
+        else
+          connect(port, '127.0.0.1')
+            .on('error', () => undefined)
+            .resume();
+        return false;
+      });
     }
   });
 

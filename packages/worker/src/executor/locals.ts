@@ -129,13 +129,15 @@ export class Locals {
     if (local.state !== 'dropped' || local.users.size > 0) return;
     local.state = 'closed';
     const close = (): Promise<void> => {
+      local.isOver = false;
       const closed = this.#close(local);
       this.#closing.set(local, closed);
       return closed;
     };
-    // A load may never end, so nobody waits for it.
-    if (local.isLoaded) await close();
-    else local.value.then(close, () => undefined);
+    if (local.isLoaded) return close();
+    // A load may never end. So nobody waits for it, and what it still does is a leftover.
+    local.isOver = true;
+    local.value.then(close, () => undefined);
   }
 
   async #close(local: Local): Promise<void> {

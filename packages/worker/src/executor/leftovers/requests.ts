@@ -4,7 +4,7 @@ import type { ClientRequest } from 'node:http';
 import type { ClientHttp2Stream } from 'node:http2';
 import type { Server } from 'node:net';
 import { Duplex } from 'node:stream';
-import { outside } from '../job-contexts.ts';
+import { onBehalfOf, outside } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
 import { hasRef } from './connections.ts';
@@ -55,15 +55,20 @@ export function followRequests(follower: Follower): () => void {
     const holder = follower.holder();
     if (holder === undefined) return;
     follower.add({ holder, what: 'a server', isOpen: () => server.listening, counts: () => hasRef(server) });
-    // These outlive `close`, and Node 20 runs their listeners in no job's context.
-    server.prependListener('connection', (socket) =>
+    // Connections outlive `close`.
+    server.prependListener('connection', (socket) => {
+      follower.note(holder, { what: 'accepts connections' });
       follower.add({
         holder,
         what: 'a connection to its server',
         isOpen: () => !socket.destroyed,
         counts: () => hasRef(socket),
-      }),
-    );
+      });
+      if (holder.isKept === true) return;
+      // Node 20 runs their listeners in no job's context.
+      const emit = socket.emit.bind(socket) as (...args: unknown[]) => boolean;
+      socket.emit = (...args: unknown[]) => onBehalfOf(holder, () => emit(...args));
+    });
   });
   subscribe('udp.socket', (message) => followUdp((message as { readonly socket: UdpSocket }).socket, follower));
   return followHttp2(started);
@@ -80,6 +85,12 @@ function followUdp(socket: UdpSocket, follower: Follower): void {
   socket.once('close', () => (isOpen = false));
   const counts = (): boolean => isReferenced && socket.listenerCount('message') > 0;
   follower.add({ holder, what: 'a UDP server', isOpen: () => isOpen, counts });
+  const emit = socket.emit.bind(socket) as (...args: unknown[]) => boolean;
+  socket.emit = (...args: unknown[]) => {
+    const isHeard = emit(...args);
+    if (isHeard && args[0] === 'message') follower.note(holder, { what: 'takes UDP messages' });
+    return isHeard;
+  };
 }
 
 /** Node 20 publishes no streams of HTTP/2, and to load that module would slow every start. So it is followed once user code has loaded it. */
