@@ -30,6 +30,17 @@ describe('A generator behind a wrapper', () => {
     expect(await world.run(cluster.reduce('count', { most: 3 }, options))).toBe(6);
   });
 
+  it('gets the arguments as they were when it was scattered, and has one timeout', async () => {
+    const { world, cluster } = await up(['w1'], { module });
+    const args = { most: 3 };
+    const rows = cluster.scatter('count', args);
+    args.most = 1;
+    expect(await world.run(rows.toArray())).toEqual(three);
+    const late = cluster.scatter('count', args, { timeout: 500 });
+    await world.clock.pass(1_000);
+    await expect(world.run(late.toArray())).rejects.toMatchObject({ code: 'deadline' });
+  });
+
   it('is no value, and says how it can be asked', async () => {
     const { world, cluster } = await up(['w1'], { module });
     const failure = await world.run(cluster.call('count', { most: 3 }).catch((error: unknown) => error));

@@ -23,7 +23,8 @@ import { maxArgs, staysInOrder } from '../session/casts.ts';
 //   Call.#cast    casts the job in the node's session
 //   Call.value    gets the reply from the session, and resolves
 //
-// If anything else happens, the call hands over to a `Request`, so that failures, replicas and plans have one implementation.
+// If anything else happens, the call hands over to a `Request` (request/request.ts), whose result becomes the caller's.
+// So timeouts, cancellation, lost nodes, replicas and plans have one implementation.
 // Its `inherited` is the attempt that continues this call's cast, and gets what the session reports from then on.
 // The `Coordinator` lives as long as the cluster's handle. Its `Incarnation` owns the sessions, and is replaced when nodes have fenced it.
 
@@ -90,6 +91,7 @@ class Call implements OpenRequest, CastHandler {
     const incarnation = this.#incarnation;
     void incarnation.admit(this);
     const isReady = incarnation.areUp(parts) && incarnation.members.jobs.isStream(job) === false;
+    // If `admit` has refused the call, that has handed it over.
     if (!isReady || this.#state.is === 'handed-over') return void this.#handOver();
     this.#state = ready;
     if (timeout !== Infinity) this.#timer = incarnation.clock.after(timeout, () => this.#handOver().expire());
@@ -119,7 +121,7 @@ class Call implements OpenRequest, CastHandler {
     }
   }
 
-  /** The node has replied. */
+  /** The node has replied. After that, neither the session nor the incarnation knows this call. */
   value(bytes: Uint8Array): void {
     const state = this.#state;
     if (state.is !== 'sent') return this.#handOver().inherited?.value(bytes);

@@ -4,8 +4,7 @@ import type { Coordinator } from '../hub/coordinator.ts';
 import { valueWith } from '../request/bookmark.ts';
 import type { RequestSpec, RequestTarget } from '../request/request-spec.ts';
 import { explainNeedsStream } from '../request/request-spec.ts';
-import type { Request } from '../request/request.ts';
-import { startRequest } from '../request/request.ts';
+import { Request, startRequest } from '../request/request.ts';
 import { RowOrder } from '../request/row-order.ts';
 import { RowStream } from '../request/row-stream.ts';
 import { reductionOf } from './reduction.ts';
@@ -41,13 +40,17 @@ function scatterOver<Row>(
   const { merge: mergeBy, race, partial, limit = Infinity, skip, startAfter } = options;
   const { readingCodec } = coordinator;
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
-  const start = (stream?: true): Request<Row> => {
-    const merge = mergeBy && new RowOrder(mergeBy, job, copy);
-    const overrides = { parts, stream, single: false, merge, race, partial, limit, skip, startAfter, partBuffer };
-    return startRequest(coordinator, job, args, options, overrides);
-  };
+  const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
+  const overrides = { parts, single: false, merge: order(), race, partial, limit, skip, startAfter, partBuffer };
+  const first = startRequest(coordinator, job, args, options, overrides);
+  const began = coordinator.current().clock.now();
   // The nodes say whether the job gives values or rows. If it turns out to give rows after all, it is asked again for those.
-  return new RowStream(start(), () => start(true));
+  return new RowStream(first, () => {
+    const incarnation = coordinator.current();
+    const again = new Request(incarnation, { ...first.spec, stream: true, merge: order() }, { began });
+    if (incarnation.clock.now() - began >= first.spec.timeout) again.expire();
+    return again;
+  });
 }
 
 /** A scatter over all shards of a ring, of which some answer, so that each key is covered once. */

@@ -22,12 +22,12 @@ import { specOf } from './request-spec.ts';
 /** How far a plain call has come: it has its place; its node is up and has the job; its cast has left. */
 export type CallProgress = { readonly is: 'admitted' | 'ready' } | ({ readonly is: 'sent' } & SentCast);
 
-/** A call that a request takes over. */
+/** What a request continues: a call, or only the time of an earlier request. */
 interface Takeover {
   /** What the incarnation has admitted. */
-  readonly call: OpenRequest;
+  readonly call?: OpenRequest;
   readonly began: number;
-  readonly progress: CallProgress;
+  readonly progress?: CallProgress;
 }
 
 /** A request waits for its place and its nodes, runs, and is over. While it waits, nothing was cast. */
@@ -37,6 +37,7 @@ type RequestState =
 
 const waiting: RequestState = { is: 'waiting' };
 const running: RequestState = { is: 'running' };
+
 /** Starts a request. @throws ClusterError if it cannot be made */
 export function startRequest<T>(
   coordinator: Coordinator,
