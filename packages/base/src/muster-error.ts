@@ -13,6 +13,7 @@ export abstract class MusterError<Code extends string = string> extends Error {
 
 /** For classes that were released without `retryable`: enumerable fields travel with an error, and would change what is sent. */
 export function hideRetryable(error: MusterError, value: boolean): void {
+  if ('retryable' in error) return; // A subclass has its own.
   // A mark that a user sets is an ordinary field.
   const set = (own: unknown): unknown =>
     Object.defineProperty(error, 'retryable', { value: own, writable: true, enumerable: true });

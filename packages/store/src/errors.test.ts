@@ -39,3 +39,10 @@ it('A StoreError knows whether it is retryable, and has no own field for it, whi
   expect([new StoreError('timeout').retryable, new StoreError('corrupt').retryable]).toEqual([true, false]);
   expect(Object.keys(new StoreError('timeout'))).toEqual(['name', 'code', 'key', 'store', 'detail']);
 });
+
+it('A subclass of StoreError decides whether it is retryable', () => {
+  class Passing extends StoreError {}
+  Object.defineProperty(Passing.prototype, 'retryable', { get: () => true });
+  const error = new Passing('corrupt');
+  expect([error.retryable, Object.hasOwn(error, 'retryable')]).toEqual([true, false]);
+});

@@ -206,7 +206,7 @@ class Dispatch<T, Args, Result> {
 /** Errors of the cluster that say that the same call may well succeed later. */
 function isPassing(error: Error): boolean {
   // A store that stays full or lost must not keep an event from the dead letters for ever. Their own mark is hidden; a user's is not.
-  const isHidden = !Object.keys(error).includes('retryable');
+  const isHidden = Object.getOwnPropertyDescriptor(error, 'retryable')?.enumerable === false;
   if (error instanceof MusterError && !(error instanceof ClusterError) && isHidden) return false;
   return 'retryable' in error && error.retryable === true;
 }
