@@ -63,9 +63,10 @@ export default defineConfig({
     projects: [
       // One more than processors: some wait for servers.
       unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 1, sequence: { groupOrder: 0 } }),
-      // They wait more than they work, so there are more of them than processors.
+      // They wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
+      // more of those at once would starve the other files.
       ...sideBySide.map((name) => ({
-        test: { ...folder(name), maxWorkers: processors + 2, sequence: { groupOrder: 1 } },
+        test: { ...folder(name), maxWorkers: processors + 2, maxConcurrency: processors, sequence: { groupOrder: 1 } },
       })),
       // One for each processor, and nothing beside them.
       { test: { ...folder('timing'), maxWorkers: processors, sequence: { groupOrder: 2 } } },
