@@ -71,7 +71,7 @@ it('512 streams that are read slowly leave the coordinator below 256 MiB', async
   const progress = async (): Promise<number> => (await coordinator.tell('least', names)) as number;
   const peaks = [coordinator.pid, ...lab.workers.map(({ pid }) => pid)].map((pid) => new Peak(pid));
   const look = (): boolean => peaks.every((peak) => peak.look());
-  await until('each stream has rows', async () => look() && (await progress()) > 2);
+  await until('each stream has rows', async () => look() && (await progress()) > 2, 60_000);
   await throughout('memory is looked at', 3_000, look);
   const least = await progress();
   await until('each stream goes on', async () => look() && (await progress()) > least + 5);

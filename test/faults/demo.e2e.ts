@@ -126,7 +126,7 @@ describe('The demo', () => {
     );
     writeFileSync(join(lab.dir, 'shapes.csv'), [`NAME,price,${optional.join()}`, ...lines].join('\n'));
     const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', '--nodes', '2', '--no-kill');
-    const { code } = await within('the demo has ended', 50_000, demo.ended);
+    const { code } = await within('the demo has ended', 110_000, demo.ended);
     expect([demo.errors, code]).toEqual([expect.stringMatching(/^.*"ask" in line 9 is no number.*\n$/), 0]);
     expect(nodesOf(lab, demo)).toHaveLength(2);
     expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');

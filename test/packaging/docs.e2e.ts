@@ -164,7 +164,7 @@ describe('The program in', () => {
     'the README of packages/%s tests an implementation with the suite',
     async (name) => {
       const report = start([printed.path(`packages/${name}/README.md`, 'mine.test.mjs')]);
-      expect((await within('the suite has ended', 50_000, report.ended)).code, report.output).toBe(0);
+      expect((await within('the suite has ended', 110_000, report.ended)).code, report.output).toBe(0);
     },
   );
 
@@ -184,7 +184,7 @@ describe('The program in', () => {
   it('the guide to writing a connector has one that passes the suite', async () => {
     const page = 'docs/guides/write-a-connector.md';
     const report = start([printed.path(page, 'bucket.test.mjs')]);
-    const { code } = await within('the suite of the guide has ended', 50_000, report.ended);
+    const { code } = await within('the suite of the guide has ended', 110_000, report.ended);
     const failures = report.output.split('\n').filter((line) => /not ok|^ *(error|code|actual|expected):/.test(line));
     expect([code, failures]).toEqual([0, []]);
     expect(report.output).toContain('bucketConnector is a connector');

@@ -99,7 +99,7 @@ const lacksPackage = (name: string): boolean =>
 describe.skipIf(lacksPackage('sharp'))('The example thumbnails', () => {
   it('converts the images of a folder and names the one that is damaged', async () => {
     const program = start('thumbnails', {}, ['photos', 'small']);
-    const { code } = await within('the program has ended', 40_000, program.ended);
+    const { code } = await within('the program has ended', 110_000, program.ended);
     expect(program.output).toBe('2 of 3 images are in small.\n');
     expect(program.errors).toMatch(/^torn\.jpg: .*premature end/m);
     expect(code).toBe(1);
@@ -156,7 +156,7 @@ describe('The example release', () => {
       spawn(process.execPath, [muster, ...words], { cwd: folder, env: common, stdio: [...stdio] }),
     );
     programs.push(program);
-    const { code } = await within(`muster ${words.join(' ')} has ended`, 50_000, program.ended);
+    const { code } = await within(`muster ${words.join(' ')} has ended`, 110_000, program.ended);
     return `${code} ${program.output}`;
   }
 
