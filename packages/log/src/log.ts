@@ -24,7 +24,7 @@ export interface Log {
   readonly name: string;
   /**
    * Appends all values or none, and resolves with the position of the last one when they are as durable as the store promises.
-   * The appends of one turn are written together.
+   * The appends of one turn are written together. The bundled stores copy the values before this returns.
    * @throws LogError `conflict` if the log does not end at `after`; `too_large`; `full`; `unavailable`: the values may be there or not
    */
   append(values: readonly Uint8Array[], options?: AppendOptions): Promise<number>;
@@ -36,7 +36,7 @@ export interface Log {
    */
   read(options?: ReadOptions): AsyncIterable<LogEntry>;
   /**
-   * Reads the entries that are there and then those that come, without polling. It ends when the loop is left, the signal is aborted
+   * Reads the entries that are there and then those that come. It ends when the loop is left, the signal is aborted
    * (`cancelled`) or the log is closed (`closed`). While the store cannot be reached, it waits.
    */
   follow(options?: ReadOptions): AsyncIterable<LogEntry>;

@@ -19,6 +19,9 @@ const noSpace: ReadonlySet<unknown> = new Set([-30_792, EDQUOT, EFBIG, EIO, ENOS
 export class LmdbConnection {
   readonly path: string;
   readonly database: Database;
+  /** By which LMDB knows this process. */
+  // oxlint-disable-next-line no-restricted-globals -- it is in the lock file
+  readonly pid: number = process.pid;
   readonly #shared: SharedDatabase;
   /** This user wants flushes, and shares the database with one who has opened it without. */
   readonly #mustFlush: boolean;
@@ -87,6 +90,14 @@ export class LmdbConnection {
   usedBytes(): number {
     const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = this.database.getStats() as Pages;
     return (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize;
+  }
+
+  /** The process ids of the other threads and living processes that have the database open, also in other containers. */
+  otherReaders(): number[] {
+    this.database.readerCheck();
+    const pids = Array.from(this.database.readerList().matchAll(/^ *(\d+) /gm), ([, pid]) => Number(pid));
+    const own = pids.indexOf(this.pid);
+    return pids.filter((_, at) => at !== own);
   }
 
   /** Whether the file was removed. LMDB itself would continue in a file without a name. */

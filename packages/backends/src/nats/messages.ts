@@ -1,6 +1,6 @@
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
-import { Slots } from '@muster/base';
+import { Slots, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer, refusalOf } from './errors.ts';
@@ -23,7 +23,7 @@ type Query = { readonly last_by_subj: string } | { readonly next_by_subj: string
 // A server cuts off a client for which more than 64 MiB wait. Messages have 1 MiB at most, and a third more from the leader.
 const singlesUnderWay = 32;
 const pagesUnderWay = 4;
-const pageBytes = 4 * 2 ** 20;
+const [leastPageBytes, mostPageBytes] = [2 ** 17, 4 * 2 ** 20];
 const pageMessages = 256;
 /** Milliseconds after which the server removes a consumer that nobody asks. */
 const consumerLife = 60_000;
@@ -41,6 +41,8 @@ export class Messages {
   #checking: Promise<unknown> | undefined;
   /** Until when no consumer is asked for, because the last one did not come. */
   #withoutConsumers = -Infinity;
+  /** What came in an eighth of the timeout lately. All other answers wait behind the pages. */
+  #pageBytes = 2 * leastPageBytes;
 
   constructor(nats: NatsConnection, { config }: StreamInfo) {
     this.#nats = nats;
@@ -78,6 +80,7 @@ export class Messages {
         await this.#pages.take(never);
         asked = nats.clock.now();
         const page = await this.#pull(consumer).finally(() => this.#pages.give());
+        this.#fitPages(page, nats.clock.now() - asked);
         // A cluster can drop messages on their way.
         if (page.length === 0 || page.some((message, at) => factsOf(message).count !== count + at + 1)) return;
         count += page.length;
@@ -86,6 +89,13 @@ export class Messages {
     } finally {
       nats.ask(({ consumers }) => consumers.delete(stream, consumer.name)).catch(() => {}); // It also expires.
     }
+  }
+
+  /** An empty page may have been too small for the next message. */
+  #fitPages(page: readonly Msg[], ms: number): void {
+    const bytes = page.reduce((sum, { data }) => sum + data.length, 0);
+    const fitting = page.length === 0 ? 2 * this.#pageBytes : (bytes * this.#nats.timeout) / 8 / Math.max(1, ms);
+    this.#pageBytes = Math.round(Math.min(mostPageBytes, Math.max(leastPageBytes, fitting)));
   }
 
   /**
@@ -172,11 +182,15 @@ export class Messages {
         else if (!message.reply || page.length === batch || factsOf(message).pending === 0) resolve(page);
       };
       // No status comes if the bytes fit exactly, or if the consumer's server is lost.
-      const timer = nats.clock.after(nats.timeout / 4, () => resolve(page));
+      const wait = (had: number): Timer =>
+        nats.clock.after(nats.timeout / 4, () =>
+          page.length > had ? void (timer = wait(page.length)) : resolve(page),
+        );
+      let timer = wait(0);
       const lost = (): void => reject(new BackendError('unreachable', 'the connection to NATS is broken'));
       const denied = (error: BackendError, to: string): void => void (to === subject && reject(error));
       undo.push(nats.listen(inbox, hear), nats.observe({ lost, denied }), () => timer.cancel());
-      nats.send(subject, JSON.stringify({ batch, max_bytes: pageBytes, no_wait: true }), { reply: inbox });
+      nats.send(subject, JSON.stringify({ batch, max_bytes: this.#pageBytes, no_wait: true }), { reply: inbox });
     }).finally(() => undo.forEach((run) => run()));
   }
 }

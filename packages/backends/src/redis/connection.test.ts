@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { addressOf, command, RedisLab } from '../testing/redis-servers.ts';
+import { addressOf, command, RedisLab, untilSays } from '../testing/redis-servers.ts';
 import { lacks } from '../../../store/src/testing/servers.ts';
 import { RedisConnection } from './connection.ts';
 
@@ -19,12 +19,12 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
 
   it('keeps a channel for a listener that comes while another one leaves', async () => {
     const server = await new RedisLab('redis-server').server();
-    const redis = await RedisConnection.open({ url: (await addressOf(server, 20)).url }, { kind: 'test' });
+    const redis = await RedisConnection.open({ url: (await addressOf(server, 200)).url }, { kind: 'test' });
     onTestFinished(() => redis.close());
     const deaf = { hear: () => {}, listening: () => {}, failed: () => {} };
     redis.listen('news', deaf)();
-    // So that the two answers come one by one.
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    // So that the two answers come one by one: the first is on its way.
+    await untilSays(server, /cmdstat_subscribe:/, 'INFO', 'commandstats');
     await new Promise<void>((listening) => void redis.listen('news', { ...deaf, listening }));
     await redis.send('', ['PING']);
     expect(await command(server, 'PUBLISH', 'news', '')).toBe(1);

@@ -1,9 +1,9 @@
 import { LogError } from '../errors.ts';
-import type { LogBackend } from './backend.ts';
+import type { LogBackend, Span } from './backend.ts';
 import type { LogFigures } from '../log-figures.ts';
 import type { RecordIds } from './record.ts';
-import { bytesPerValue, packRecord, readRecord } from './record.ts';
-import { patiently, type Patience } from './waiting.ts';
+import { bytesPerValue, draftOf, joinDrafts, readRecord, stamp } from './record.ts';
+import { backOff, patiently, type Patience } from './waiting.ts';
 
 export interface AppendsOptions extends Omit<Patience, 'signals'> {
   readonly log: string;
@@ -14,12 +14,17 @@ export interface AppendsOptions extends Omit<Patience, 'signals'> {
 }
 
 interface Append {
-  readonly values: readonly Uint8Array[];
+  /** A copy, because the caller may use its list and its buffers again at once. */
+  readonly draft: Buffer;
+  readonly count: number;
   readonly after: number | undefined;
   readonly bytes: number;
   readonly resolve: (last: number) => void;
   readonly reject: (error: LogError) => void;
 }
+
+/** How often a store may refuse an append at the very position that it names as its end. */
+const maxRefusals = 12;
 
 /** The appends of one writer: one write at a time, and those that come meanwhile share the next one. */
 export class Appends {
@@ -39,7 +44,7 @@ export class Appends {
     if (bytes > maxBytes)
       return Promise.reject(new LogError('too_large', { log, detail: `${bytes} bytes, at most ${maxBytes}` }));
     return new Promise((resolve, reject) => {
-      this.#line.push({ values, after, bytes, resolve, reject });
+      this.#line.push({ draft: draftOf(values), count: values.length, after, bytes, resolve, reject });
       this.#writing ??= new Promise<void>((begin) => clock.soon(begin)).then(() => this.#write());
     });
   }
@@ -55,12 +60,10 @@ export class Appends {
       const { clock, figures } = this.#options;
       const began = clock.now();
       try {
-        let position = (await this.#store(batch)) - 1;
-        figures.appended(
-          batch.reduce((sum, { values }) => sum + values.length, 0),
-          clock.now() - began,
-        );
-        for (const { values, resolve } of batch) resolve((position += values.length));
+        const total = batch.reduce((sum, { count }) => sum + count, 0);
+        let position = (await this.#store(batch, total)) - 1;
+        figures.appended(total, clock.now() - began);
+        for (const { count, resolve } of batch) resolve((position += count));
       } catch (error) {
         const failure = this.#options.errorOf(error);
         figures.failed(failure);
@@ -74,13 +77,13 @@ export class Appends {
   #next(): Append[] {
     let end: number | undefined;
     let bytes = 0;
-    const count = this.#line.findIndex(({ values, after, bytes: more }, at) => {
+    const taken = this.#line.findIndex(({ count, after, bytes: more }, at) => {
       if (at > 0 && (after !== end || bytes + more > this.#options.maxBytes)) return true;
       bytes += more;
-      end = after === undefined ? undefined : after + values.length;
+      end = after === undefined ? undefined : after + count;
       return false;
     });
-    return this.#line.splice(0, count === -1 ? this.#line.length : count);
+    return this.#line.splice(0, taken === -1 ? this.#line.length : taken);
   }
 
   /**
@@ -94,36 +97,59 @@ export class Appends {
   }
 
   /** Returns the position of the first value. */
-  async #store([head, ...rest]: readonly Append[]): Promise<number> {
-    const values = [head, ...rest].flatMap((append) => append?.values ?? []);
-    for (;;) {
-      const after = head?.after ?? (this.#end ??= await this.#findEnd());
+  async #store(batch: readonly Append[], count: number): Promise<number> {
+    const { log, clock } = this.#options;
+    const head = batch[0] as Append;
+    for (let refusedAt: number | undefined, refusals = 0; ;) {
+      const after = head.after ?? (this.#end ??= await this.#findEnd());
       this.#end = undefined;
-      if (await this.#isStored(values, after + 1)) {
-        this.#end = after + values.length;
+      // A record that the backend has got once is never changed.
+      const isReady = batch.length === 1 && refusedAt === undefined;
+      const draft = isReady
+        ? head.draft
+        : joinDrafts(
+            batch.map((append) => append.draft),
+            count,
+          );
+      const isStored = await this.#isStored(draft, { first: after + 1, last: after + count });
+      if (isStored === undefined) {
+        const detail = `the answer to an append was lost, and position ${after + 1} has been trimmed since`;
+        throw new LogError('unavailable', { log, detail });
+      }
+      if (isStored) {
+        this.#end = after + count;
         return after + 1;
       }
-      if (head?.after !== undefined)
-        throw new LogError('conflict', { log: this.#options.log, detail: `it does not end at ${after}` });
+      if (head.after !== undefined) throw new LogError('conflict', { log, detail: `it does not end at ${after}` });
+      refusals = after === refusedAt ? refusals + 1 : 0;
+      refusedAt = after;
+      if (refusals >= maxRefusals)
+        throw new LogError('conflict', { log, detail: `its newest entry is ${after}, but it takes none behind that` });
+      if (refusals > 1) await backOff(refusals - 2, { clock });
     }
   }
 
-  /** False: somebody else has written there. An attempt whose answer was lost may have succeeded: its record has this id. */
-  #isStored(values: readonly Uint8Array[], first: number): Promise<boolean> {
+  /**
+   * False: somebody else has written there. An attempt whose answer was lost may have succeeded: its record has this id. Undefined: that
+   * record would have been trimmed by now, so nobody can tell.
+   */
+  #isStored(draft: Buffer, span: Span): Promise<boolean | undefined> {
     const { log, backend, ids } = this.#options;
     const id = ids.next();
-    const record = packRecord(id, first, values);
-    const span = { first, last: first + values.length - 1 };
+    const record = stamp(draft, id, span.first);
     return patiently(
-      async (attempt) => (await backend.append(log, record, span)) || (attempt > 0 && this.#isThere(id, first)),
+      async (attempt) => (await backend.append(log, record, span)) || (attempt > 0 && this.#isThere(id, span.first)),
       this.#options,
     );
   }
 
-  async #isThere(id: Uint8Array, first: number): Promise<boolean> {
+  async #isThere(id: Uint8Array, first: number): Promise<boolean | undefined> {
     const { log, backend } = this.#options;
-    for await (const [record] of backend.read(log, first - 1))
-      if (record !== undefined) return Buffer.compare(readRecord(record).id, id) === 0;
+    for await (const [record] of backend.read(log, first - 1)) {
+      if (record === undefined) continue;
+      const there = readRecord(record);
+      return there.first > first ? undefined : Buffer.compare(there.id, id) === 0;
+    }
     return false;
   }
 

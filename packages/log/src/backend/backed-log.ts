@@ -5,11 +5,13 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { backOff, isPassing, patiently, within } from './waiting.ts';
+import { abortedBy, backOff, isPassing, patiently, within } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. */
   readonly begin: () => () => void;
+  /** Counts the reads and trims that the store has answered, for all of its logs. */
+  readonly reads: { count: number };
   /** The log was closed. */
   readonly closed: () => void;
 }
@@ -63,15 +65,11 @@ export class BackedLog implements Log {
 
   async *follow(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
     checkRead(options);
-    const { backend, clock, begin } = this.#options;
+    this.#refuseClosed();
+    const { clock, begin } = this.#options;
     const bell = new Bell();
-    const over = begin();
     const refusal = new AbortController();
-    const stop = backend.watch(
-      this.name,
-      () => bell.ring(),
-      (error) => refusal.abort(this.#options.errorOf(error)),
-    );
+    const stop = this.#watch(bell, refusal);
     const signals = [this.#closing.signal, options.signal, refusal.signal];
     const place: Place = { after: options.after };
     let isChecked = false;
@@ -86,15 +84,14 @@ export class BackedLog implements Log {
             attempt = 0;
             yield entry;
           }
-          await within(rung, { clock, signals });
+          await within(rung, { clock, signals }).finally(begin());
         } catch (error) {
           if (!isPassing(this.#options.errorOf(error))) throw error;
-          await backOff((attempt += 1), { clock, signals });
+          await backOff((attempt += 1), { clock, signals }).finally(begin());
         }
       }
     } finally {
       stop();
-      over();
     }
   }
 
@@ -109,6 +106,19 @@ export class BackedLog implements Log {
       this.#options.closed();
     });
     return this.#closed;
+  }
+
+  #watch(bell: Bell, refusal: AbortController): () => void {
+    const { backend, errorOf } = this.#options;
+    try {
+      return backend.watch(
+        this.name,
+        () => bell.ring(),
+        (error) => refusal.abort(errorOf(error)),
+      );
+    } catch (error) {
+      throw errorOf(error);
+    }
   }
 
   /** A reader that expects more than there is has read entries that the store has lost, or that another log had. */
@@ -130,7 +140,9 @@ export class BackedLog implements Log {
         const page = await this.#call(() => pages.next(place), signal);
         if (page === undefined) return;
         for (const bytes of page) {
-          const { first, last, values } = readRecord(bytes);
+          if (signal?.aborted) throw abortedBy(signal);
+          // A copy: the reader may change its values, and the store may still need these bytes.
+          const { first, last, values } = readRecord(Buffer.from(bytes));
           const at = place.after;
           if (place.seen && first <= (at ?? 0))
             throw new LogError('conflict', { log: this.name, detail: `the entries up to ${at} were replaced` });
@@ -149,7 +161,16 @@ export class BackedLog implements Log {
     this.#refuseClosed();
     const over = this.#options.begin();
     try {
-      return await patiently(work, { ...this.#options, signals: [this.#closing.signal, signal] });
+      const { clock, timeout, errorOf, reads: answers } = this.#options;
+      const result = await patiently(work, {
+        clock,
+        timeout,
+        errorOf,
+        answers,
+        signals: [this.#closing.signal, signal],
+      });
+      answers.count += 1;
+      return result;
     } finally {
       over();
     }

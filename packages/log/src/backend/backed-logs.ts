@@ -1,5 +1,5 @@
 import { BackendError } from '@muster/backends';
-import { systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
+import { holdProcess, systemClock, systemEntropy, type Clock, type Entropy } from '@muster/base';
 import { LogError } from '../errors.ts';
 import { LogFigures } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';
@@ -41,7 +41,9 @@ export class BackedLogs implements LogStore {
   readonly #timeout: number | undefined;
   readonly #figures: LogFigures;
   readonly #open: Set<Log> = new Set();
+  readonly #reads: { count: number } = { count: 0 };
   #running = 0;
+  #release: (() => void) | undefined;
   #closed: Promise<void> | undefined;
 
   constructor({ name, reach, backend, clock, entropy, timeout, maxBytes = 1_000_000 }: BackedLogsOptions) {
@@ -68,6 +70,7 @@ export class BackedLogs implements LogStore {
       figures: this.#figures,
       errorOf: (error) => this.#errorOf(error, name),
       begin: () => this.#begin(),
+      reads: this.#reads,
       closed: () => void this.#open.delete(log),
     });
     this.#open.add(log);
@@ -90,11 +93,18 @@ export class BackedLogs implements LogStore {
 
   #begin(): () => void {
     this.#running += 1;
-    if (this.#running === 1) this.#backend.busy?.(true);
+    if (this.#running === 1) this.#busy(true);
     return () => {
       this.#running -= 1;
-      if (this.#running === 0) this.#backend.busy?.(false);
+      if (this.#running === 0) this.#busy(false);
     };
+  }
+
+  /** Neither the pause before a retry nor the wait for another process has a socket that would keep this one alive. */
+  #busy(is: boolean): void {
+    this.#release?.();
+    this.#release = is && this.reach !== 'process' ? holdProcess() : undefined;
+    this.#backend.busy?.(is);
   }
 
   #refuseClosed(): void {

@@ -15,7 +15,8 @@ export interface LogRecord {
 
 const version = 1;
 const idBytes = 12;
-const headBytes = 1 + idBytes + 8 + 4;
+const countAt = 1 + idBytes + 8;
+const headBytes = countAt + 4;
 /** What a value costs in a record beside its own bytes. */
 export const bytesPerValue = 4;
 
@@ -25,12 +26,14 @@ function overheadOf(count: number): number {
 }
 
 export function packRecord(id: Uint8Array, first: number, values: readonly Uint8Array[]): Buffer {
+  return stamp(draftOf(values), id, first);
+}
+
+/** A copy of the values, as a record that has no id and no position yet. */
+export function draftOf(values: readonly Uint8Array[]): Buffer {
   const size = values.reduce((sum, { length }) => sum + length, overheadOf(values.length));
   const bytes = Buffer.allocUnsafe(size);
-  bytes[0] = version;
-  bytes.set(id, 1);
-  bytes.writeBigUInt64BE(BigInt(first), 1 + idBytes);
-  bytes.writeUInt32BE(values.length, 1 + idBytes + 8);
+  bytes.writeUInt32BE(values.length, countAt);
   let at = overheadOf(values.length);
   for (const [n, value] of values.entries()) {
     bytes.writeUInt32BE(value.length, headBytes + 4 * n);
@@ -40,6 +43,42 @@ export function packRecord(id: Uint8Array, first: number, values: readonly Uint8
   return bytes;
 }
 
+/** A new draft with the values of all these, which are `count` together. */
+export function joinDrafts(drafts: readonly Buffer[], count: number): Buffer {
+  const bytes = Buffer.allocUnsafe(drafts.reduce((sum, { length }) => sum + length - headBytes, headBytes));
+  bytes.writeUInt32BE(count, countAt);
+  let [lengthAt, at] = [headBytes, overheadOf(count)];
+  for (const draft of drafts) {
+    const start = overheadOf(draft.readUInt32BE(countAt));
+    for (let from = headBytes; from < start; from += 4)
+      lengthAt = bytes.writeUInt32BE(draft.readUInt32BE(from), lengthAt);
+    at += draft.copy(bytes, at, start);
+  }
+  return bytes;
+}
+
+/** Turns a draft into a record, in place. */
+export function stamp(draft: Buffer, id: Uint8Array, first: number): Buffer {
+  draft[0] = version;
+  draft.set(id, 1);
+  draft.writeBigUInt64BE(BigInt(first), 1 + idBytes);
+  return draft;
+}
+
+/** The start of a record, which tells it from all others. */
+export function headOf(record: Uint8Array): Uint8Array {
+  return record.subarray(0, headBytes);
+}
+
+/**
+ * Checks that a log goes on from the record that a reader has seen. `there` is the record, or its head, that ends at the same position
+ * now, or did so until it was trimmed. @throws LogError `conflict`
+ */
+export function checkSeen(seen: Uint8Array, there: Uint8Array | undefined, position: number): void {
+  if (there !== undefined && Buffer.compare(headOf(seen), headOf(there)) === 0) return;
+  throw new LogError('conflict', { detail: `the entries up to ${position} were lost or removed` });
+}
+
 /** @throws LogError `corrupt`, `newer_format` */
 export function readRecord(from: Uint8Array): LogRecord {
   const bytes = Buffer.from(from.buffer, from.byteOffset, from.length);
@@ -47,7 +86,7 @@ export function readRecord(from: Uint8Array): LogRecord {
     throw new LogError('newer_format', { detail: `version ${bytes[0]}, known are 1 to 1` });
   if (bytes[0] !== version || bytes.length < headBytes) throw new LogError('corrupt', { detail: 'no record' });
   const first = Number(bytes.readBigUInt64BE(1 + idBytes));
-  const count = bytes.readUInt32BE(1 + idBytes + 8);
+  const count = bytes.readUInt32BE(countAt);
   const values: Uint8Array[] = [];
   let at = overheadOf(count);
   for (let n = 0; n < count && at <= bytes.length; n += 1) {

@@ -7,12 +7,17 @@ export interface Bounds {
   readonly clock: Clock;
   /** Milliseconds; undefined: no bound. */
   readonly timeout?: number | undefined;
+  /** Counts the answers that others get. While it grows, this one may be waiting in line, and the time begins again. */
+  readonly answers?: { readonly count: number } | undefined;
   /** Each is aborted with the error that the wait ends in, or with the reason of a reader. */
   readonly signals?: readonly (AbortSignal | undefined)[];
 }
 
+/** How often the time of one wait begins again. */
+const maxRenewals = 30;
+
 /** The result of `work`, unless a signal is aborted or the time is up before. @throws LogError `unavailable`, `cancelled`, `closed` */
-export function within<T>(work: Promise<T>, { clock, timeout, signals = [] }: Bounds): Promise<T> {
+export function within<T>(work: Promise<T>, { clock, timeout, answers, signals = [] }: Bounds): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const undo: (() => void)[] = [];
     const leave = (): void => {
@@ -32,8 +37,14 @@ export function within<T>(work: Promise<T>, { clock, timeout, signals = [] }: Bo
       if (signal) undo.push(onAbort(signal, () => fail(abortedBy(signal))));
     }
     if (timeout !== undefined) {
-      const late = (): void => fail(new LogError('unavailable', { detail: `no answer within ${timeout} ms` }));
-      const timer = clock.after(timeout, late);
+      let [known, renewals] = [answers?.count, 0];
+      const late = (): void => {
+        if (known === answers?.count || renewals === maxRenewals)
+          return fail(new LogError('unavailable', { detail: `no answer within ${timeout} ms` }));
+        [known, renewals] = [answers?.count, renewals + 1];
+        timer = clock.after(timeout, late);
+      };
+      let timer = clock.after(timeout, late);
       undo.push(() => timer.cancel());
     }
   });
@@ -79,6 +90,6 @@ export function isPassing({ code, cause }: LogError): boolean {
   return code === 'unavailable' && !(cause instanceof BackendError && !cause.retryable);
 }
 
-function abortedBy({ reason }: AbortSignal): LogError {
+export function abortedBy({ reason }: AbortSignal): LogError {
   return reason instanceof LogError ? reason : new LogError('cancelled', { cause: reason });
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import type { Log } from '../log.ts';
+import { bundledSuite, followTrimmedAnew } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { lmdbLogs } from './lmdb.ts';
 
@@ -33,6 +34,27 @@ logSuite({ describe, it }, 'lmdbLogs', { open, again: () => lmdbLogs({ directory
 
 const openAlone = (): Promise<Awaited<ReturnType<typeof lmdbLogs>>> => lmdbLogs({ directory: place(), alone: true });
 logSuite({ describe, it }, 'lmdbLogs of one process', { open: openAlone });
+bundledSuite({ describe, it }, 'lmdbLogs', { open });
+bundledSuite({ describe, it }, 'lmdbLogs of one process', { open: openAlone });
+
+it('fails a follower whose log was written anew and trimmed up to its position', async () => {
+  await expect(followTrimmedAnew(await open())).rejects.toMatchObject({ code: 'conflict' });
+});
+
+it.each([
+  [true, true],
+  [true, false],
+  [false, true],
+])('refuses a second store until the first is closed (alone: %s, then %s)', async (first, second) => {
+  const directory = place();
+  const store = await lmdbLogs({ directory, alone: first });
+  await expect(lmdbLogs({ directory, alone: second })).rejects.toMatchObject({ code: 'bad_options' });
+  await store.open('a').append([Buffer.from('x')]);
+  await store.close();
+  const next = await lmdbLogs({ directory, alone: second });
+  expect(await textsIn(next.open('a'))).toEqual(['x']);
+  await next.close();
+});
 
 describe('A process that has its logs for itself', () => {
   /** What the disk has when the process is killed now. */

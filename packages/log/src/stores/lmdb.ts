@@ -3,17 +3,18 @@ import { join, resolve } from 'node:path';
 import type { Key } from 'lmdb';
 import { BackendError, isFullDisk, reasonOf } from '@muster/backends';
 import { LmdbConnection } from '@muster/backends/lmdb';
-import { aSwitch, aText, ClusterError, systemClock, type Clock } from '@muster/base';
+import { aSwitch, aText, ClusterError, systemClock, type Clock, type Timer } from '@muster/base';
 import { privateDirectory } from '@muster/rexi';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
-import { readRecord } from '../backend/record.ts';
+import { checkSeen, headOf, readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import type { Frame } from './ahead-file.ts';
 import { isPlain, keyOf, labelOf, nameOf } from './lmdb-names.ts';
+import { enter } from './lmdb-users.ts';
 import { checkStore } from './options.ts';
 import { recover, WriteAhead, type LateBackend } from './write-ahead.ts';
 
@@ -25,8 +26,8 @@ export interface LmdbLogsOptions extends LogSeams {
   /** Whether an append has reached the disk when it is acknowledged. Default true; the appends of one turn share the write. */
   readonly fsync?: boolean;
   /**
-   * Whether no other process uses the directory at the same time. Then an append needs one flush of the disk in place of
-   * two. Default false.
+   * Whether this store has the directory for itself. Then an append needs one flush of the disk in place of two. It is
+   * refused while another store has the directory open, in whichever process, and others are refused beside it. Default false.
    */
   readonly alone?: boolean;
 }
@@ -39,15 +40,15 @@ export interface LmdbLogs extends LogStore {
 
 /** A page ends with so many records, or as soon as it has so many bytes: reading it blocks this process. */
 const [pageRecords, pageBytes] = [256, 4 * 1024 * 1024];
-/** A database tells of a write a moment before others can read it. */
-const settleMs = 10;
+/** A database tells of a write before others can read it, and its writer may be held up: followers look again after these ms. */
+const settleMs = [10, 50, 250, 1_000, 5_000, 30_000];
 const nothing = new Uint8Array(0);
 
 /**
  * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. All processes of the machine may share
  * it. Needs the package `lmdb`.
- * @throws ClusterError `bad_options`, also for a directory that is open to others or that a process with the same id uses in
- * another container, or if `lmdb` is not installed. LogError `full`.
+ * @throws ClusterError `bad_options`, also for a directory that is open to others, that a process with the same id uses in
+ * another container or that cannot be shared because of `alone`, or if `lmdb` is not installed. LogError `full`.
  */
 export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   checkStore('lmdb', options, { directory: aText, fsync: aSwitch, alone: aSwitch }, 'directory');
@@ -55,15 +56,18 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   const directory = resolve(options.directory);
   await privateDirectory(directory);
   let connection: LmdbConnection | undefined;
+  let leave: (() => void) | undefined;
   try {
     const path = join(directory, 'logs.mdb');
     connection = await LmdbConnection.open('lmdb log', { path, fsync, useVersions: true });
-    const lmdb = new LmdbBackend(connection, clock);
+    leave = enter(connection, alone);
+    const lmdb = new LmdbBackend(connection, clock, leave);
     await recover(directory, lmdb);
     const backend = alone ? await WriteAhead.open(directory, { database: lmdb, clock, fsync }) : lmdb;
     const logs = new BackedLogs({ ...options, name, reach: 'machine', backend });
     return Object.assign(logs, { names: () => backend.names() });
   } catch (cause) {
+    leave?.();
     await connection?.close();
     if (isFull(cause)) throw new LogError('full', { store: name, detail: reasonOf(cause), cause });
     if (!(cause instanceof BackendError)) throw cause;
@@ -77,7 +81,8 @@ function isFull(error: unknown): boolean {
 
 /**
  * Each log has an entry for its end, whose version is the last position: a write is made only if that version is the expected one, which
- * the database checks in the transaction. Records lie behind it by their last position, which is their version too.
+ * the database checks in the transaction. Records lie behind it by their last position, which is their version too. The
+ * entry `cut` has the head of the record that was trimmed last, by which a follower at that position knows its log.
  */
 class LmdbBackend implements LateBackend {
   readonly #connection: LmdbConnection;
@@ -86,8 +91,11 @@ class LmdbBackend implements LateBackend {
   readonly #watchers: Watchers = new Watchers();
   /** Tells of writes of other processes, as long as anybody follows a log. */
   #files: FSWatcher | undefined;
+  #settling: Timer | undefined;
+  readonly #leave: () => void;
 
-  constructor(connection: LmdbConnection, clock: Clock) {
+  constructor(connection: LmdbConnection, clock: Clock, leave: () => void) {
+    this.#leave = leave;
     this.#connection = connection;
     this.#database = connection.database;
     this.#clock = clock;
@@ -150,6 +158,8 @@ class LmdbBackend implements LateBackend {
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
+    // Another process may have acknowledged an append since this turn first read.
+    this.#database.resetReadTxn();
     const key = keyOf(log);
     const [start, end] = [
       ['log', key, Infinity],
@@ -159,9 +169,11 @@ class LmdbBackend implements LateBackend {
     return newest?.value;
   }
 
-  async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const key = keyOf(log);
-    for (let at = after; ;) {
+    for (let at = after, last = seen; ;) {
+      this.#database.resetReadTxn();
+      if (last !== undefined) this.#checkSeen(key, last, at);
       const page: Uint8Array[] = [];
       let bytes = 0;
       const range = { start: ['log', key, at + 1], end: ['log', key, Infinity], limit: pageRecords, versions: true };
@@ -172,16 +184,40 @@ class LmdbBackend implements LateBackend {
         if (bytes >= pageBytes) break;
       }
       if (page.length === 0) return;
+      last = page.at(-1);
       yield page;
     }
   }
 
+  #checkSeen(key: string, seen: Uint8Array, at: number): void {
+    const there = this.#headAt(key, at);
+    if (there !== undefined) return checkSeen(seen, there, at);
+    const cut = this.#database.getEntry(['cut', key]);
+    if (cut?.version === at) return checkSeen(seen, cut.value, at);
+    // Trimmed further, which the reader learns from the gap, or by a build that leaves no `cut`.
+    const [oldest] = this.#database.getRange({ start: ['log', key, 0], end: ['log', key, Infinity], limit: 1 });
+    if (oldest === undefined || readRecord(oldest.value).first <= at) checkSeen(seen, undefined, at);
+  }
+
+  #headAt(key: string, last: number): Uint8Array | undefined {
+    // These bytes are only lent, until the next read.
+    const record = this.#database.getBinaryFast(['log', key, last]);
+    return record && Uint8Array.from(headOf(record));
+  }
+
   async trim(log: string, upTo: number): Promise<void> {
-    await this.#removeAll(this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log))));
+    const key = keyOf(log);
+    const keys = (): Key[] => this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log)));
+    await this.#removeAll(keys, (newest) => {
+      const last = (newest as Key[])[2] as number;
+      void this.#database.put(['cut', key], this.#headAt(key, last) ?? nothing, last);
+    });
   }
 
   async remove(log: string): Promise<void> {
-    await this.#removeAll([['end', keyOf(log)], ...this.#recordsBefore(log, Infinity)]);
+    const key = keyOf(log);
+    await this.#removeAll(() => [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)]);
+    this.#watchers.wake(log);
   }
 
   /** Their keys. Those that lmdb does not give back as they were are built again, which takes reading the records. */
@@ -196,32 +232,50 @@ class LmdbBackend implements LateBackend {
     ]);
   }
 
-  /** In one transaction. */
-  async #removeAll(keys: readonly Key[]): Promise<void> {
+  /** Lists the keys within the transaction that removes them: others may write until it begins. `before` gets the last one. */
+  async #removeAll(list: () => readonly Key[], before?: (last: Key) => void): Promise<void> {
     const database = this.#database;
-    await this.#connection.commit({ entries: keys.length }, () =>
-      database.batch(() => {
+    database.resetReadTxn();
+    const entries = list().length;
+    if (entries === 0) return;
+    await this.#connection.commit({ entries }, () =>
+      database.transaction(() => {
+        const keys = list();
+        if (keys.length > 0) before?.(keys.at(-1) as Key);
         for (const key of keys) void database.remove(key);
+        return true;
       }),
     );
+    database.resetReadTxn();
+  }
+
+  #look(step: number): void {
+    this.#watchers.wakeAll();
+    this.#settling?.cancel();
+    const ms = settleMs[step];
+    if (ms !== undefined) this.#settling = this.#clock.after(ms, () => this.#look(step + 1));
   }
 
   watch(log: string, wake: () => void): () => void {
-    this.#files ??= watch(this.#connection.path, { persistent: false }, () => {
-      this.#watchers.wakeAll();
-      this.#clock.after(settleMs, () => this.#watchers.wakeAll());
-    });
+    if (this.#files === undefined) {
+      this.#files = watch(this.#connection.path, { persistent: false }, () => this.#look(0));
+      // A write may be under way that has told of itself already.
+      this.#look(0);
+    }
     const stop = this.#watchers.add(log, wake);
     return () => {
       stop();
       if (this.#watchers.size > 0) return;
       this.#files?.close();
+      this.#settling?.cancel();
       this.#files = undefined;
     };
   }
 
   async close(): Promise<void> {
     this.#files?.close();
+    this.#settling?.cancel();
+    this.#leave();
     await this.#connection.close();
   }
 

@@ -1,6 +1,7 @@
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
+import { checkSeen, headOf } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
@@ -19,6 +20,8 @@ export function memoryLogs(options: LogSeams & { readonly name?: string } = {}):
 /** Records in arrays. */
 export class MemoryBackend implements LogBackend {
   readonly #logs: Map<string, Kept[]> = new Map();
+  /** Of each log, the head of the record that was trimmed last. */
+  readonly #trimmed: Map<string, Kept> = new Map();
   readonly #watchers: Watchers = new Watchers();
 
   async append(log: string, record: Uint8Array, span: Span): Promise<boolean> {
@@ -34,18 +37,25 @@ export class MemoryBackend implements LogBackend {
     return this.#logs.get(log)?.at(-1)?.record;
   }
 
-  async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const records = this.#logs.get(log) ?? [];
-    yield records.slice(indexBehind(records, after)).map(({ record }) => record);
+    const index = indexBehind(records, after);
+    const before = records[index - 1] ?? this.#trimmed.get(log);
+    // A reader that is further behind learns from the gap that entries were trimmed.
+    if (seen !== undefined && (before?.last ?? 0) <= after) checkSeen(seen, before?.record, after);
+    yield records.slice(index).map(({ record }) => record);
   }
 
   async trim(log: string, upTo: number): Promise<void> {
     const records = this.#logs.get(log) ?? [];
-    records.splice(0, Math.min(indexBehind(records, upTo), records.length - 1));
+    const gone = records.splice(0, Math.min(indexBehind(records, upTo), records.length - 1)).at(-1);
+    if (gone) this.#trimmed.set(log, { ...gone, record: Uint8Array.from(headOf(gone.record)) });
   }
 
   async remove(log: string): Promise<void> {
     this.#logs.delete(log);
+    this.#trimmed.delete(log);
+    this.#watchers.wake(log);
   }
 
   watch(log: string, wake: () => void): () => void {
@@ -54,6 +64,7 @@ export class MemoryBackend implements LogBackend {
 
   async close(): Promise<void> {
     this.#logs.clear();
+    this.#trimmed.clear();
   }
 }
 

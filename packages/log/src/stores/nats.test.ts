@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { lacks, openSockets, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';
 import { natsLogs } from './nats.ts';
@@ -18,6 +19,37 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     open: () => natsLogs({ servers: [server.url], stream: `T${(places += 1)}` }),
     again: () => natsLogs({ servers: [server.url], stream: `T${places}` }),
   });
+
+  bundledSuite({ describe, it }, 'natsLogs', {
+    open: () => natsLogs({ servers: [server.url], stream: `T${(places += 1)}` }),
+  });
+
+  it('lets followers catch up over a slow link, and appends meanwhile', async () => {
+    expect(
+      await sharesSlowLink(server.port, (port) =>
+        natsLogs({ servers: [`nats://127.0.0.1:${port}`], stream: 'SLOW', timeout: 3_000 }),
+      ),
+    ).toBe('xxxx');
+  }, 60_000);
+
+  it('gives a follower an entry of which no message has told it', async () => {
+    const connection = await connect({ servers: server.url });
+    const republish = { src: 'DEAF.*', dest: 'elsewhere.{{wildcard(1)}}' };
+    await (
+      await jetstreamManager(connection)
+    ).streams.add({ name: 'DEAF', subjects: ['DEAF.*'], discard: 'new', republish });
+    await connection.close();
+    const store = await natsLogs({ servers: [server.url], stream: 'DEAF', timeout: 2_000 });
+    onTestFinished(() => store.close());
+    const log = store.open('a');
+    const follower = log.follow()[Symbol.asyncIterator]();
+    for (const position of [1, 2, 3]) {
+      const next = follower.next();
+      await log.end();
+      await log.append([Buffer.from('x')]);
+      expect(await next).toMatchObject({ value: { position } });
+    }
+  }, 30_000);
 
   it('reads a long log that shares its stream with others', async () => {
     const store = await natsLogs({ servers: [server.url], stream: 'LONG' });

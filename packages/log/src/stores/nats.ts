@@ -14,7 +14,7 @@ import {
   type StoredMessage,
   type WantedStream,
 } from '@muster/backends/nats';
-import { aFunction, ClusterError, type Rules } from '@muster/base';
+import { aFunction, ClusterError, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs, logErrorOf } from '../backend/backed-logs.ts';
@@ -127,6 +127,7 @@ class NatsBackend implements LogBackend {
   readonly #isOwner: Map<string, boolean> = new Map();
   /** Those of them for which the server has said so since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
+  #looking: Timer | undefined;
 
   constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream) {
     this.#nats = nats;
@@ -246,9 +247,30 @@ class NatsBackend implements LogBackend {
       this.#nats.observe({ denied: (error, subject) => void (subjects.includes(subject) && refused(error)) }),
       ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
     ];
+    this.#looking ??= this.#lookLater();
     // The server has the subscription when it has answered.
     this.#nats.flush().then(wake, (error: BackendError) => (error.retryable ? wake() : refused(error)));
     return () => undo.forEach((run) => run());
+  }
+
+  /**
+   * What tells of an append is lost while the route between two servers is broken, and no client notices. So one request for all
+   * followers asks now and then whether the stream has changed since `known`.
+   */
+  #lookLater(known?: string): Timer {
+    return this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));
+  }
+
+  async #look(known: string | undefined): Promise<void> {
+    if (this.#watchers.size === 0) return void (this.#looking = undefined);
+    const now = await this.#nats
+      .ask(({ streams }) => streams.info(this.#wanted.config.name))
+      .then(
+        ({ created, state }) => `${created} ${state.last_seq}`,
+        () => undefined,
+      );
+    if (now !== undefined && now !== known) this.#watchers.wakeAll();
+    if (this.#looking !== undefined) this.#looking = this.#lookLater(now);
   }
 
   busy(is: boolean): void {
@@ -256,6 +278,8 @@ class NatsBackend implements LogBackend {
   }
 
   close(): Promise<void> {
+    this.#looking?.cancel();
+    this.#looking = undefined;
     return this.#nats.close();
   }
 

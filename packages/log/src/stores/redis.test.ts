@@ -3,6 +3,7 @@ import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
 import { lacks, openSockets, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';
 import type { LogStore } from '../log.ts';
@@ -30,6 +31,16 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     open: () => redisLogs({ url, prefix: `muster:${(places += 1)}:` }),
     again: () => redisLogs({ url, prefix: `muster:${places}:` }),
   });
+
+  bundledSuite({ describe, it }, 'redisLogs', { open: () => redisLogs({ url, prefix: `muster:${(places += 1)}:` }) });
+
+  it('lets followers catch up over a slow link, and appends meanwhile', async () => {
+    expect(
+      await sharesSlowLink(server.port, (port) =>
+        redisLogs({ url: `redis://127.0.0.1:${port}`, prefix: 'slow:', timeout: 3_000 }),
+      ),
+    ).toBe('xxxx');
+  }, 60_000);
 
   it('appends once and in order while connections are cut', async () => {
     const proxy = new FaultyProxy(() => server.port);

@@ -41,11 +41,14 @@ call('PUBLISH', ARGV[4], ARGV[2])
 call('XADD', KEYS[1], ARGV[2] .. '-0', 'r', ARGV[3])
 return 1`);
 
+/** Bytes of the first page of a reading, which appends may have to wait for, and of the later ones, which have their own socket. */
+const [firstPageBytes, pageBytes] = [64 * 1024, 2 * 1024 * 1024];
+
 /** Bytes at the start of a record that include its id. */
 const headBytes = 16;
 
 /**
- * Reads behind a position, up to 256 records or 2 MiB: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
+ * Reads behind a position, up to 256 records or so many bytes: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
  * Given the head of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
  */
 const page = redisScript(`
@@ -56,7 +59,7 @@ if ARGV[2] ~= '' then
   if not seen and not call('XRANGE', KEYS[1], id, '+', 'COUNT', 1)[1] then return {} end
 end
 local records, bytes, from = {}, 0, '(' .. ARGV[1] .. '-0'
-while #records < 256 and bytes < 2097152 do
+while #records < 256 and bytes < tonumber(ARGV[3]) do
   local entry = call('XRANGE', KEYS[1], from, '+', 'COUNT', 1)[1]
   if not entry then return { records } end
   records[#records + 1] = entry[2][2]
@@ -97,12 +100,14 @@ export async function redisLogs(options: RedisLogsOptions = {}): Promise<LogStor
 class RedisBackend implements LogBackend {
   readonly #connection: RedisConnection;
   readonly #listener: RedisConnection;
+  readonly #bulk: RedisConnection;
   readonly #prefix: string;
   readonly #replicas: number;
 
   constructor(connection: RedisConnection, prefix: string, replicas: number) {
     this.#connection = connection;
     this.#listener = connection.another();
+    this.#bulk = connection.another();
     this.#prefix = prefix;
     this.#replicas = replicas;
   }
@@ -119,9 +124,11 @@ class RedisBackend implements LogBackend {
 
   async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const keys = [await this.#key(log)];
+    let [lane, bytes] = [this.#connection, firstPageBytes];
     for (let from: Argument | undefined = `${after}`, last = seen; from !== undefined;) {
       const head = Buffer.from(last?.subarray(0, headBytes) ?? []);
-      const [records, next]: [Buffer[]?, Buffer?] = await this.#connection.run(page, keys, from, head);
+      const [records, next]: [Buffer[]?, Buffer?] = await lane.run(page, keys, from, head, `${bytes}`);
+      [lane, bytes] = [this.#bulk, pageBytes];
       if (records === undefined)
         throw new LogError('conflict', { log, detail: `the entries up to ${String(from)} were lost or removed` });
       last = records.at(-1);

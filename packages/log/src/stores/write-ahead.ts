@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush } from '@muster/backends';
+import { BackendError, flush, isFullDisk, reasonOf } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogErrorCode } from '../errors.ts';
@@ -40,8 +40,15 @@ export async function recover(directory: string, database: LateBackend): Promise
   );
 }
 
+interface End {
+  readonly last: number;
+  readonly number: number;
+}
+
 interface UnflushedFrame {
   readonly frame: Frame;
+  /** Where its log ended without it, unless the database knows. */
+  readonly before: End | undefined;
   readonly resolve: (isStored: true) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -62,9 +69,11 @@ export class WriteAhead implements LogBackend {
   /** The number of the newest record that the database has. */
   #taken: number;
   /** The ends of logs with records that the database does not have. */
-  readonly #ends: Map<string, { readonly last: number; readonly number: number }> = new Map();
+  readonly #ends: Map<string, End> = new Map();
   /** The newest safe record of each of these logs. */
   readonly #safe: Map<string, number> = new Map();
+  /** Logs that are being removed. Their appends wait. */
+  readonly #removing: Map<string, Promise<unknown>> = new Map();
   #waiting: UnflushedFrame[] = [];
   #writing: Promise<void> | undefined;
   #isWriting = false;
@@ -109,10 +118,11 @@ export class WriteAhead implements LogBackend {
   async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
     // A full disk must not fill these files as well.
     if (this.#hasFailed) await this.#bring();
+    while (this.#removing.has(log)) await this.#removing.get(log);
     const before = this.#ends.get(log);
     if ((before?.last ?? this.#database.endOf(log)) !== first - 1) {
       // The caller will look where the log ends, and sees only what is safe.
-      if (this.#writing !== undefined) await new Promise<void>((resolve) => void this.#between.push(resolve));
+      await this.#written();
       return false;
     }
     // Without room for it, the database could neither be read nor emptied.
@@ -120,17 +130,10 @@ export class WriteAhead implements LogBackend {
     const frame = { number: (this.#number += 1), log, record };
     this.#rooms.set(frame, release);
     this.#ends.set(log, { last, number: frame.number });
-    try {
-      return await new Promise<true>((resolve, reject) => {
-        this.#waiting.push({ frame, resolve, reject });
-        this.#writing ??= this.#write();
-      });
-    } catch (error) {
-      this.#release(frame);
-      if (before === undefined) this.#ends.delete(log);
-      else this.#ends.set(log, before);
-      throw error;
-    }
+    return new Promise<true>((resolve, reject) => {
+      this.#waiting.push({ frame, before, resolve, reject });
+      this.#writing ??= this.#write();
+    });
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
@@ -138,9 +141,9 @@ export class WriteAhead implements LogBackend {
     return this.#database.newest(log);
   }
 
-  async *read(log: string, after: number): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     await this.#settle(log);
-    yield* this.#database.read(log, after);
+    yield* this.#database.read(log, after, seen);
   }
 
   async trim(log: string, upTo: number): Promise<void> {
@@ -149,8 +152,24 @@ export class WriteAhead implements LogBackend {
   }
 
   async remove(log: string): Promise<void> {
-    await this.#settle(log);
+    while (this.#removing.has(log)) await this.#removing.get(log);
+    const removal = this.#remove(log).finally(() => this.#removing.delete(log));
+    this.#removing.set(
+      log,
+      removal.catch(() => undefined),
+    );
+    await removal;
+  }
+
+  /** A record that is still on its way would bring back the end of the log without its beginning. */
+  async #remove(log: string): Promise<void> {
+    while (this.#ends.has(log)) await (this.#safe.has(log) ? this.#settle(log) : this.#written());
     await this.#database.remove(log);
+  }
+
+  /** Resolves after the write that is under way, if there is one. */
+  async #written(): Promise<void> {
+    if (this.#writing !== undefined) await new Promise<void>((resolve) => void this.#between.push(resolve));
   }
 
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
@@ -187,7 +206,8 @@ export class WriteAhead implements LogBackend {
           this.#database.wake(frame.log);
         }
       } catch (error) {
-        for (const { reject } of some) reject(error);
+        // Those that wait may go behind one that has failed.
+        this.#fail([...some, ...this.#waiting.splice(0)], error);
       }
       this.#isWriting = false;
       for (const run of this.#between.splice(0)) run();
@@ -198,6 +218,17 @@ export class WriteAhead implements LogBackend {
       this.#timer = undefined;
       this.#bring().catch(() => undefined);
     });
+  }
+
+  #fail(frames: readonly UnflushedFrame[], cause: unknown): void {
+    // Nothing would end the retries on a broken disk.
+    const error = isFullDisk(cause) ? cause : new BackendError('refused', reasonOf(cause), { cause });
+    for (const { frame, before, reject } of frames.toReversed()) {
+      this.#release(frame);
+      if (before === undefined || before.number <= this.#taken) this.#ends.delete(frame.log);
+      else this.#ends.set(frame.log, before);
+      reject(error);
+    }
   }
 
   /** The database has all records of the log that are safe. */

@@ -1,0 +1,48 @@
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { BackendError } from '@muster/backends';
+import type { LmdbConnection } from '@muster/backends/lmdb';
+
+/** The stores of this thread that use a database: whether each is alone. */
+const here: WeakMap<object, boolean[]> = new WeakMap();
+
+/**
+ * Makes a store a user of its directory, until the returned function is called. One that is alone leaves an empty file with the id of
+ * its process. That file counts only while LMDB knows the process as a reader, which the kernel ends with the process. Each store is a
+ * reader before it looks at the others, so of two that come together, at least one sees the other.
+ * @throws BackendError `refused`
+ */
+export function enter(connection: LmdbConnection, alone: boolean): () => void {
+  const directory = dirname(connection.path);
+  const stores = here.get(connection.database) ?? [];
+  const refuse = (why: string): never => {
+    throw new BackendError('refused', `${directory} ${why}; close that one first, or open both without "alone"`);
+  };
+  const taken = (pid: number): never => refuse(`is open with "alone" in another store, of process ${pid}`);
+  const mustBeAlone = (): void => {
+    const [other] = stores.length > 0 ? [connection.pid] : connection.otherReaders();
+    if (other !== undefined) refuse(`cannot be opened with "alone": another store, of process ${other}, has it open`);
+  };
+  if (alone) mustBeAlone();
+  if (stores.includes(true)) taken(connection.pid);
+  for (const name of readdirSync(directory).filter((each) => /^alone-\d+$/.test(each))) {
+    const pid = Number(name.slice('alone-'.length));
+    if (connection.otherReaders().includes(pid)) taken(pid);
+    rmSync(join(directory, name), { force: true });
+  }
+  const mark = join(directory, `alone-${connection.pid}`);
+  try {
+    if (alone) writeFileSync(mark, '', { mode: 0o600 });
+    // One that came meanwhile has not seen the file.
+    if (alone) mustBeAlone();
+  } catch (error) {
+    rmSync(mark, { force: true });
+    throw error;
+  }
+  here.set(connection.database, stores);
+  stores.push(alone);
+  return () => {
+    stores.pop();
+    if (alone) rmSync(mark, { force: true });
+  };
+}
