@@ -64,6 +64,8 @@ interface Handlers {
  * export { catalog } from 'muster/batch';
  */
 export const catalog: Actor<State, Handlers> = actor<State, Handlers, object, LoggedCall>({
+  // Its process does not count among the executors of its node, which the jobs need.
+  ...{ [Symbol.for('muster.actor.own')]: true },
   durable: true,
   throws: 'reply',
   concurrent: ['ask', 'wait'],

@@ -33,6 +33,8 @@ type Context = MessageContext<RunEvent>;
  * export { runs } from 'muster/engine/jobs';
  */
 export const runs: Actor = actor({
+  // Its process does not count among the executors of its node, which the jobs need.
+  ...{ [Symbol.for('muster.actor.own')]: true },
   durable: true,
   isolation: 'shared',
   throws: 'reply',

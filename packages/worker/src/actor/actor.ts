@@ -45,6 +45,8 @@ export interface ActorContext {
   after(ms: number, run: () => unknown): Timer;
   /** Changes the state of a durable actor outside of messages, like `record` in a handler. Not allowed in `init`. */
   record(...events: readonly unknown[]): void;
+  /** Waits for the log of a durable actor, like `saved` in a handler. */
+  saved(): Promise<void>;
 }
 
 /** Changes the state of a durable actor. */
@@ -55,6 +57,12 @@ export interface Recorder<Event> {
    * @throws ClusterError `not_serializable`, without any change; errors of `apply`, which crash the actor
    */
   record(...events: readonly Event[]): void;
+  /**
+   * Resolves when all events that the actor has recorded are in its log, and no other node has taken the actor over. Await it
+   * before an effect that Muster does not carry, such as `fetch`.
+   * @throws ClusterError `unavailable` if the actor has lost its log
+   */
+  saved(): Promise<void>;
 }
 
 /** The context of a handler: that of a job, and `record` for durable actors. */
@@ -88,7 +96,7 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never> 
   readonly args?: Schemas & { readonly [Name in keyof Schemas]: StandardSchema };
   /**
    * Applies a recorded event to the state of a durable actor: at once, and again after each restart. So it must depend
-   * only on its arguments. Requires `durable`.
+   * only on its arguments. It changes the state in place, and awaits nothing. Requires `durable`.
    */
   readonly apply?: (state: State, event: Event) => void;
   /** The handlers by name. */

@@ -1,30 +1,38 @@
-import type { ExecutorEvents, Failure, Fault, Totals } from '../executor/executor.ts';
+import type { Executor, ExecutorEvents, Failure, Fault, Totals } from '../executor/executor.ts';
 import type { Notice } from '../wire/notice.ts';
+import { jobOver, packRefusal } from '../wire/refusal.ts';
 import type { Journal } from './journal.ts';
 
 export interface HeldEventsOptions {
   /** The receiver of the message's events. */
   readonly events: ExecutorEvents;
   readonly journal: Journal;
+  readonly executor: Pick<Executor, 'answer'>;
   /** Its handler has failed. */
   readonly failed: (failure: Failure) => void;
   /** Its handler has ended, so the next message can start, even if this answer is still delayed. */
   readonly handlerEnded: () => void;
 }
 
+const empty = new Uint8Array(0);
+
 /**
- * The events of one message to a durable actor. All output is delayed until everything that the actor recorded before
+ * The events of one message to a durable actor. All output and all requests are delayed, in order, until everything that the actor recorded before
  * is durable. This includes messages that only read, because their result may contain changes of others.
  */
 export class HeldEvents implements ExecutorEvents {
   readonly #options: HeldEventsOptions;
   /** Whether its remaining events are dropped. */
   #isGone = false;
-  /** Whether any of its recorded events is durable. */
-  hasSaved = false;
+  /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
+  hasEffects = false;
 
   constructor(options: HeldEventsOptions) {
     this.#options = options;
+  }
+
+  get journal(): Journal {
+    return this.#options.journal;
   }
 
   taken(task: number): void {
@@ -79,9 +87,28 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   request(task: number, request: number, operation: string, payload: Uint8Array): void {
-    const { journal, events } = this.#options;
-    if (operation === 'record') journal.record(payload, () => (this.hasSaved = true));
-    else events.request(task, request, operation, payload);
+    const { journal, executor } = this.#options;
+    if (operation === 'record') return journal.record(payload, () => (this.hasEffects = true));
+    if (operation === 'saved') return this.#confirm(request);
+    const leaves = operation === 'ask';
+    // The bytes belong to the socket's buffer.
+    const kept = journal.isSaved && !leaves ? payload : Buffer.from(payload);
+    const send = (): void => {
+      if (this.#isGone || journal.isLost) return executor.answer(request, false, jobOver);
+      this.hasEffects ||= leaves;
+      this.#say((events) => events.request(task, request, operation, kept));
+    };
+    if (leaves) journal.whenOwned(send);
+    else if (journal.isSaved && !journal.isLost) this.#options.events.request(task, request, operation, payload);
+    else journal.whenSaved(send);
+  }
+
+  #confirm(request: number): void {
+    const { journal, executor } = this.#options;
+    journal.saved().then(
+      () => ((this.hasEffects = true), executor.answer(request, true, empty)),
+      (error: unknown) => executor.answer(request, false, packRefusal(error)),
+    );
   }
 
   exited(cause: string, fault: Fault): void {
@@ -99,15 +126,17 @@ export class HeldEvents implements ExecutorEvents {
   #hold(say: (events: ExecutorEvents) => void): void {
     const { journal, events } = this.#options;
     if (journal.isSaved) return say(events);
-    journal.whenSaved(() => {
-      if (this.#isGone) return;
-      try {
-        say(events);
-      } catch (error) {
-        // The value was invalid. Without the delay, this would end the executor.
-        const message = `The executor has sent invalid data: ${String(error)}`;
-        events.failed(0, { code: 'protocol_error', detail: '', message, error: new Uint8Array(0) });
-      }
-    });
+    journal.whenSaved(() => this.#isGone || this.#say(say));
+  }
+
+  #say(say: (events: ExecutorEvents) => void): void {
+    const { events } = this.#options;
+    try {
+      say(events);
+    } catch (error) {
+      // The value was invalid. Without the delay, this would end the executor.
+      const message = `The executor has sent invalid data: ${String(error)}`;
+      events.failed(0, { code: 'protocol_error', detail: '', message, error: new Uint8Array(0) });
+    }
   }
 }

@@ -50,7 +50,7 @@ const spared: WeakMap<Executor, { readonly until: number; readonly grace: number
 const maxLineLength = 1_024;
 
 /** The log operations. */
-const logOperations: ReadonlySet<string> = new Set(['replay', 'record', 'append']);
+const logOperations: ReadonlySet<string> = new Set(['replay', 'record', 'append', 'saved']);
 
 const codec = new ValueCodec();
 const empty = new Uint8Array(0);
@@ -90,7 +90,12 @@ export class Instance implements Running {
     // The owner is this run, or the kind, so that no other tasks share the executor.
     const owner = rules.isolation === 'exclusive' ? `actor ${task}` : `actors ${kind}`;
     let executor: Executor;
-    do executor = await executors.acquire('shared', owner, { left: () => signal, fresh: true });
+    do
+      executor = await executors.acquire('shared', owner, {
+        left: () => signal,
+        fresh: true,
+        aside: rules.isOwn === true,
+      });
     while (executor.ending);
     const instance = new Instance(options, executor, owner);
     if (signal.aborted) {

@@ -29,6 +29,7 @@ function lives() {
         const { first, values } = readPage(page);
         await replay.take(first, values);
       }
+      await replay.end();
       return replay.state as string[];
     };
     const saved = (): Promise<void> => new Promise((resolve) => journal.whenSaved(resolve));
@@ -123,7 +124,11 @@ it('The next message of a durable actor starts at once, unless many bytes wait f
   const events = { reply: ignored } as unknown as ExecutorEvents;
   const reply = (size: number): void => {
     journal.record(new Uint8Array(size), ignored);
-    new HeldEvents({ events, journal, failed: ignored, handlerEnded }).reply(1, bytes('x'), []);
+    new HeldEvents({ events, journal, executor: { answer: ignored }, failed: ignored, handlerEnded }).reply(
+      1,
+      bytes('x'),
+      [],
+    );
   };
   reply(10_000_000);
   reply(10_000_000);

@@ -1,5 +1,6 @@
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
+import { ClusterError } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
 import type { EntryKind } from './journal-entry.ts';
 import { cut, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
@@ -49,7 +50,7 @@ export class Journal {
   #hasFailed = false;
   /** Whether the loss was reported. */
   #isLost = false;
-  readonly #held: { readonly after: number; readonly run: () => void }[] = [];
+  readonly #held: { after: number; readonly run: () => void }[] = [];
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
   /** The start of the snapshot that is being written. */
   #snapshotAt = 0;
@@ -105,10 +106,26 @@ export class Journal {
     const kind = readEntry(entry)?.kind as EntryKind;
     if (!snapshotKinds.has(kind)) throw new InvalidMessage('an entry that is no part of a snapshot');
     if (kind === entryKinds.snapshotBegin) this.#snapshotAt = this.#last + 1;
-    await new Promise<void>((resolve) => this.#append([Uint8Array.prototype.slice.call(entry)], resolve));
+    await this.write(Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
     return empty;
+  }
+
+  /** Resolves when the entry is durable. @throws ClusterError `unavailable` */
+  write(entry: Uint8Array): Promise<void> {
+    this.#append([entry]);
+    return new Promise((resolve, reject) => this.whenSaved(() => (this.#isLost ? reject(notSaved()) : resolve())));
+  }
+
+  /** Resolves when all that was recorded is durable, and no other run has the log. @throws ClusterError `unavailable` */
+  saved(): Promise<void> {
+    return new Promise((resolve, reject) => this.whenOwned(() => (this.#isLost ? reject(notSaved()) : resolve())));
+  }
+
+  /** Whether nothing more can be recorded. Output that has waited must then be dropped. */
+  get isLost(): boolean {
+    return this.#isLost;
   }
 
   /** Whether nothing is waiting, so that output can be sent at once. */
@@ -127,6 +144,30 @@ export class Journal {
     else this.#held.push({ after: this.#last, run });
   }
 
+  /**
+   * Like `whenSaved`, for output with effects. Only a write shows that another run has taken the log. So if none is under
+   * way, it asks where the log ends: otherwise an old run could act on its old state for ever.
+   */
+  whenOwned(run: () => void): void {
+    if (this.#isLost || !this.isSaved) return this.whenSaved(run);
+    const held = { after: Infinity, run };
+    const saved = this.#saved;
+    this.#held.push(held);
+    this.#options.log.end().then(
+      (end) => {
+        if (end < saved || end > this.#last) return this.#failed(undefined, true);
+        // Later entries are those of this run only if its appends succeed.
+        held.after = end;
+        return this.#release();
+      },
+      (error: unknown) => this.#failed(error),
+    );
+  }
+
+  #release(): void {
+    while ((this.#held[0]?.after ?? Infinity) <= this.#saved) this.#held.shift()?.run();
+  }
+
   /** Resolves when no write is running. */
   async close(): Promise<void> {
     void this.#entries?.return?.();
@@ -143,16 +184,15 @@ export class Journal {
         if (this.#isLost) return;
         this.#saved = last;
         saved?.();
-        while ((this.#held[0]?.after ?? Infinity) <= last) this.#held.shift()?.run();
+        this.#release();
       },
       (error: unknown) => void this.#failed(error),
     );
   }
 
-  async #failed(error: unknown): Promise<void> {
+  async #failed(error: unknown, isTaken = error instanceof LogError && error.code === 'conflict'): Promise<void> {
     if (this.#isLost || this.#hasFailed) return;
     this.#hasFailed = true;
-    const isTaken = error instanceof LogError && error.code === 'conflict';
     const owner = isTaken ? await this.#findOwner().catch(() => undefined) : undefined;
     const cause = isTaken ? `it was restarted on ${owner ?? 'another node'}` : `its log failed: ${String(error)}`;
     this.#lose({ cause, isTaken, owner });
@@ -177,4 +217,9 @@ export class Journal {
     }
     return owner;
   }
+}
+
+function notSaved(): ClusterError {
+  const text = 'The actor has lost its log, so its latest events may not be saved. It continues in its next life.';
+  return new ClusterError('unavailable', text, { detail: 'log' });
 }

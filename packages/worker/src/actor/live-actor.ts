@@ -10,6 +10,7 @@ import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import { HeldEvents } from './held-events.ts';
+import { checkNoLog, nextPage, pagesOf } from './inheritance.ts';
 import { Instance, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
@@ -74,6 +75,8 @@ export class LiveActor {
   #withdraw: (() => void) | undefined;
   /** The log of the current run, for a durable actor. */
   #journal: Journal | undefined;
+  /** What the current run has not replayed yet. */
+  #pages: AsyncGenerator<Uint8Array, void> | undefined;
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
@@ -122,6 +125,15 @@ export class LiveActor {
     this.#messages.set(job, message);
     this.#checkExecutor();
     this.#perform(this.#core.arrive(message));
+  }
+
+  /** The process of the current run. */
+  get executor(): Executor | undefined {
+    return this.#instance?.executor;
+  }
+
+  crash(cause: string): void {
+    if (this.#instance !== undefined) this.#crash(this.#instance, cause);
   }
 
   /** Whether it is not running at all. */
@@ -265,7 +277,7 @@ export class LiveActor {
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
-    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#snapshots.args(this.keeps));
+    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#beginPlain());
     const operate: InstanceOptions['operate'] = (operation, payload) => this.#operate(operation, payload);
     const keep = (snapshot: Uint8Array): void => this.#snapshots.store(snapshot);
     const said = (line: unknown): void => this.#options.note('actor-said', { actor: this.name, line });
@@ -291,6 +303,13 @@ export class LiveActor {
     };
   }
 
+  /** The kind may have been durable in the run before. @throws ClusterError `unavailable` */
+  async #beginPlain(): Promise<Uint8Array> {
+    if (this.#journal !== undefined) await this.#journal.close();
+    this.#journal = undefined;
+    return this.#snapshots.args(this.keeps, () => checkNoLog(() => this.#options.logs.ifUsed(this.name)));
+  }
+
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
   async #beginJournal(): Promise<Uint8Array> {
     const { logs, key } = this.#options;
@@ -301,16 +320,18 @@ export class LiveActor {
       const journal: Journal = new Journal({ log, node: logs.node, lost: (loss) => this.#lostLog(journal, loss) });
       this.#journal = journal;
       await journal.begin();
+      this.#pages = pagesOf({ journal, snapshots: this.#snapshots, restores: this.#rules.snapshotMs > 0 });
     } catch (cause) {
       const text = cause instanceof Error ? cause.message : String(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
-    return codec.pack({ key });
+    return codec.pack({ key, confirms: true });
   }
 
   async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
-    if (operation === 'replay') return journal.page();
+    if (operation === 'replay') return nextPage(this.#pages as AsyncGenerator<Uint8Array, void>);
+    if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     journal.record(payload, () => undefined);
     return payload;
@@ -321,16 +342,18 @@ export class LiveActor {
    * Messages that have recorded events fail, because a repetition would record them twice.
    */
   #lostLog(journal: Journal, { cause, isTaken, owner }: JournalLoss): void {
-    if (journal !== this.#journal) return;
-    this.#movedTo = owner;
-    this.#options.note('actor-log-lost', { actor: this.name, cause });
+    // Replies of a run that has crashed may still wait for its log.
+    const isCurrent = journal === this.#journal;
+    if (isCurrent) this.#movedTo = owner;
+    if (isCurrent) this.#options.note('actor-log-lost', { actor: this.name, cause });
     for (const { job, held } of [...this.#messages.values()]) {
-      if (held === undefined) continue;
-      const isUndone = isTaken && !held.hasSaved;
+      if (held?.journal !== journal) continue;
+      const isUndone = isTaken && !held.hasEffects;
       const text = `The actor ${this.name} was stopped: ${cause}.${isUndone ? '' : ' Events of this message may have been stored.'}`;
       const error = new ClusterError(isUndone ? 'maintenance' : 'executor_lost', text, { detail: homeOf(owner) });
       this.#options.fail(job, error);
     }
+    if (!isCurrent) return;
     const instance = this.#instance;
     if (isTaken) this.#perform(this.#core.end('moved', this.#now));
     else if (instance !== undefined) this.#crash(instance, cause);
@@ -374,7 +397,8 @@ export class LiveActor {
   #delayedEvents(message: Message, instance: Instance, journal: Journal): (events: ExecutorEvents) => ExecutorEvents {
     const failed = (failure: Failure): void => this.#failed(instance, failure);
     const over = (): void => this.#perform(this.#core.left(message, this.#now));
-    return (events) => (message.held = new HeldEvents({ events, journal, failed, handlerEnded: over }));
+    return (events) =>
+      (message.held = new HeldEvents({ events, journal, executor: instance.executor, failed, handlerEnded: over }));
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */
@@ -401,7 +425,10 @@ export class LiveActor {
     if (!isNews) return;
     this.#lastCrash = cause;
     this.#options.note('actor-crashed', { actor: this.name, cause });
-    this.#watchers.tell({ reason: 'crashed', cause });
+    // A linked actor acts on this, so it waits for the log like any other output.
+    const tell = this.#watchers.take();
+    if (this.#journal === undefined) tell({ reason: 'crashed', cause });
+    else this.#journal.whenSaved(() => tell({ reason: 'crashed', cause }));
   }
 
   #ended(end: SupervisorEnd): void {

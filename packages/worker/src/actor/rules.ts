@@ -80,7 +80,12 @@ export interface ActorRules {
   readonly traps: boolean;
   /** Whether its state is in a log. */
   readonly durable: boolean;
+  /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
+  readonly isOwn?: boolean;
 }
+
+/** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
+const ownMark = Symbol.for('muster.actor.own');
 
 const oneOf =
   (...values: readonly unknown[]) =>
@@ -108,6 +113,7 @@ const checks: Readonly<Record<keyof ActorRules, { readonly holds: (value: unknow
     wallMs: { holds: whole(0), is: 'a number of milliseconds' },
     traps: { holds: oneOf(true, false), is: 'true or false' },
     durable: { holds: oneOf(true, false), is: 'true or false' },
+    isOwn: { holds: oneOf(true, undefined), is: 'true' },
   };
 
 /** The paths of options that differ from the rule's name. */
@@ -185,6 +191,7 @@ export function rulesOf(
     wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
     traps,
     durable: manner.durable ?? false,
+    ...(ownMark in manner && { isOwn: true }),
   };
   const wrong = wrongRule(rules);
   if (wrong === undefined) return rules;

@@ -2,6 +2,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { flush } from '@muster/backends';
 import { ClusterError, makeDirectory, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 
@@ -48,7 +49,7 @@ export function memorySnapshots(): Snapshots {
 
 /**
  * Stores one file per actor. If nodes share the directory, actors can continue at another node. A file is replaced as a
- * whole, so that an interrupted write leaves the previous one.
+ * whole, so that an interrupted write or a power failure leaves the previous one.
  */
 export function fileSnapshots(dir: string): Snapshots {
   let cleanUp: Promise<void> | undefined;
@@ -92,12 +93,13 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
       }
     },
     async write(snapshot) {
-      if (snapshot === undefined) return rm(path, { force: true });
+      if (snapshot === undefined) return remove(dir, path);
       await makeDirectory(dir);
       const part = `${path}.${randomUUID()}`;
       try {
-        await writeFile(part, snapshot, { mode: 0o600 });
+        await writeFile(part, snapshot, { mode: 0o600, flush: true });
         await rename(part, path);
+        await flush(dir);
       } catch (error) {
         await rm(part, { force: true });
         throw error;
@@ -105,4 +107,13 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
       await written(path);
     },
   };
+}
+
+async function remove(dir: string, path: string): Promise<void> {
+  try {
+    await rm(path);
+    await flush(dir);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
 }

@@ -41,8 +41,15 @@ export class Watchers {
 
   /** `keepsLinks`: they were made while the actor was already on its way to another process, and belong to its next run. */
   tell(down: ActorDown, keepsLinks: boolean = false): void {
+    this.take(keepsLinks)(down);
+  }
+
+  /** Removes the watchers of this run. The returned function informs them. */
+  take(keepsLinks: boolean = false): (down: ActorDown) => void {
     const watchers = [...this.#all].filter(([, { linkedTo }]) => !keepsLinks || linkedTo === undefined);
     for (const [job] of watchers) this.#all.delete(job);
-    for (const [, { told }] of watchers) told(down);
+    return (down) => {
+      for (const [, { told }] of watchers) told(down);
+    };
   }
 }

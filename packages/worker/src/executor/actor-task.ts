@@ -17,9 +17,13 @@ interface ActorArgs {
   readonly key: string;
   /** Packed. Undefined: there is none. */
   readonly snapshot?: Uint8Array | undefined;
+  /** Whether the agent knows the request `saved`. */
+  readonly confirms?: boolean;
 }
 
 const empty = new Uint8Array(0);
+/** How long an idle durable actor may write its last snapshot, in ms. The agent waits twice as long. */
+const maxLastSnapshotMs = 30_000;
 const one = Uint8Array.of(1);
 
 /**
@@ -51,6 +55,8 @@ export class ActorTask extends RunningTask {
   #begunSnapshots = 0;
   #sentSnapshot = 0;
   #openSnapshots = 0;
+  /** Resolves when no snapshot is being written to the log. */
+  #writing: Promise<void> = Promise.resolve();
   /** Only for actors whose state is in a log. */
   readonly #durable: DurableState | undefined;
 
@@ -105,12 +111,23 @@ export class ActorTask extends RunningTask {
 
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
   record(by: RunningTask, events: readonly unknown[]): void {
-    if (this.#durable === undefined || !this.#made)
-      throw new ClusterError(
-        'bad_options',
-        `The actor "${this.job.name}" cannot record: ${this.#durable ? 'its state is not ready yet' : 'it is not durable'}.`,
-      );
-    this.#durable.record(by, events);
+    this.#durableTo('record').record(by, events);
+  }
+
+  async saved(by: RunningTask): Promise<void> {
+    this.#durableTo('wait for its log');
+    if ((this.args as ActorArgs).confirms !== true)
+      throw new ClusterError('version_mismatch', 'The node runs an older version without ctx.saved(); restart it.');
+    // The agent forgets a message at its end, and would not answer.
+    const asker = by.state === 'ended' ? this : by;
+    if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
+    await this.host.ask(asker, 'saved', empty);
+  }
+
+  #durableTo(what: string): DurableState {
+    if (this.#durable !== undefined && this.#made) return this.#durable;
+    const why = this.#durable ? 'its state is not ready yet' : 'it is not durable';
+    throw new ClusterError('bad_options', `The actor "${this.job.name}" cannot ${what}: ${why}.`);
   }
 
   /** Starts a message when no other message runs that excludes it. */
@@ -200,7 +217,7 @@ export class ActorTask extends RunningTask {
     this.#made = true;
     if (this.state === 'open') {
       this.host.send({ type: 'taken', task: this.id });
-      this.#planSnapshot();
+      this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
       this.#gate.leave(this);
     } else if (this.#initTimeout !== undefined) void this.#terminateLate();
@@ -261,10 +278,10 @@ export class ActorTask extends RunningTask {
   }
 
   /** Runs between two messages, like the actor's own timers. */
-  #planSnapshot(): void {
+  #planSnapshot(isOverdue = false): void {
     const { snapshotMs = 0 } = this.job.actor?.rules ?? {};
     if (snapshotMs === 0) return;
-    this.#after(snapshotMs, async () => {
+    this.#after(isOverdue ? 0 : snapshotMs, async () => {
       if (this.#durable !== undefined) return this.#keep(this.#durable);
       if ((await this.#snapshot()) && this.host.isSpoiled) this.offerMove();
       this.#planSnapshot();
@@ -275,9 +292,21 @@ export class ActorTask extends RunningTask {
   async #keep(durable: DurableState): Promise<void> {
     const say = (error: unknown): void => this.#log('the snapshot failed', { error: described(error).message });
     const write = await durable.snapshot().catch(say);
-    void Promise.resolve(write?.())
-      .catch(say)
-      .then(() => this.state === 'open' && this.#planSnapshot());
+    this.#writing = Promise.resolve(write?.()).catch(say);
+    void this.#writing.then(() => this.state === 'open' && this.#planSnapshot());
+  }
+
+  /** Without this, an actor that is always idle before `snapshotMs` would never shorten its log. */
+  async #keepAtEnd(durable: DurableState): Promise<void> {
+    this.#reportPacking(true);
+    await new Promise<void>((resolve) => {
+      const timer = this.host.clock.after(maxLastSnapshotMs, resolve);
+      void this.#writing
+        .then(() => this.#keep(durable))
+        .then(() => this.#writing)
+        .then(() => (timer.cancel(), resolve()));
+    });
+    this.#reportPacking(false);
   }
 
   /** Returns whether it was sent. If it fails, the previous snapshot remains. */
@@ -316,6 +345,8 @@ export class ActorTask extends RunningTask {
     if (this.#why !== 'crashed' && this.#gate.isOccupied && this.#openSnapshots === 0) await this.#ownWorkEnded();
     const needsNone = this.#why === 'crashed' || this.#durable !== undefined;
     if (!needsNone && this.#options.snapshot !== undefined) await this.#snapshot();
+    if (this.#why === 'idle' && this.#durable?.needsSnapshot === true) await this.#keepAtEnd(this.#durable);
+    this.#durable?.stopWriting();
     try {
       await this.host.inside(this, () => this.#options.terminate?.(this.#state, this.#why));
     } catch (error) {
@@ -349,6 +380,7 @@ export class ActorTask extends RunningTask {
       signal: context.signal,
       after: (ms, run) => ((this.#usesTimers = true), this.#after(ms, run)),
       record: (...events) => this.record(this, events),
+      saved: () => this.saved(this),
     };
   }
 

@@ -1,6 +1,7 @@
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../actor/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
+import { ApplyCheck, sizeOf } from './apply-check.ts';
 import type { HostedActor, HostedTask } from './host.ts';
 import { Replay } from './replay.ts';
 
@@ -29,6 +30,9 @@ export function unpackState(codec: ValueCodec, bytes: Uint8Array, what: Part): u
 
 const empty = new Uint8Array(0);
 
+/** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
+const overdueEntries = 32;
+
 /**
  * The state of a durable actor in its executor. Events change it here. The agent writes them to the log before any
  * later message of the actor leaves the node.
@@ -46,6 +50,10 @@ export class DurableState {
   #state: unknown;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
+  /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
+  isOverdue = false;
+  #writing: 'no' | 'yes' | 'never again' = 'no';
+  readonly #check: ApplyCheck = new ApplyCheck((error) => this.#actor.blame(error));
 
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>) {
     this.#actor = actor;
@@ -77,7 +85,23 @@ export class DurableState {
       const { first, values } = readPage(page);
       await replay.take(first, values);
     }
+    await replay.end();
+    this.isOverdue = replay.sinceSnapshot >= overdueEntries;
     return (this.#state = replay.state);
+  }
+
+  /** Whether a snapshot would shorten the log, or one is half written. */
+  get needsSnapshot(): boolean {
+    return this.#options.snapshot !== undefined && (this.#recorded > 0 || this.isOverdue || this.#writing === 'yes');
+  }
+
+  /** The actor's `terminate` may change the state, so no snapshot begins or continues after this. */
+  stopWriting(): void {
+    this.#writing = 'never again';
+  }
+
+  get #mayWrite(): boolean {
+    return this.#writing !== 'never again' && this.#actor.state !== 'ended';
   }
 
   /**
@@ -118,9 +142,10 @@ export class DurableState {
    */
   async snapshot(): Promise<(() => Promise<void>) | undefined> {
     const { snapshot } = this.#options;
-    if (this.#recorded === 0 || snapshot === undefined) return undefined;
+    if ((this.#recorded === 0 && !this.isOverdue) || snapshot === undefined || !this.#mayWrite) return undefined;
     const { host } = this.#actor;
     this.#recorded = 0;
+    this.isOverdue = false;
     this.#tell(packEntry(entryKinds.snapshotBegin));
     const value = await host.inside(this.#actor, () => snapshot(this.#state));
     if (this.#recorded > 0 || value === undefined) return undefined;
@@ -130,9 +155,11 @@ export class DurableState {
 
   /** Each piece waits for the previous one, so that the log does not fall behind. */
   async #write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length && this.#actor.state === 'open'; at += pieceBytes)
+    if (this.#mayWrite) this.#writing = 'yes';
+    for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
       await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
-    if (this.#actor.state === 'open') await this.#ask(packEntry(entryKinds.snapshotEnd));
+    if (this.#mayWrite) await this.#ask(packEntry(entryKinds.snapshotEnd));
+    if (this.#mayWrite) this.#writing = 'no';
   }
 
   #tell(entry: Uint8Array): void {
@@ -151,6 +178,10 @@ export class DurableState {
       packed,
       'list of events in the log',
     ) as readonly unknown[];
-    for (const event of events) apply?.(state, event as never);
+    for (const event of events) {
+      const size = sizeOf(state);
+      const result: unknown = apply?.(state, event as never);
+      if (result !== undefined) this.#check.returned(result, state, size);
+    }
   }
 }

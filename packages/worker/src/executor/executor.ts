@@ -206,6 +206,8 @@ export interface AcquireOptions {
   readonly parks?: boolean;
   /** Whether no job may have run in the executor before: an actor would keep its leftovers alive. Default: no. */
   readonly fresh?: boolean;
+  /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
+  readonly aside?: boolean;
   /** The required start options. Default: the usual ones. */
   readonly make?: Make | undefined;
 }

@@ -28,6 +28,8 @@ export interface HostedActor extends HostedTask {
   readonly concurrent: readonly string[];
   /** Changes the state durably. `by`: the message that does so, or this actor. @throws ClusterError */
   record(by: HostedTask, events: readonly unknown[]): void;
+  /** Waits for the log. @throws ClusterError */
+  saved(by: HostedTask): Promise<void>;
   /** The actor fails because of an uncaught error. */
   blame(error: unknown): void;
   /** A message has ended. */

@@ -4,7 +4,7 @@ import type { MessageContext } from '../actor/actor.ts';
 import type { JobContext, JobShard, JobStore } from '../job/context.ts';
 import { TaskCluster } from '../nested/task-cluster.ts';
 import { packLine, packProgress } from '../wire/notice.ts';
-import type { HostedTask } from './host.ts';
+import type { HostedActor, HostedTask } from './host.ts';
 import type { RunMessage } from '../wire/messages.ts';
 
 /** The part of a request that a job handles. */
@@ -113,14 +113,17 @@ export class TaskContext implements MessageContext<unknown> {
 
   get record(): MessageContext<unknown>['record'] {
     const task = this.#task;
-    return (...events) => {
-      if (task.actor === undefined)
-        throw new ClusterError(
-          'bad_options',
-          `The job "${task.job.name}" cannot record events; only messages of durable actors can.`,
-        );
-      task.actor.record(task, events);
-    };
+    return (...events) => this.#actorThatCan('record events').record(task, events);
+  }
+
+  get saved(): MessageContext<unknown>['saved'] {
+    return async () => this.#actorThatCan('wait for a log').saved(this.#task);
+  }
+
+  #actorThatCan(what: string): HostedActor {
+    const { actor, job } = this.#task;
+    if (actor !== undefined) return actor;
+    throw new ClusterError('bad_options', `The job "${job.name}" cannot ${what}; only messages of durable actors can.`);
   }
 
   get ping(): JobContext['ping'] {

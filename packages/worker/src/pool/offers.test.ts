@@ -51,3 +51,16 @@ describe('An idle user of an executor', () => {
     await expect(b.run('exclusive', 2, 'a')).rejects.toMatchObject({ code: 'overloaded' });
   });
 });
+
+it("Muster's own actors share one executor, which leaves the last one to jobs and ends with them", async () => {
+  const b = await PoolBench.open({ limits: { executors: 1, shared: 4 }, spares: 1 });
+  const acquire = async () => b.pool.acquire('shared', 'actors runs', { aside: true });
+  const first = acquire();
+  await b.clock.pass(1_000);
+  const [one, two] = [await first, await acquire()];
+  expect(two).toBe(one);
+  expect(await b.run('exclusive', 1, 'a')).not.toBe(one);
+  for (const executor of [one, two]) b.pool.release(executor);
+  await b.clock.pass(1_000);
+  expect(b.pool.size).toBe(1);
+});

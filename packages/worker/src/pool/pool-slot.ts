@@ -55,6 +55,7 @@ export class PoolSlot implements Slot {
   state: Slot['state'] = { is: 'starting' };
   spoiled = false;
   isReplaced = false;
+  isAside = false;
   /** It is to be replaced as soon as fewer others are. */
   awaitsReplacement = false;
   hasRunJobs = false;
@@ -82,7 +83,8 @@ export class PoolSlot implements Slot {
   }
 
   get offered(): boolean {
-    return this.state.is === 'shared' && this.offers.size > 0 && this.offers.size >= this.state.tasks;
+    // To end one that does not count would make no room.
+    return !this.isAside && this.state.is === 'shared' && this.offers.size > 0 && this.offers.size >= this.state.tasks;
   }
 
   get aborted(): number {

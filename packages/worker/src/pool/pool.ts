@@ -19,6 +19,9 @@ import type { Verdict } from '../wire/messages.ts';
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
 
+/** Number of executors of Muster's own actors that do not count. Further ones do, so that memory stays bounded. */
+const maxAside = 8;
+
 /** Warn if the jobs module takes longer than this to load, in ms. */
 const slowLoadMs = 5_000;
 
@@ -161,13 +164,14 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, fresh = false, make }: AcquireOptions = {},
+    { left, parks = true, fresh = false, aside = false, make }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
       incarnation,
       parks,
       fresh,
+      aside,
       make: make === undefined ? this.#defaultMake : keyOf(make),
     };
     if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);
@@ -201,7 +205,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (state.tasks === 1 && !used && !state.retired) return this.#makeSpare(slot);
     state.tasks -= 1;
     if (tasksOf(slot) === 0) this.#trim.idle(slot);
-    slot.spoiled ||= slot.returning;
+    slot.spoiled ||= slot.returning || (slot.isAside && tasksOf(slot) === 0);
     this.#endIfDone(slot);
     // Other jobs may have waited to see whether an aborted one ends.
     if (this.#waiters.size > 0 || !this.#suspensions.isEmpty) this.#serve();
@@ -255,10 +259,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     await this.#launcher.close();
   }
 
-  #take(slot: PoolSlot, { isolation, incarnation, parks }: ExecutorRequest): Executor {
+  #take(slot: PoolSlot, { isolation, incarnation, parks, aside }: ExecutorRequest): Executor {
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
     if (state.is === 'spare') executor.lend(isolation);
+    if (aside === true) slot.isAside ||= [...this.#slots].filter(({ isAside }) => isAside).length < maxAside;
     slot.verdict = undefined;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
     else if (state.is === 'shared') state.tasks += 1;
@@ -492,6 +497,8 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   /** The executor is free for any job. */
   #makeSpare(slot: PoolSlot): void {
     slot.state = { is: 'spare' };
+    this.#mayExceed ||= slot.isAside;
+    slot.isAside = false;
     this.#trim.idle(slot);
     this.#endIfDone(slot);
     this.#endUnused();

@@ -26,6 +26,8 @@ export interface Slot {
   spoiled: boolean;
   /** It was spoiled while it had shared jobs, which may run for long. Another executor has its place. Default: no. */
   readonly isReplaced?: boolean;
+  /** It runs Muster's own actors, beside the maximum. Default: no. */
+  readonly isAside?: boolean;
   /** Default: no. */
   readonly hasRunJobs?: boolean;
   /** Number of aborted jobs that still run. If one does not end, the whole executor is killed. */
@@ -50,6 +52,8 @@ export interface ExecutorRequest {
   readonly parks: boolean;
   /** It takes no spare that has run jobs. Default: no. */
   readonly fresh?: boolean;
+  /** See `AcquireOptions`. Default: no. */
+  readonly aside?: boolean;
   /** The required start options. */
   readonly make: string;
 }
@@ -119,7 +123,7 @@ export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorReques
     else busy += 1;
     if (tasks > 0 && (least === undefined || tasks < tasksOf(least))) least = slot;
   }
-  return busy >= limits.shared ? least : (idle ?? spare() ?? least);
+  return busy >= (wish.aside === true ? 1 : limits.shared) ? least : (idle ?? spare() ?? least);
 }
 
 /** Executors that can end: spares and idle shared executors beyond their limits. The longest idle ones come first. */
@@ -152,7 +156,7 @@ export function executorsFor(wishes: readonly ExecutorRequest[]): number {
  * were asked to end: if they do not, the executor does.
  */
 export function willBeFree(slot: Slot): boolean {
-  return slot.offered || endsByItself(slot);
+  return slot.isAside !== true && (slot.offered || endsByItself(slot));
 }
 
 /** Idle users give their executor back only when a new job asks for it. */
@@ -193,7 +197,7 @@ function isWorking(slot: Slot): boolean {
 
 /** Whether it does not count towards the maximum number of executors. */
 export function isBeyondLimit(slot: Slot): boolean {
-  return slot.isReplaced === true || isSuspended(slot);
+  return slot.isReplaced === true || slot.isAside === true || isSuspended(slot);
 }
 
 export function tasksOf({ state }: Slot): number {

@@ -5,6 +5,7 @@ export type { ChildOrder } from './child-steps.ts';
 export type { Script, ScriptCall, Step, StoreAnswer } from './script.ts';
 export { ScriptedExecutor, ScriptedExecutors } from './scripted-executors.ts';
 export type { ScriptedExecutorsOptions } from './scripted-executors.ts';
+export { FragileLogs } from './fragile-logs.ts';
 export { memoryNode, MemoryNode } from './memory-node.ts';
 export type { MemoryNodeOptions } from './memory-node.ts';
 
@@ -12,6 +13,7 @@ export type { MemoryNodeOptions } from './memory-node.ts';
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
 export { ActorLogs } from '../actor/actor-logs.ts';
 export { entryKinds, readEntry } from '../actor/journal-entry.ts';
+export { memorySnapshots } from '../actor/snapshots.ts';
 export { rulesOf } from '../actor/rules.ts';
 
 // The decisions of a reaper, for simulations.

@@ -4,7 +4,7 @@ import type { Task } from '../../executor/executor.ts';
 import { Failures } from '../failures.ts';
 import type { Session } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
-import { traced } from './job.ts';
+import { isRedirect, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 
 /** Tells coordinators and operators of jobs that end without a value. */
@@ -23,7 +23,8 @@ export class Exits {
     // Both texts may come from a job. If they were too long for their field, they would end the agent.
     const [detail, message] = [reason.detail.slice(0, 256), reason.message.slice(0, 1024)];
     const ref = formatRef({ incarnation: session.incarnation, counter });
-    this.failures.add({ ref, job, code, detail, message, ...(trace && { trace }), at: this.#clock.now() });
+    if (!isRedirect(reason))
+      this.failures.add({ ref, job, code, detail, message, ...(trace && { trace }), at: this.#clock.now() });
     const exit = { type: 'exit', counter, code, detail, message } as const;
     try {
       this.#port.send(session, { ...exit, error });

@@ -58,6 +58,8 @@ export interface Job {
   lost: string | undefined;
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
+  /** It was only sent on to where its actor's log is, which is no failure. */
+  isRedirected: boolean;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
   isOver: boolean;
@@ -106,6 +108,7 @@ export function newJob(
     endedBy: undefined,
     lost: undefined,
     killed: undefined,
+    isRedirected: false,
     state: 'queued',
     isOver: false,
     slotWait: undefined,
@@ -123,6 +126,11 @@ export function newJob(
     wait: undefined,
     exitListeners: [],
   };
+}
+
+/** Whether the coordinator only has to find or begin the log of a durable actor, as for each new one. */
+export function isRedirect({ code, detail }: Reason): boolean {
+  return code === 'maintenance' && detail === 'elsewhere';
 }
 
 /** Whether its code may have run. A stream that waits for its start has computed nothing yet. */

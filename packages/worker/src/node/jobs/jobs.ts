@@ -22,7 +22,7 @@ import { Exits } from './exits.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
-import { isolationOf, queueKeyOf, releaseSlot, slotSignal, taskAt, traced } from './job.ts';
+import { isolationOf, isRedirect, queueKeyOf, releaseSlot, slotSignal, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 import { Kills } from './kills.ts';
 import { Limiter } from './limiter.ts';
@@ -231,12 +231,13 @@ export class Jobs {
 
   /** Reports the failure. Nothing of the job runs any more. */
   fail(job: Job, reason: Reason): void {
+    job.isRedirected = isRedirect(reason);
     job.outcome ??= reason.code;
     job.endedBy ??= reason.message.slice(0, 256);
     if (job.state !== 'dying') this.outlets.flush(job);
     if (job.state !== 'dying') {
       this.exits.send(job.session, job.counter, job.task, reason);
-      this.exits.note(job, reason);
+      if (!job.isRedirected) this.exits.note(job, reason);
       this.#throttle(job); // The error may be as large as a value.
     }
     this.finish(job);
@@ -268,9 +269,9 @@ export class Jobs {
     if (job.isOver) return;
     this.table.delete(job);
     if (job.outcome === undefined) this.done += 1;
-    this.history.ended(job);
+    if (!job.isRedirected) this.history.ended(job);
     this.outlets.forget(job);
-    this.metrics.over(job);
+    if (!job.isRedirected) this.metrics.over(job);
     this.parents.over(job);
     this.backpressure.over(job);
     if (job.entry.actor !== undefined) this.actors.leave(job);
