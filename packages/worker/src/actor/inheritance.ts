@@ -64,7 +64,7 @@ export async function checkNoLog(open: () => Promise<Log | undefined>): Promise<
   if (isThere)
     throw new ClusterError(
       'unavailable',
-      'its state is in a log, but its kind is not durable any more. Make the kind durable again; to begin with `init`, delete the actor then.',
+      'its state is in a log, but its kind is not durable any more. Make the kind durable again, or use another key to begin with `init`.',
     );
 }
 
