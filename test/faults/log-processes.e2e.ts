@@ -57,3 +57,8 @@ it.skipIf(lacks('redis-server'))('A process whose Redis is away lives until its 
   writer.child.stdin.end();
   expect(await writer.lines).toEqual(['open: ok', 'wait: ok', 'append: unavailable']);
 });
+
+it('A process ends when it exits while it trims a log on disk', async () => {
+  const { shared } = directory();
+  expect(await user(shared, 'open', 'append', 'append', 'exitWhileTrimming').lines).toContain('append: 2');
+});

@@ -205,18 +205,42 @@ class LmdbBackend implements LateBackend {
     return record && Uint8Array.from(headOf(record));
   }
 
+  /**
+   * Others may write between the listing and the commit, so trimming and removing are conditional. A callback in the transaction
+   * would hold the lock of all processes while it waits for this thread, and `process.exit` would never end.
+   */
   async trim(log: string, upTo: number): Promise<void> {
-    const key = keyOf(log);
-    const keys = (): Key[] => this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log)));
-    await this.#removeAll(keys, (newest) => {
-      const last = (newest as Key[])[2] as number;
-      void this.#database.put(['cut', key], this.#headAt(key, last) ?? nothing, last);
-    });
+    const database = this.#database;
+    database.resetReadTxn();
+    const keys = this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log)));
+    const newest = keys.at(-1) as [string, string, number] | undefined;
+    if (newest === undefined) return;
+    const [, key, last] = newest;
+    const head = this.#headAt(key, last) ?? nothing;
+    await this.#connection.commit({ entries: keys.length + 1 }, () =>
+      database.ifVersion(newest, last, () => {
+        void database.put(['cut', key], head, last);
+        for (const each of keys) void database.remove(each);
+      }),
+    );
+    database.resetReadTxn();
   }
 
   async remove(log: string): Promise<void> {
+    const database = this.#database;
     const key = keyOf(log);
-    await this.#removeAll(() => [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)]);
+    for (let isRemoved = false; !isRemoved;) {
+      database.resetReadTxn();
+      const end = this.endOf(log);
+      const keys = [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)];
+      const write = (): void => {
+        for (const each of keys) void database.remove(each);
+      };
+      isRemoved = await this.#connection.commit({ entries: keys.length }, () =>
+        end === 0 ? database.ifNoExists(['end', key], write) : database.ifVersion(['end', key], end, write),
+      );
+    }
+    database.resetReadTxn();
     this.#watchers.wake(log);
   }
 
@@ -230,23 +254,6 @@ class LmdbBackend implements LateBackend {
       key,
       version,
     ]);
-  }
-
-  /** Lists the keys within the transaction that removes them: others may write until it begins. `before` gets the last one. */
-  async #removeAll(list: () => readonly Key[], before?: (last: Key) => void): Promise<void> {
-    const database = this.#database;
-    database.resetReadTxn();
-    const entries = list().length;
-    if (entries === 0) return;
-    await this.#connection.commit({ entries }, () =>
-      database.transaction(() => {
-        const keys = list();
-        if (keys.length > 0) before?.(keys.at(-1) as Key);
-        for (const key of keys) void database.remove(key);
-        return true;
-      }),
-    );
-    database.resetReadTxn();
   }
 
   #look(step: number): void {

@@ -1,7 +1,6 @@
 import type { Log, LogStore, LogStoreConfig } from '@muster/log';
 import { openLogs } from '@muster/log';
 import { GivenLogs } from './given-logs.ts';
-import { isUnused } from './inheritance.ts';
 
 /** The logs of a node's durable actors. The store is opened on first use, and again after an error. */
 export class ActorLogs {
@@ -19,11 +18,6 @@ export class ActorLogs {
   /** @throws ClusterError `bad_options`, LogError `unavailable` */
   async of(actor: string): Promise<Log> {
     return (await this.#open()).open(actor);
-  }
-
-  /** Undefined: no actor has ever had a log here. @throws like `of` */
-  async ifUsed(actor: string): Promise<Log | undefined> {
-    return this.#store === undefined && (await isUnused(this.#config)) ? undefined : this.of(actor);
   }
 
   /** Logs that are this node's alone; undefined: all nodes share them. */

@@ -31,7 +31,6 @@ function scriptsOf(
     }),
     'a.hang': message({ steps: [{ do: 'hang' }] }),
     'a.deaf': message({ steps: [{ do: 'hang' }], stops: Infinity }),
-    'a.tardy': message({ steps: [{ do: 'hang' }], stops: 1_000 }),
     'a.throws': message({ steps: [{ do: 'fail', message: 'boom' }] }),
     'a.dies': message({ steps: [{ do: 'wait', ms: 10 }, { do: 'die' }] }),
     'a.beside': message({ steps: [{ do: 'hang' }] }, true),
@@ -86,17 +85,6 @@ class Bench extends JobsBench {
     return this.jobs.actors.all[0]?.phase;
   }
 }
-
-describe('the end of a session', () => {
-  it('lets its message end like a cancelled one, and the process of the actor lives on', async () => {
-    const b = new Bench();
-    await b.ask('tardy', 1);
-    b.jobs.kills.endSession(b.session, 'fenced', 'guardian');
-    await b.clock.pass(2_000);
-    await b.ask('quick', 2, 'k', newSession(2));
-    expect([b.said(2), b.lives, b.executors.executors.length]).toEqual([['reply done'], 1, 1]);
-  });
-});
 
 describe('a message to an actor', () => {
   it('starts it where there is none, and finds it where there is', async () => {

@@ -86,18 +86,6 @@ export class Actors implements HandOver {
     this.#of.delete(job);
   }
 
-  /** A message does not end. If other actors share its process, only its own actor crashes. Returns whether it has. */
-  evict(job: Job): boolean {
-    const actor = this.#of.get(job);
-    const { executor } = job;
-    if (actor === undefined || executor === undefined || actor.executor !== executor) return false;
-    if (![...this.#live.values()].some((other) => other !== actor && other.executor === executor)) return false;
-    const cause = `the message "${job.entry.name}" was cancelled, but does not end`;
-    actor.crash(cause);
-    this.#options.executors.replace?.(executor, cause);
-    return true;
-  }
-
   /** The job entry for a request about an actor. Undefined: it is another job. */
   orderEntry(job: string): JobEntry | undefined {
     return orderEntry(job, this.#options.executors.jobs.values());

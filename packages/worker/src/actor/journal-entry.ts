@@ -17,8 +17,6 @@ export const entryKinds = {
   life: 6,
   /** The log came from another node, where what was before had been trimmed. */
   trimmed: 7,
-  /** The snapshot that follows is from before the actor was durable. Builds that would begin with `init` refuse this kind. */
-  inherited: 16,
 } as const;
 
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
@@ -37,12 +35,12 @@ export interface JournalEntry {
   readonly bytes: Uint8Array;
 }
 
-const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
+const newestKind = Math.max(...Object.values(entryKinds));
 
 /** Undefined: a later version has written it. */
 export function readEntry(value: Uint8Array): JournalEntry | undefined {
   const kind = value[0] ?? 0;
-  return knownKinds.has(kind) ? { kind: kind as EntryKind, bytes: value.subarray(1) } : undefined;
+  return kind >= 1 && kind <= newestKind ? { kind: kind as EntryKind, bytes: value.subarray(1) } : undefined;
 }
 
 export function packEntry(kind: EntryKind, bytes: Uint8Array = new Uint8Array(0)): Uint8Array {

@@ -42,31 +42,19 @@ export class SnapshotWriter {
   }
 
   /**
-   * The arguments of `init`, or of `restore` if the kind has snapshots. `checkNew` throws if it must not begin with `init`.
+   * The arguments of `init`, or of `restore` if the kind has snapshots.
    * @throws ClusterError `unavailable` if the snapshot cannot be read, because a start without it would lose the state
    */
-  async args(keeps: boolean, checkNew?: () => Promise<void>): Promise<Uint8Array> {
+  async args(keeps: boolean): Promise<Uint8Array> {
     const { key } = this.#options;
     if (!keeps) return codec.pack({ key });
-    const snapshot = await this.read();
-    if (snapshot === undefined) await checkNew?.();
-    return codec.pack({ key, snapshot });
-  }
-
-  /** The newest snapshot. @throws ClusterError `unavailable` */
-  async read(): Promise<Uint8Array | undefined> {
     await this.#writing;
-    if (this.#failedSnapshot !== undefined && this.#failedSnapshot.length > 0) return this.#failedSnapshot;
-    return this.#snapshot.read().catch((cause: unknown) => {
+    if (this.#failedSnapshot !== undefined && this.#failedSnapshot.length > 0)
+      return codec.pack({ key, snapshot: this.#failedSnapshot });
+    const snapshot = await this.#snapshot.read().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${textOf(cause)}`, { cause });
     });
-  }
-
-  /** The state is in the actor's log now. @throws the store's error */
-  async remove(): Promise<void> {
-    await this.#writing;
-    await this.#snapshot.write(undefined);
-    this.#failedSnapshot = undefined;
+    return codec.pack({ key, snapshot });
   }
 
   /**

@@ -25,10 +25,6 @@ export class Replay {
   #state: unknown;
   #isMade = false;
   #isBegun = false;
-  /** Whether no entry was removed, so that the events apply to the state of `init`. */
-  #isWhole = true;
-  /** Number of entries behind the newest complete snapshot. */
-  sinceSnapshot = 0;
   /** Pieces of an incomplete event list. */
   #pieces: Uint8Array[] = [];
   #snapshot: FoundSnapshot | undefined;
@@ -39,7 +35,8 @@ export class Replay {
 
   /** @throws errors of `init`, `restore` and `apply`; ClusterError `version_mismatch` */
   async take(first: number, values: readonly Uint8Array[]): Promise<void> {
-    if (!this.#isBegun) this.#isWhole = first === 1 && values[0]?.[0] !== entryKinds.trimmed;
+    if (!this.#isBegun && first === 1 && values[0]?.[0] !== entryKinds.trimmed)
+      await this.#setState(this.#factory.init());
     this.#isBegun = true;
     for (const value of values) {
       const entry = readEntry(value);
@@ -48,17 +45,9 @@ export class Replay {
           'version_mismatch',
           'A later version has written the log of the actor. Upgrade this node.',
         );
-      this.sinceSnapshot = entry.kind === entryKinds.snapshotEnd ? 0 : this.sinceSnapshot + 1;
-      // Not earlier: a snapshot before the first event is from before the actor was durable.
-      if (entry.kind === entryKinds.events && !this.#isMade) await this.end();
       if (entry.kind === entryKinds.snapshotEnd) await this.#restore();
       else this.#handle(entry.kind, entry.bytes);
     }
-  }
-
-  /** No snapshot has come. @throws errors of `init` */
-  async end(): Promise<void> {
-    if (this.#isWhole && !this.#isMade) await this.#setState(this.#factory.init());
   }
 
   /** @throws ClusterError `unavailable` if the beginning of the log is missing */

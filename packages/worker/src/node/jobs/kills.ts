@@ -48,12 +48,6 @@ export class Kills {
     jobs.stopping.ask(job, job.executor, options, begun);
   }
 
-  /** The job's service is gone. An actor's process also serves others, so a message is asked to end like a cancelled one. */
-  #orphaned(job: Job, reason: Reason, grace: number, surely: boolean): void {
-    if (job.entry.actor === undefined) this.end(job, reason, grace, surely);
-    else this.end(job, reason);
-  }
-
   /** The coordinator no longer wants the job. It ends silently. */
   cancel(session: Session, counter: number): void {
     const { admission, port, table } = this.#jobs;
@@ -78,8 +72,7 @@ export class Kills {
       if (job !== undefined) {
         // Without a confirmation, nothing is stored, because a dying job may be killed any number of times.
         if (confirm !== 0) dying.push(gone(job));
-        if (reason === undefined) this.end(job, reason, grace, confirm !== 0);
-        else this.#orphaned(job, reason, grace, confirm !== 0);
+        this.end(job, reason, grace, confirm !== 0);
       } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
       if (by === undefined) port.forget(session, counter);
     }
@@ -123,7 +116,7 @@ export class Kills {
     admission.late.close(session);
     port.note('session-ended', { incarnation: session.incarnation, session: session.number, by, jobs: own.jobs.size });
     for (const job of [...own.jobs.values()])
-      this.#orphaned(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0, true);
+      this.end(job, { code, detail: by, message: `The session was ended by: ${by}.`, since }, 0);
     backpressure.drained(session);
     executors.retire(session.incarnation);
     this.closeIfDone(session);

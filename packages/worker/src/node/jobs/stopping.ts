@@ -43,8 +43,6 @@ export class Stopping {
   readonly #lingering: Map<Executor, Set<Job>> = new Map();
   /** Jobs that must end even if their neighbours do. */
   readonly #sure: WeakSet<Job> = new WeakSet();
-  /** Messages whose actors have crashed for them. */
-  readonly #evicted: WeakSet<Job> = new WeakSet();
 
   constructor(jobs: Jobs) {
     this.#jobs = jobs;
@@ -104,11 +102,6 @@ export class Stopping {
     const lingering = this.#lingering.get(executor) ?? new Set();
     this.#lingering.set(executor, lingering.add(job));
     job.wait = clock.after(until - clock.now(), () => {
-      // Its actor crashes, but the others of its process have time to continue in another one.
-      if (!this.#evicted.has(job) && this.#jobs.actors.evict(job)) {
-        this.#evicted.add(job);
-        return this.#linger(job, executor, clock.now() + lingerTime);
-      }
       // A message blocks its actor's mailbox, and an inline job has no process to end with.
       const mayStay = job.entry.actor === undefined && executor.isolation !== 'inline';
       if (!mayStay || executor.progress === progress) return killExecutor(job, 'patience');
