@@ -29,7 +29,6 @@ function lives() {
         const { first, values } = readPage(page);
         await replay.take(first, values);
       }
-      await replay.end();
       return replay.state as string[];
     };
     const saved = (): Promise<void> => new Promise((resolve) => journal.whenSaved(resolve));

@@ -106,14 +106,14 @@ export class Journal {
     const kind = readEntry(entry)?.kind as EntryKind;
     if (!snapshotKinds.has(kind)) throw new InvalidMessage('an entry that is no part of a snapshot');
     if (kind === entryKinds.snapshotBegin) this.#snapshotAt = this.#last + 1;
-    await this.write(Uint8Array.prototype.slice.call(entry));
+    await this.#write(Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
     return empty;
   }
 
   /** Resolves when the entry is durable. @throws ClusterError `unavailable` */
-  write(entry: Uint8Array): Promise<void> {
+  #write(entry: Uint8Array): Promise<void> {
     this.#append([entry]);
     return new Promise((resolve, reject) => this.whenSaved(() => (this.#isLost ? reject(notSaved()) : resolve())));
   }

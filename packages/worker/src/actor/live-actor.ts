@@ -10,7 +10,6 @@ import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import { HeldEvents } from './held-events.ts';
-import { checkNoLog, nextPage, pagesOf } from './inheritance.ts';
 import { Instance, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
@@ -75,8 +74,6 @@ export class LiveActor {
   #withdraw: (() => void) | undefined;
   /** The log of the current run, for a durable actor. */
   #journal: Journal | undefined;
-  /** What the current run has not replayed yet. */
-  #pages: AsyncGenerator<Uint8Array, void> | undefined;
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
@@ -125,15 +122,6 @@ export class LiveActor {
     this.#messages.set(job, message);
     this.#checkExecutor();
     this.#perform(this.#core.arrive(message));
-  }
-
-  /** The process of the current run. */
-  get executor(): Executor | undefined {
-    return this.#instance?.executor;
-  }
-
-  crash(cause: string): void {
-    if (this.#instance !== undefined) this.#crash(this.#instance, cause);
   }
 
   /** Whether it is not running at all. */
@@ -277,7 +265,7 @@ export class LiveActor {
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
-    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#beginPlain());
+    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#snapshots.args(this.keeps));
     const operate: InstanceOptions['operate'] = (operation, payload) => this.#operate(operation, payload);
     const keep = (snapshot: Uint8Array): void => this.#snapshots.store(snapshot);
     const said = (line: unknown): void => this.#options.note('actor-said', { actor: this.name, line });
@@ -303,13 +291,6 @@ export class LiveActor {
     };
   }
 
-  /** The kind may have been durable in the run before. @throws ClusterError `unavailable` */
-  async #beginPlain(): Promise<Uint8Array> {
-    if (this.#journal !== undefined) await this.#journal.close();
-    this.#journal = undefined;
-    return this.#snapshots.args(this.keeps, () => checkNoLog(() => this.#options.logs.ifUsed(this.name)));
-  }
-
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
   async #beginJournal(): Promise<Uint8Array> {
     const { logs, key } = this.#options;
@@ -320,7 +301,6 @@ export class LiveActor {
       const journal: Journal = new Journal({ log, node: logs.node, lost: (loss) => this.#lostLog(journal, loss) });
       this.#journal = journal;
       await journal.begin();
-      this.#pages = pagesOf({ journal, snapshots: this.#snapshots, restores: this.#rules.snapshotMs > 0 });
     } catch (cause) {
       const text = cause instanceof Error ? cause.message : String(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
@@ -330,7 +310,7 @@ export class LiveActor {
 
   async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
-    if (operation === 'replay') return nextPage(this.#pages as AsyncGenerator<Uint8Array, void>);
+    if (operation === 'replay') return journal.page();
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     journal.record(payload, () => undefined);

@@ -1,7 +1,6 @@
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../actor/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
-import { ApplyCheck, sizeOf } from './apply-check.ts';
 import type { HostedActor, HostedTask } from './host.ts';
 import { Replay } from './replay.ts';
 
@@ -53,7 +52,6 @@ export class DurableState {
   /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
   isOverdue = false;
   #writing: 'no' | 'yes' | 'never again' = 'no';
-  readonly #check: ApplyCheck = new ApplyCheck((error) => this.#actor.blame(error));
 
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>) {
     this.#actor = actor;
@@ -85,7 +83,6 @@ export class DurableState {
       const { first, values } = readPage(page);
       await replay.take(first, values);
     }
-    await replay.end();
     this.isOverdue = replay.sinceSnapshot >= overdueEntries;
     return (this.#state = replay.state);
   }
@@ -178,10 +175,6 @@ export class DurableState {
       packed,
       'list of events in the log',
     ) as readonly unknown[];
-    for (const event of events) {
-      const size = sizeOf(state);
-      const result: unknown = apply?.(state, event as never);
-      if (result !== undefined) this.#check.returned(result, state, size);
-    }
+    for (const event of events) apply?.(state, event as never);
   }
 }

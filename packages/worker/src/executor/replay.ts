@@ -25,6 +25,8 @@ export class Replay {
   #state: unknown;
   #isMade = false;
   #isBegun = false;
+  /** Number of entries behind the newest complete snapshot. */
+  sinceSnapshot = 0;
   /** Pieces of an incomplete event list. */
   #pieces: Uint8Array[] = [];
   #snapshot: FoundSnapshot | undefined;
@@ -45,6 +47,7 @@ export class Replay {
           'version_mismatch',
           'A later version has written the log of the actor. Upgrade this node.',
         );
+      this.sinceSnapshot = entry.kind === entryKinds.snapshotEnd ? 0 : this.sinceSnapshot + 1;
       if (entry.kind === entryKinds.snapshotEnd) await this.#restore();
       else this.#handle(entry.kind, entry.bytes);
     }

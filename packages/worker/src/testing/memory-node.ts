@@ -2,7 +2,6 @@ import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';
 import { ActorLogs } from '../actor/actor-logs.ts';
-import type { Snapshots } from '../actor/snapshots.ts';
 import { Agent } from '../node/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
@@ -34,9 +33,8 @@ export interface MemoryNodeOptions {
   readonly labels?: Labels;
   readonly handOvers?: readonly HandOver[];
   readonly log?: Log;
-  /** Where actors keep their state. Default: in the memory of this node. */
+  /** Where durable actors keep their logs. Default: in the memory of this node. */
   readonly logs?: LogStore;
-  readonly snapshots?: Snapshots;
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -111,7 +109,6 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     shell,
     log,
     ...(options.logs && { logs: new ActorLogs(id, options.logs) }),
-    ...(options.snapshots && { snapshots: options.snapshots }),
     ...(labels && { labels }),
     ...(handOvers && { handOvers }),
   };
