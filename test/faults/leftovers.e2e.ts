@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
-import type { AddressInfo, Server } from 'node:net';
+import type { AddressInfo, Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import type { Writable } from 'node:stream';
 import type { TestContext } from 'vitest';
@@ -159,6 +159,17 @@ describe.concurrent('Work that goes on after its job', () => {
         return false;
       });
     }
+  });
+
+  it('ends if it is an unreferenced connection to its server that brings messages', async (test) => {
+    const { cluster } = await start(test);
+    let peer: Socket | undefined;
+    test.onTestFinished(() => void peer?.destroy());
+    const onProgress = (port: unknown): void => {
+      peer = connect(port as number, '127.0.0.1').on('error', () => undefined);
+    };
+    const pid = await cluster.call('acceptsUnreferenced', undefined, { onProgress });
+    await until('the process has ended', () => (peer?.write('ping'), hasEnded(pid)));
   });
 
   it('ends although other jobs keep coming to that process', async (test) => {

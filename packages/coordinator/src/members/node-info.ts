@@ -12,7 +12,7 @@ export interface NodeInfo {
   readonly state: NodeState;
   /** Number of running casts. */
   readonly load: number;
-  /** Number of bytes that the node has not read yet. At most 128 MiB; then it gets no more casts. */
+  /** Number of bytes that the node has not read yet. Above 128 MiB, a node that has stopped reading gets no more casts. */
   readonly queued: number;
   /** How many times longer than other nodes it takes to answer. 1: unknown. Faster nodes get more requests. */
   readonly pace: number;

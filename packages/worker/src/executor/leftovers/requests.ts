@@ -67,7 +67,10 @@ export function followRequests(follower: Follower): () => void {
       if (holder.isKept === true) return;
       // Node 20 runs their listeners in no job's context.
       const emit = socket.emit.bind(socket) as (...args: unknown[]) => boolean;
-      socket.emit = (...args: unknown[]) => onBehalfOf(holder, () => emit(...args));
+      socket.emit = (...args: unknown[]) => {
+        if (args[0] === 'data') follower.note(holder, { what: 'reads from a connection to its server' });
+        return onBehalfOf(holder, () => emit(...args));
+      };
     });
   });
   subscribe('udp.socket', (message) => followUdp((message as { readonly socket: UdpSocket }).socket, follower));
