@@ -11,7 +11,7 @@ export type ActorPhase = 'starting' | 'ready' | 'busy' | 'restarting' | 'passiva
 /** Why a message is not handled. */
 export interface Refusal {
   readonly code: Extract<ErrorCode, 'overloaded' | 'unavailable' | 'maintenance' | 'executor_lost'>;
-  /** The reason as one word: `mailbox`, `dropped`, `crashed`, `gave up`, `moved`, `closing`. */
+  /** The reason as one word: `mailbox`, `dropped`, `executors`, `crashed`, `gave up`, `moved`, `closing`. */
   readonly detail: string;
   /** The error of the actor, if it failed. */
   readonly cause?: string | undefined;
@@ -52,7 +52,7 @@ export class ActorCore<M extends Letter> {
   /** Since when no message is running or waiting. */
   #idleSince: number | undefined;
   /** New messages are refused until then. */
-  #failed: { readonly until: number; readonly cause: string } | undefined;
+  #failed: { readonly until: number; readonly refusal: Refusal } | undefined;
   /** Whether it must not become idle, although it gets no messages. */
   #held = false;
   /** Its way into another process. From `preparing` on, no message starts. */
@@ -104,8 +104,7 @@ export class ActorCore<M extends Letter> {
   }
 
   arrive(message: M): ActorEffect<M>[] {
-    if (this.#failed !== undefined)
-      return [refuse(message, { code: 'unavailable', detail: 'gave up', cause: this.#failed.cause })];
+    if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
     if (this.#ending !== undefined && !restartsHere.has(this.#ending))
       return [refuse(message, { code: 'maintenance', detail: this.#ending })];
     this.#idleSince = undefined;
@@ -176,15 +175,23 @@ export class ActorCore<M extends Letter> {
     return this.#next(now);
   }
 
-  /** The actor and its supervisor have ended. `cause`: the error, if that was not intended. */
-  over(cause: string | undefined, now: number): ActorEffect<M>[] {
+  /**
+   * The actor and its supervisor have ended. `cause`: the error, if that was not intended. `isCrowdedOut`: it only found no
+   * free executor, so the next message tries again.
+   */
+  over(cause: string | undefined, now: number, isCrowdedOut: boolean = false): ActorEffect<M>[] {
     const hasMoved = this.isMoving;
     this.#phase = 'terminated';
     this.#ending = undefined;
     this.#move = 'none';
     if (cause === undefined) return this.#restartOrForget(hasMoved);
-    this.#failed = { until: now + this.#rules.withinMs, cause };
-    return this.#mailbox.empty().map((message) => refuse(message, { code: 'unavailable', detail: 'gave up', cause }));
+    const refusal: Refusal = isCrowdedOut
+      ? { code: 'overloaded', detail: 'executors', cause }
+      : { code: 'unavailable', detail: 'gave up', cause };
+    const refused = this.#mailbox.empty().map((message) => refuse(message, refusal));
+    if (isCrowdedOut && this.running === 0) return [...refused, { do: 'forget' }];
+    this.#failed = { until: isCrowdedOut ? now : now + this.#rules.withinMs, refusal };
+    return refused;
   }
 
   /** `nextAt` has passed. */
@@ -258,6 +265,7 @@ export function errorFor(name: string, { size }: ActorRules, { code, detail, cau
   const says: Readonly<Record<string, string>> = {
     mailbox: `The mailbox of actor ${name} is full: ${size} messages are waiting.`,
     dropped: `The message was dropped from the full mailbox of actor ${name} for a newer one.`,
+    executors: `The actor ${name} cannot start now: ${cause}`,
     crashed: `The actor ${name} crashed while the message was waiting: ${cause}`,
     'gave up': `The actor ${name} cannot run: ${cause}`,
     moved: `The actor ${name} is moving to another node.`,

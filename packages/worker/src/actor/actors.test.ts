@@ -163,6 +163,18 @@ describe('a message to an actor', () => {
   });
 });
 
+describe('an actor that finds no free executor', () => {
+  it('refuses its messages with overloaded, and starts as soon as one is free', async () => {
+    const b = new Bench({ idleMs: 100 }, undefined, { most: 1 });
+    await b.ask('quick', 1, 'other');
+    await Promise.all([b.ask('quick', 2), b.ask('quick', 3)]);
+    expect([b.ends(2), b.ends(3)]).toEqual([['exit overloaded executors'], ['exit overloaded executors']]);
+    await b.clock.pass(101);
+    await b.ask('quick', 4);
+    expect(b.ends(4)).toEqual(['reply done']);
+  });
+});
+
 describe('an actor that crashes', () => {
   it('takes nothing while its executor dies, and what comes then in its next life', async () => {
     const b = new Bench({}, undefined, { dies: 50 });

@@ -415,12 +415,15 @@ export class LiveActor {
     this.#supervisor = undefined;
     this.#instance = undefined;
     const failed = end.why === 'gave-up' || end.why === 'start-failed';
-    const cause = failed ? errorOf(end).text : undefined;
+    const error = failed ? errorOf(end) : undefined;
+    const shortage =
+      error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
+    const cause = (shortage ?? error)?.text;
     if (cause !== undefined) this.#watchers.tell({ reason: 'crashed', cause });
     else this.#watchers.tell({ reason: this.#why }, this.#core.isMoving);
     this.#options.note('actor-over', { actor: this.name, ...(cause !== undefined && { cause }) });
     this.#notifyExit();
-    this.#perform(this.#core.over(cause, this.#now));
+    this.#perform(this.#core.over(cause, this.#now, shortage !== undefined));
   }
 
   #notifyExit(): void {
