@@ -2,6 +2,7 @@ import type { Cast, Constants, Message } from '@muster/rexi';
 import { ClusterError, constants as tableOf, ValueCodec } from '@muster/rexi';
 import type { VirtualClock } from '@muster/rexi/testing';
 import { virtualClock } from '@muster/rexi/testing';
+import type { ActorLogs } from '../src/actor/actor-logs.ts';
 import type { Snapshots } from '../src/actor/snapshots.ts';
 import type { Executors } from '../src/executor/executor.ts';
 import { Jobs } from '../src/node/jobs/jobs.ts';
@@ -23,6 +24,7 @@ export interface JobsBenchOptions {
   readonly room?: () => string | undefined;
   readonly constants?: Partial<Constants>;
   readonly snapshots?: Snapshots;
+  readonly logs?: ActorLogs;
   /** In place of scripted executors. */
   readonly use?: Executors;
   readonly executors?: Pick<ScriptedExecutorsOptions, 'most' | 'starts' | 'dies' | 'blocking'>;
@@ -49,7 +51,7 @@ export class JobsBench {
   /** Bytes of a value that a message can carry. */
   largest = Infinity;
 
-  constructor({ scripts, lanes, limits, room, executors, constants = {}, use, snapshots }: JobsBenchOptions) {
+  constructor({ scripts, lanes, limits, room, executors, constants = {}, use, snapshots, logs }: JobsBenchOptions) {
     const { clock } = this;
     this.constants = tableOf(constants);
     this.executors = new ScriptedExecutors({ clock, scripts, ...executors });
@@ -62,6 +64,7 @@ export class JobsBench {
       ...(limits && { limits }),
       ...(room && { room }),
       ...(snapshots && { snapshots }),
+      ...(logs && { logs }),
       port: {
         send: (_session, message) => this.#send(message),
         hurry: () => void this.hurried.push(this.sent.length),

@@ -118,7 +118,8 @@ export class HeldEvents implements ExecutorEvents {
 
   /** If the log is slower than the callers, they wait in the mailbox. */
   #handlerEnded(): void {
-    const { journal, handlerEnded } = this.#options;
+    const { journal, events, handlerEnded } = this.#options;
+    if (!journal.isSaved) events.returned?.();
     if (journal.isBehind) journal.whenSaved(handlerEnded);
     else handlerEnded();
   }

@@ -54,6 +54,11 @@ export interface ActorManner {
   readonly startMs?: number;
   /** Timeout for `terminate` in ms. Default: 5000. */
   readonly stopMs?: number;
+  /**
+   * Time in ms for a handler to finish after its caller has left, even if the caller's service has ended. Its signal is aborted at
+   * once, and the actor crashes only after this time. Default: the time that any job has.
+   */
+  readonly finishMs?: number;
   /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
   readonly snapshotMs?: number;
 }
@@ -80,6 +85,8 @@ export interface ActorRules {
   readonly traps: boolean;
   /** Whether its state is in a log. */
   readonly durable: boolean;
+  /** Absent: a handler whose caller has left ends like any job. */
+  readonly finishMs?: number;
   /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
   readonly isOwn?: boolean;
 }
@@ -113,6 +120,7 @@ const checks: Readonly<Record<keyof ActorRules, { readonly holds: (value: unknow
     wallMs: { holds: whole(0), is: 'a number of milliseconds' },
     traps: { holds: oneOf(true, false), is: 'true or false' },
     durable: { holds: oneOf(true, false), is: 'true or false' },
+    finishMs: { holds: (value) => value === undefined || whole(1)(value), is: 'milliseconds, 1 or more' },
     isOwn: { holds: oneOf(true, undefined), is: 'true' },
   };
 
@@ -138,6 +146,7 @@ const known: Readonly<Record<'' | 'mailbox' | 'restart', readonly string[]>> = {
     'idleMs',
     'startMs',
     'stopMs',
+    'finishMs',
     'snapshotMs',
   ] satisfies (keyof ActorManner)[],
   mailbox: ['size', 'overflow'],
@@ -191,6 +200,7 @@ export function rulesOf(
     wallMs: manner.limits?.wall === undefined ? 0 : Math.max(1, Math.ceil(manner.limits.wall)),
     traps,
     durable: manner.durable ?? false,
+    ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
     ...(ownMark in manner && { isOwn: true }),
   };
   const wrong = wrongRule(rules);

@@ -141,6 +141,10 @@ export class ActorTask extends RunningTask {
     });
   }
 
+  keepsWaiting(message: RunningTask): boolean {
+    return this.#gate.isWaiting(message);
+  }
+
   /** A message has ended. */
   left(message: RunningTask): void {
     if (!this.#messages.delete(message)) return;

@@ -145,6 +145,8 @@ export interface ExecutorEvents {
   notice(task: number, notice: Notice): void;
   /** The task was aborted and has not ended, but its executor's event loop is not blocked. Optional. */
   aborting?(task: number): void;
+  /** The task has ended, but the event that says how is delayed. Optional. */
+  returned?(): void;
   /** The task has printed this number of additional lines. */
   printed(task: number, lines: number): void;
   /** A store operation of a job (see agent-connector.ts). Must be answered with `answer(request, …)`. */

@@ -12,6 +12,10 @@ export class Gate {
     return this.#inside !== undefined;
   }
 
+  isWaiting(who: object): boolean {
+    return this.#waiting.some((waiting) => waiting.who === who);
+  }
+
   /** Calls `enter` when no other task is inside. The next one follows after `leave`. */
   enter(who: object, enter: () => void): void {
     if (this.#inside !== undefined) return void this.#waiting.push({ who, enter });

@@ -32,6 +32,8 @@ export interface HostedActor extends HostedTask {
   saved(by: HostedTask): Promise<void>;
   /** The actor fails because of an uncaught error. */
   blame(error: unknown): void;
+  /** Whether the message has not begun, because a timer or a snapshot occupies the actor. */
+  keepsWaiting(message: HostedTask): boolean;
   /** A message has ended. */
   left(message: HostedTask): void;
 }

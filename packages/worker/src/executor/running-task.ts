@@ -111,7 +111,8 @@ export abstract class RunningTask implements HostedTask {
     if (this.state !== 'open') return;
     this.state = 'aborting';
     this.#signal(new ClusterError('cancelled', reason));
-    this.unwind();
+    if (this.actor?.keepsWaiting(this) === true) this.skip();
+    else this.unwind();
   }
 
   /** It was aborted before its start. */

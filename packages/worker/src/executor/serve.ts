@@ -119,6 +119,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     const entry = anew ? import.meta.resolve(jobs) : jobs;
     const loaded = asNoJob(() => (anew ? (import(entry) as Promise<object>) : loadAsBefore(jobs, imprint)));
     const table = loadJobs(await loaded);
+    if (!codecs.understands('finish')) refuseFinishing(table.values());
     stopTracking();
     const unkept = anew ? await keep(imprint, entry) : '';
     const waits = [...table.values()].some(({ refs, isolation }) => refs === 'lazy' && isolation === 'exclusive');
@@ -145,6 +146,12 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
   } catch (error) {
     giveUp(brokenMessage(await withPosition(withHint(error, jobs), jobs)), 1);
   }
+}
+
+function refuseFinishing(jobs: Iterable<LoadedJob>): void {
+  const kind = [...jobs].find(({ actor }) => actor?.rules.finishMs !== undefined)?.actor?.kind;
+  if (kind !== undefined)
+    throw new Error(`The actor "${kind}" has the option finishMs, but the node runs an older version; restart it.`);
 }
 
 /** Copies the loaded files for later executors. Returns the error message if that fails. */

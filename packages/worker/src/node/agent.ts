@@ -257,6 +257,7 @@ export class Agent {
     const links = [...this.#links.values()];
     for (const { channel } of links) if (channel.peer.role !== 'guardian') channel.close(CloseCode.goAway, reason);
     for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
+    this.jobs.finishing.hurry();
     await Promise.race([
       Promise.all([this.jobs.table.idle(), this.jobs.actors.close()]),
       pause(this.#constants.kill, { clock: this.#clock }),

@@ -73,6 +73,11 @@ export class JobEvents implements ExecutorEvents {
     this.#jobs.finish(this.#job);
   }
 
+  returned(): void {
+    this.#job.hasReturned = true;
+    if (!this.#isAlive()) this.#jobs.stopping.returned(this.#job);
+  }
+
   aborting(): void {
     this.#jobs.stopping.heard(this.#job);
   }

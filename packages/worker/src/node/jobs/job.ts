@@ -60,6 +60,8 @@ export interface Job {
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
   /** It was only sent on to where its actor's log is, which is no failure. */
   isRedirected: boolean;
+  /** The handler of this message has ended, and only its output waits for the actor's log. */
+  hasReturned: boolean;
   state: JobState;
   /** It has left the job table, in whatever state. A slot that it was granted just before must go back. */
   isOver: boolean;
@@ -109,6 +111,7 @@ export function newJob(
     lost: undefined,
     killed: undefined,
     isRedirected: false,
+    hasReturned: false,
     state: 'queued',
     isOver: false,
     slotWait: undefined,

@@ -19,6 +19,7 @@ import type { Arrival } from './admission.ts';
 import { Admission } from './admission.ts';
 import { Backpressure, maxWaiting } from './backpressure.ts';
 import { Exits } from './exits.ts';
+import { Finishing } from './finishing.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
@@ -72,6 +73,7 @@ export class Jobs {
   readonly streams: Streams = new Streams(this);
   readonly kills: Kills = new Kills(this);
   readonly stopping: Stopping = new Stopping(this);
+  readonly finishing: Finishing = new Finishing(this);
   readonly limiter: Limiter;
   readonly outlets: Outlets;
   readonly exits: Exits;
@@ -266,7 +268,7 @@ export class Jobs {
   /** The job has ended completely. */
   finish(job: Job): void {
     this.stopWaiting(job);
-    if (job.isOver) return;
+    if (job.isOver) return this.finishing.over(job);
     this.table.delete(job);
     if (job.outcome === undefined) this.done += 1;
     if (!job.isRedirected) this.history.ended(job);
@@ -274,8 +276,8 @@ export class Jobs {
     if (!job.isRedirected) this.metrics.over(job);
     this.parents.over(job);
     this.backpressure.over(job);
-    if (job.entry.actor !== undefined) this.actors.leave(job);
-    else if (job.executor !== undefined) this.executors.release(job.executor);
+    if (job.entry.actor !== undefined && !this.finishing.has(job)) this.actors.leave(job);
+    if (job.entry.actor === undefined && job.executor !== undefined) this.executors.release(job.executor);
     this.stopping.over(job);
     this.port.release(job.task.id);
     if (this.port.followsJobs()) this.port.note('gone', { ref: job.task.ref });

@@ -43,6 +43,8 @@ export class Kills {
 
     if (job.executor === undefined) return jobs.finish(job);
     jobs.backpressure.read(job);
+    if (job.hasReturned) return jobs.stopping.returned(job);
+    if (jobs.finishing.allows(job, reason)) return jobs.finishing.begin(job, job.executor, reason?.code ?? 'cancelled');
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     jobs.stopping.ask(job, job.executor, options, begun);
@@ -104,6 +106,7 @@ export class Kills {
     this.#jobs.admission.draining = true;
     this.#jobs.clock.after(ms, () => {
       for (const job of this.#jobs.all) this.end(job, reason, 0);
+      this.#jobs.finishing.hurry();
     });
   }
 

@@ -50,6 +50,11 @@ export class Limiter {
     );
   }
 
+  /** The job has left the table but goes on, so the limits of its process still apply. */
+  sample(job: Job, executor: Executor): void {
+    this.#sampler.watch(job, executor, job.limits);
+  }
+
   over(job: Job): void {
     this.#sampler.forget(job);
     job.wall?.cancel();

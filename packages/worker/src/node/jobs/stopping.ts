@@ -74,8 +74,18 @@ export class Stopping {
     this.#heard.add(job);
   }
 
+  /** Nothing of the message runs any more, so no process must end for it, however slow the log is. */
+  returned(job: Job): void {
+    job.wait?.cancel();
+    // Not at once: an actor that has lost its log is still to be told, and must start no further message.
+    job.wait = this.#jobs.clock.after(0, () => this.#jobs.finish(job));
+  }
+
   /** A job that was asked before is ended again, perhaps more strictly. */
   askAgain(job: Job, grace: number, surely: boolean): void {
+    if (job.hasReturned) return;
+    // A session ends right after its guardian's kill. The handler must still have its time, since others use its process.
+    if (grace === 0 && job.entry.actor !== undefined) return this.askAgain(job, this.#jobs.constants.killGrace, true);
     if (grace === 0) return killExecutor(job, 'kill');
     if (!surely || this.#sure.has(job)) return;
     this.#sure.add(job);

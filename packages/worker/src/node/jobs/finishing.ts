@@ -1,0 +1,56 @@
+import type { Executor } from '../../executor/executor.ts';
+import type { Job, Reason } from './job.ts';
+import type { Jobs } from './jobs.ts';
+import { killExecutor } from './stopping.ts';
+
+/**
+ * Messages whose callers have left, and whose kinds give them `finishMs` to end. They leave the job table at once, so that neither
+ * a service that closes nor its next session waits for them. They keep their turn in the actor.
+ */
+export class Finishing {
+  readonly #jobs: Jobs;
+  readonly #all: Set<Job> = new Set();
+
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
+  }
+
+  /** Whether the job may go on after it was ended for this reason. */
+  allows({ entry, session }: Job, reason: Reason | undefined): boolean {
+    if (entry.actor?.rules.finishMs === undefined) return false;
+    if (reason === undefined || this.#jobs.table.sessions.get(session)?.ended !== undefined) return true;
+    return reason.code === 'deadline' || reason.code === 'timeout' || reason.detail === 'guardian';
+  }
+
+  /** `reason` is for the job's signal. */
+  begin(job: Job, executor: Executor, reason: string): void {
+    const { clock, limiter } = this.#jobs;
+    const { began = 0, entry, limits } = job;
+    this.#all.add(job);
+    this.#jobs.finish(job);
+    limiter.sample(job, executor);
+    const wallLeft = began + (limits.wall ?? Infinity) - clock.now();
+    this.#killAfter(job, Math.min(entry.actor?.rules.finishMs ?? 0, wallLeft));
+    executor.abort(job.task.id, reason);
+  }
+
+  has(job: Job): boolean {
+    return this.#all.has(job);
+  }
+
+  /** Its handler or its process has ended. */
+  over(job: Job): void {
+    if (this.#all.delete(job)) this.#jobs.actors.leave(job);
+  }
+
+  /** The node ends, so they have no more time than other jobs. */
+  hurry(): void {
+    for (const job of this.#all) this.#killAfter(job, 0);
+  }
+
+  #killAfter(job: Job, ms: number): void {
+    const { clock, constants } = this.#jobs;
+    job.wait?.cancel();
+    job.wait = clock.after(Math.max(ms, constants.killGrace), () => killExecutor(job, 'patience'));
+  }
+}
