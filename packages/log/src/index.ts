@@ -1,4 +1,4 @@
-export type { AppendOptions, Log, LogEntry, LogStore, ReadOptions } from './log.ts';
+export type { AppendOptions, Log, LogEntry, LogFence, LogStore, ReadOptions } from './log.ts';
 export { LogError, logCodes } from './errors.ts';
 export type { LogErrorCode, LogErrorContext } from './errors.ts';
 export { openLogs } from './open-logs.ts';

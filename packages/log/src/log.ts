@@ -19,6 +19,17 @@ export interface ReadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** What a writer needs whose log others may remove. */
+export interface LogFence {
+  /** The newest entry, with one question to the store. Undefined: the log is empty. @throws LogError */
+  newest(): Promise<LogEntry | undefined>;
+  /**
+   * Removes the log if it ends at this position; otherwise it does nothing. On NATS, entries that are appended meanwhile stay, without those
+   * before them. @throws LogError
+   */
+  removeAt(position: number): Promise<void>;
+}
+
 /** An append-only log: one writer at a time, and many readers. */
 export interface Log {
   readonly name: string;
@@ -42,6 +53,12 @@ export interface Log {
   follow(options?: ReadOptions): AsyncIterable<LogEntry>;
   /** Lets the store remove entries up to this position. Those appended together go together, and the newest stay. @throws LogError */
   trim(upTo: number): Promise<void>;
+  /**
+   * Positions begin anew in a log that was removed, so an old writer's `after` can fit again. This call prevents that: once the writer has
+   * appended after it, `append` with `after` and `end` fail with `conflict` if the newest entry is another writer's, and `trim` and `removeAt`
+   * do nothing then. Absent or undefined: the store cannot do that.
+   */
+  fence?(): LogFence | undefined;
   /** Finishes the appends under way and ends followers. The entries stay. May be called twice. */
   close(): Promise<void>;
 }
@@ -58,6 +75,11 @@ export interface LogStore {
   open(name: string): Log;
   /** Removes a log with all of its entries: its positions begin anew. @throws LogError */
   remove(name: string): Promise<void>;
+  /**
+   * The names of the logs that begin with `prefix`, in no order, each once. It has all that exist from its start to its end, or fails.
+   * Absent: the store cannot list its logs. @throws LogError
+   */
+  list?(prefix: string): Promise<string[]>;
   /** Closes all logs that were opened, and the connection. May be called twice. */
   close(): Promise<void>;
 }

@@ -1,5 +1,5 @@
 import { backoffDelay, pause, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
-import type { BackendError } from '../backend-error.ts';
+import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
 import { checkCombination, type RedisOptions } from './options.ts';
@@ -130,6 +130,28 @@ export class RedisConnection {
       if (!isRefusal(error, 'NOSCRIPT')) throw error;
       return this.send<T>(key, ['EVAL', text, ...rest]);
     }
+  }
+
+  /** The keys that begin with `prefix`, of all servers, some at a time. It fails if keys may have changed their server meanwhile. */
+  async *scan(prefix: string): AsyncGenerator<readonly Buffer[]> {
+    const { topology } = this.#shared.servers;
+    const owners = async (): Promise<readonly (string | undefined)[]> => {
+      await topology.catchingUp?.();
+      return (await topology.owners?.()) ?? [topology.addressOf('')];
+    };
+    const [before, pattern] = [await owners(), `${prefix.replaceAll(/[\\*?[\]]/g, '\\$&')}*`];
+    for (const address of new Set(before)) {
+      if (address === undefined) throw new BackendError('unreachable', 'some slots of the cluster have no server');
+      let cursor = '0';
+      do {
+        const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000'];
+        const [next, keys] = await this.#attempt<[Buffer, Buffer[]]>('', args, address, 0);
+        cursor = String(next);
+        yield keys;
+      } while (cursor !== '0');
+    }
+    if ((await owners()).some((address, slot) => address !== before[slot]))
+      throw new BackendError('unreachable', 'keys have moved to another server while they were listed');
   }
 
   /** Listens to a channel through all failures, until the returned function is called. */

@@ -14,6 +14,8 @@ export interface Topology {
   /** Finds out for the first time. @throws BackendError */
   open(): Promise<void>;
   addressOf(key: Argument): string;
+  /** Which server has each slot now, if there are several. @throws BackendError */
+  owners?(): Promise<readonly (string | undefined)[]>;
   /** What a request waits for first, if the addresses may be out of date. It never fails. */
   catchingUp?(): Promise<void> | undefined;
   /** Makes sure that no other server takes the place of one that has confirmed a write. @throws BackendError `unconfirmed` */
@@ -160,6 +162,11 @@ class Cluster implements Topology {
 
   addressOf(key: Argument): string {
     return this.#owners[slotOf(key)] ?? this.#next();
+  }
+
+  async owners(): Promise<readonly (string | undefined)[]> {
+    await firstOf(this.#members.map((address) => this.#ask(address)));
+    return [...this.#owners];
   }
 
   doubt(address: string): void {

@@ -33,6 +33,9 @@ export class Appends {
   #writing: Promise<void> | undefined;
   /** Where the log ended when this writer last knew. */
   #end: number | undefined;
+  /** The id of the newest record that this writer has stored. */
+  #stored: Uint8Array | undefined;
+  #isFenced = false;
 
   constructor(options: AppendsOptions) {
     this.#options = options;
@@ -47,6 +50,16 @@ export class Appends {
       this.#line.push({ draft: draftOf(values), count: values.length, after, bytes, resolve, reject });
       this.#writing ??= new Promise<void>((begin) => clock.soon(begin)).then(() => this.#write());
     });
+  }
+
+  /** What it has stored before does not count. */
+  fence(): void {
+    [this.#isFenced, this.#stored] = [true, undefined];
+  }
+
+  /** The id that the newest record must have for a fenced writer. Undefined: any. */
+  get expected(): Uint8Array | undefined {
+    return this.#isFenced ? this.#stored : undefined;
   }
 
   /** Resolves when no append is under way. */
@@ -111,13 +124,19 @@ export class Appends {
             batch.map((append) => append.draft),
             count,
           );
-      const isStored = await this.#isStored(draft, { first: after + 1, last: after + count });
+      const id = this.#options.ids.next();
+      const behind = head.after === undefined ? undefined : this.expected;
+      const isStored = await this.#isStored(draft, id, {
+        first: after + 1,
+        last: after + count,
+        ...(behind && { behind }),
+      });
       if (isStored === undefined) {
         const detail = `the answer to an append was lost, and position ${after + 1} has been trimmed since`;
         throw new LogError('unavailable', { log, detail });
       }
       if (isStored) {
-        this.#end = after + count;
+        [this.#end, this.#stored] = [after + count, id];
         return after + 1;
       }
       if (head.after !== undefined) throw new LogError('conflict', { log, detail: `it does not end at ${after}` });
@@ -133,9 +152,8 @@ export class Appends {
    * False: somebody else has written there. An attempt whose answer was lost may have succeeded: its record has this id. Undefined: that
    * record would have been trimmed by now, so nobody can tell.
    */
-  #isStored(draft: Buffer, span: Span): Promise<boolean | undefined> {
-    const { log, backend, ids } = this.#options;
-    const id = ids.next();
+  #isStored(draft: Buffer, id: Uint8Array, span: Span): Promise<boolean | undefined> {
+    const { log, backend } = this.#options;
     const record = stamp(draft, id, span.first);
     return patiently(
       async (attempt) => (await backend.append(log, record, span)) || (attempt > 0 && this.#isThere(id, span.first)),

@@ -1,5 +1,5 @@
 import { LogError } from '../errors.ts';
-import type { AppendOptions, Log, LogEntry, ReadOptions } from '../log.ts';
+import type { AppendOptions, Log, LogEntry, LogFence, ReadOptions } from '../log.ts';
 import type { AppendsOptions } from './appends.ts';
 import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
@@ -44,8 +44,36 @@ export class BackedLog implements Log {
     return this.#appends.add(values, options.after).finally(over);
   }
 
-  end(): Promise<number> {
-    return this.#checkedEnd({ after: undefined });
+  async end(): Promise<number> {
+    if (this.#appends.expected === undefined) return this.#checkedEnd({ after: undefined });
+    const end = await this.#call(() => this.#ownEnd());
+    if (end !== undefined) return end;
+    throw new LogError('conflict', { log: this.name, detail: 'it was removed, or another writer has appended' });
+  }
+
+  fence(): LogFence | undefined {
+    const { backend } = this.#options;
+    if (backend.removeAt === undefined) return undefined;
+    this.#appends.fence();
+    return {
+      newest: () =>
+        this.#call(async () => {
+          const record = await backend.newest(this.name);
+          if (record === undefined) return undefined;
+          const { last, values } = readRecord(record);
+          return { position: last, value: Buffer.from(values.at(-1) as Uint8Array) };
+        }),
+      removeAt: async (position) => {
+        checkPosition('position', position);
+        await this.#call(async () => backend.removeAt?.(this.name, position, this.#appends.expected));
+      },
+    };
+  }
+
+  /** Undefined: the newest record is not of this writer. */
+  async #ownEnd(): Promise<number | undefined> {
+    const record = await this.#options.backend.newest(this.name);
+    return record && this.#options.ids.hasMade(record) ? readRecord(record).last : undefined;
   }
 
   async *read(options: ReadOptions = {}): AsyncGenerator<LogEntry> {
@@ -97,7 +125,10 @@ export class BackedLog implements Log {
 
   async trim(upTo: number): Promise<void> {
     checkPosition('upTo', upTo);
-    await this.#call(() => this.#options.backend.trim(this.name, upTo));
+    await this.#call(async () => {
+      if (this.#appends.expected !== undefined && (await this.#ownEnd()) === undefined) return;
+      await this.#options.backend.trim(this.name, upTo);
+    });
   }
 
   close(): Promise<void> {

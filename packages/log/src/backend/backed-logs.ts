@@ -7,7 +7,7 @@ import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';
 import { checkName } from './check.ts';
 import { RecordIds } from './record.ts';
-import { patiently } from './waiting.ts';
+import { patiently, within } from './waiting.ts';
 
 /** What a store takes from its process rather than from its configuration. */
 export interface LogSeams {
@@ -35,6 +35,7 @@ export class BackedLogs implements LogStore {
   readonly name: string;
   readonly reach: LogStore['reach'];
   readonly maxBytes: number;
+  readonly list?: (prefix: string) => Promise<string[]>;
   readonly #backend: LogBackend;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
@@ -55,6 +56,8 @@ export class BackedLogs implements LogStore {
     this.#clock = clock ?? systemClock;
     this.#entropy = entropy ?? systemEntropy;
     this.#timeout = timeout;
+    const pages = backend.list?.bind(backend);
+    if (pages) this.list = (prefix) => this.#list(pages, prefix);
   }
 
   open(name: string): Log {
@@ -86,6 +89,24 @@ export class BackedLogs implements LogStore {
     await patiently(async () => this.#backend.remove(name), patience).finally(over);
   }
 
+  /** The time limit is for each page, because a store may have millions of logs. */
+  async #list(list: () => AsyncIterable<readonly string[]>, prefix: string): Promise<string[]> {
+    this.#refuseClosed();
+    const over = this.#begin();
+    const names = new Set<string>();
+    try {
+      for (const pages = list()[Symbol.asyncIterator](); ;) {
+        const page = await within(pages.next(), { clock: this.#clock, timeout: this.#timeout });
+        if (page.done === true) return [...names];
+        for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
+      }
+    } catch (error) {
+      throw this.#errorOf(error);
+    } finally {
+      over();
+    }
+  }
+
   close(): Promise<void> {
     this.#closed ??= Promise.all([...this.#open].map((log) => log.close())).then(() => this.#backend.close());
     return this.#closed;
@@ -111,7 +132,7 @@ export class BackedLogs implements LogStore {
     if (this.#closed !== undefined) throw new LogError('closed', { store: this.name });
   }
 
-  #errorOf(error: unknown, log: string): LogError {
+  #errorOf(error: unknown, log?: string): LogError {
     if (error instanceof LogError && error.log !== undefined) return error;
     const { name: store } = this;
     if (error instanceof LogError) return new LogError(error.code, { log, store, detail: error.detail, cause: error });

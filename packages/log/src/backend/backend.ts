@@ -4,6 +4,8 @@ import type { LogErrorCode } from '../errors.ts';
 export interface Span {
   readonly first: number;
   readonly last: number;
+  /** The id of the record before it, if the writer is fenced. Only backends with `removeAt` get it, and refuse the record behind another one. */
+  readonly behind?: Uint8Array | undefined;
 }
 
 /**
@@ -26,6 +28,10 @@ export interface LogBackend {
   /** Removes records that end at `upTo` or before; never the newest one. */
   trim(log: string, upTo: number): Promise<unknown>;
   remove(log: string): Promise<unknown>;
+  /** Removes the log if its newest record ends at `last`, and has this id if one is given. */
+  removeAt?(log: string, last: number, id?: Uint8Array): Promise<unknown>;
+  /** The names of all logs, some at a time. Names may repeat. */
+  list?(): AsyncIterable<readonly string[]>;
   /**
    * Calls `wake` once it listens, after each append from then on, and whenever it may have missed one. Returns a function that ends
    * that. `refused`: the server does not let it listen, so the follower fails.

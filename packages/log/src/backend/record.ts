@@ -70,6 +70,15 @@ export function headOf(record: Uint8Array): Uint8Array {
   return record.subarray(0, headBytes);
 }
 
+/** Whether a record, or its head, has this id. No id: any record has it. */
+export function hasId(record: Uint8Array | undefined, id: Uint8Array | undefined): boolean {
+  return id === undefined || (record !== undefined && Buffer.compare(idOf(record), id) === 0);
+}
+
+export function idOf(record: Uint8Array): Uint8Array {
+  return record.subarray(1, 1 + idBytes);
+}
+
 /**
  * Checks that a log goes on from the record that a reader has seen. `there` is the record, or its head, that ends at the same position
  * now, or did so until it was trimmed. @throws LogError `conflict`
@@ -108,6 +117,11 @@ export class RecordIds {
   /** `writer`: 8 random bytes. */
   constructor(writer: Uint8Array) {
     this.#writer = writer;
+  }
+
+  /** Whether this writer has made the record. */
+  hasMade(record: Uint8Array | undefined): boolean {
+    return record !== undefined && Buffer.compare(idOf(record).subarray(0, 8), this.#writer) === 0;
   }
 
   next(): Uint8Array {

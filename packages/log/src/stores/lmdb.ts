@@ -8,7 +8,7 @@ import { privateDirectory } from '@muster/rexi';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
-import { checkSeen, headOf, readRecord } from '../backend/record.ts';
+import { checkSeen, hasId, headOf, readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
@@ -106,7 +106,8 @@ class LmdbBackend implements LateBackend {
     return Array.from(ends, ({ key, value }) => nameOf((key as string[])[1] as string, value));
   }
 
-  async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
+  async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+    if (!this.hasRecord(log, first - 1, behind)) return false;
     const database = this.#database;
     const write = (): void => this.#put(log, record, last);
     const end = ['end', keyOf(log)];
@@ -121,6 +122,17 @@ class LmdbBackend implements LateBackend {
     const key = keyOf(log);
     void this.#database.put(['end', key], labelOf(log), last);
     void this.#database.put(['log', key, last], record, last);
+  }
+
+  hasRecord(log: string, last: number, id: Uint8Array | undefined): boolean {
+    if (id === undefined) return true;
+    this.#database.resetReadTxn();
+    return hasId(this.#headAt(keyOf(log), last), id);
+  }
+
+  async *list(): AsyncGenerator<readonly string[]> {
+    this.#database.resetReadTxn();
+    yield this.names();
   }
 
   endOf(log: string): number {
@@ -226,12 +238,21 @@ class LmdbBackend implements LateBackend {
     database.resetReadTxn();
   }
 
-  async remove(log: string): Promise<void> {
+  remove(log: string): Promise<void> {
+    return this.#removeIf(log, () => true);
+  }
+
+  removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    return this.#removeIf(log, (end) => end === last && this.hasRecord(log, last, id));
+  }
+
+  async #removeIf(log: string, fits: (end: number) => boolean): Promise<void> {
     const database = this.#database;
     const key = keyOf(log);
     for (let isRemoved = false; !isRemoved;) {
       database.resetReadTxn();
       const end = this.endOf(log);
+      if (!fits(end)) return;
       const keys = [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)];
       const write = (): void => {
         for (const each of keys) void database.remove(each);

@@ -1,7 +1,7 @@
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
-import { checkSeen, headOf } from '../backend/record.ts';
+import { checkSeen, hasId, headOf } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
@@ -27,7 +27,8 @@ export class MemoryBackend implements LogBackend {
   async append(log: string, record: Uint8Array, span: Span): Promise<boolean> {
     const records = this.#logs.get(log) ?? [];
     if ((records.at(-1)?.last ?? 0) !== span.first - 1) return false;
-    records.push({ record, ...span });
+    if (!hasId(records.at(-1)?.record, span.behind)) return false;
+    records.push({ record, first: span.first, last: span.last });
     this.#logs.set(log, records);
     this.#watchers.wake(log);
     return true;
@@ -56,6 +57,15 @@ export class MemoryBackend implements LogBackend {
     this.#logs.delete(log);
     this.#trimmed.delete(log);
     this.#watchers.wake(log);
+  }
+
+  async removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    const newest = this.#logs.get(log)?.at(-1);
+    if (newest?.last === last && hasId(newest.record, id)) await this.remove(log);
+  }
+
+  async *list(): AsyncGenerator<readonly string[]> {
+    yield [...this.#logs.keys()];
   }
 
   watch(log: string, wake: () => void): () => void {

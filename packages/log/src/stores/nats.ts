@@ -18,7 +18,7 @@ import { aFunction, ClusterError, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs, logErrorOf } from '../backend/backed-logs.ts';
-import { readRecord } from '../backend/record.ts';
+import { hasId, idOf, readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
@@ -50,19 +50,32 @@ const singleReads = 16;
 /** Logs that are remembered; of more, those that were set longest ago are forgotten, and looked up again. */
 const maxLogs = 10_000;
 
+/** Subjects are hashes, so each record says the name of its log in this header: as JSON, in base64url. */
+const nameHeader = 'Muster-Log';
+/** Logs whose names are asked for at a time. */
+const namesPerPage = 32;
+
+interface Mark {
+  readonly position: number;
+  readonly sequence: number;
+  /** That of the record, if it is known. */
+  readonly id: Uint8Array | undefined;
+}
+
 /** Of each log the sequence of one message, by the position at which it ends. */
 class Marks {
-  readonly #all: Map<string, { readonly position: number; readonly sequence: number }> = new Map();
+  readonly #all: Map<string, Mark> = new Map();
 
-  get(log: string, position: number): number | undefined {
+  get(log: string, position: number, id?: Uint8Array): number | undefined {
     const known = this.#all.get(log);
+    if (id !== undefined && (known?.id === undefined || Buffer.compare(known.id, id) !== 0)) return undefined;
     return known?.position === position ? known.sequence : undefined;
   }
 
-  set(log: string, position: number, sequence: number): void {
+  set(log: string, position: number, sequence: number, id?: Uint8Array): void {
     this.#all.delete(log);
     if (this.#all.size >= maxLogs) this.#all.delete(this.#all.keys().next().value as string);
-    this.#all.set(log, { position, sequence });
+    this.#all.set(log, { position, sequence, id });
   }
 
   delete(log: string): void {
@@ -143,27 +156,27 @@ class NatsBackend implements LogBackend {
     const wakeAll = (): void => this.#watchers.wakeAll();
   }
 
-  async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
-    let sequence = this.#ends.get(log, first - 1) ?? (await this.#endAt(log, first - 1));
+  async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+    let sequence = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
     while (sequence !== undefined) {
       this.#ends.delete(log);
-      const stored = await this.#store(this.#subject(log), record, sequence);
+      const stored = await this.#store(this.#subject(log), record, sequence, log);
       if (stored !== undefined) {
-        this.#ends.set(log, last, stored);
+        this.#ends.set(log, last, stored, Uint8Array.from(idOf(record)));
         return true;
       }
       // The server may expect another sequence although the log still ends there: see `Newest`.
-      const now = await this.#endAt(log, first - 1);
+      const now = await this.#endAt(log, first - 1, behind);
       sequence = now === sequence ? undefined : now;
     }
     return false;
   }
 
   /** The sequence to expect if the log ends there; undefined if it does not. */
-  async #endAt(log: string, position: number): Promise<number | undefined> {
+  async #endAt(log: string, position: number, id: Uint8Array | undefined): Promise<number | undefined> {
     const newest = await this.#newest(log);
     const end = newest === undefined ? 0 : readRecord(newest.data).last;
-    return end === position ? (newest?.expected ?? 0) : undefined;
+    return end === position && hasId(newest?.data, id) ? (newest?.expected ?? 0) : undefined;
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
@@ -239,6 +252,34 @@ class NatsBackend implements LogBackend {
     await this.#purge({ filter: this.#subject(log) });
   }
 
+  /** A purge has no condition, but it can spare the messages that come later. */
+  async removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    const newest = await this.#newest(log);
+    if (newest === undefined || readRecord(newest.data).last !== last || !hasId(newest.data, id)) return;
+    this.#ends.delete(log);
+    this.#read.delete(log);
+    await this.#purge({ filter: this.#subject(log), seq: newest.sequence + 1 });
+  }
+
+  async *list(): AsyncGenerator<readonly string[]> {
+    const { name } = this.#wanted.config;
+    const { state } = await this.#nats.ask(({ streams }) => streams.info(name, { subjects_filter: `${name}.*` }));
+    const subjects = Object.keys(state.subjects ?? {}).filter((subject) => !subject.startsWith(`${name}.=owner-`));
+    let unnamed = 0;
+    for (let at = 0; at < subjects.length; at += namesPerPage) {
+      const newest = await Promise.all(
+        subjects.slice(at, at + namesPerPage).map((each) => this.#messages.newest(each)),
+      );
+      const headers = newest.flatMap((message) => (message ? [message.headers?.get(nameHeader) ?? ''] : []));
+      const named = headers.filter((header) => header !== '');
+      unnamed += headers.length - named.length;
+      yield named.map((header) => JSON.parse(Buffer.from(header, 'base64url').toString()) as string);
+    }
+    if (unnamed === 0) return;
+    const detail = `the list would lack ${unnamed} logs, since an earlier build wrote them without their names; each gets its name with its next append`;
+    throw new LogError('unavailable', { detail });
+  }
+
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const tokens = isAmbiguous(log) ? [tokenOf(log), ownTokenOf(log)] : [tokenOf(log)];
     const subjects = tokens.map((token) => `${this.#wanted.config.name}_STORED.${token}`);
@@ -302,9 +343,10 @@ class NatsBackend implements LogBackend {
   }
 
   /** Returns the sequence of the message. Undefined: the newest one of the subject has another than `behind`. */
-  #store(subject: string, data: Uint8Array, behind: number): Promise<number | undefined> {
+  #store(subject: string, data: Uint8Array, behind: number, log?: string): Promise<number | undefined> {
     const headers = this.#nats.newHeaders();
     headers.set('Nats-Expected-Last-Subject-Sequence', String(behind));
+    if (log !== undefined) headers.set(nameHeader, Buffer.from(JSON.stringify(log)).toString('base64url'));
     // With replicas, a server of 2.9 checks that before it orders the messages, so two can pass. It checks ids afterwards.
     if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
       headers.set('Nats-Msg-Id', `behind-${behind}`);

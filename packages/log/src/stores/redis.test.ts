@@ -23,13 +23,21 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
   const lab = new RedisLab('redis-server');
   beforeAll(async () => {
     server = await startRedis(['--appendonly', 'yes', '--repl-diskless-sync-delay', '0']);
-    url = await userFor(server, ['redisLogs']);
+    url = await userFor(server, ['redisLogs', 'list']);
   });
   afterAll(() => server.stop());
 
   logSuite({ describe, it }, 'redisLogs', {
     open: () => redisLogs({ url, prefix: `muster:${(places += 1)}:` }),
     again: () => redisLogs({ url, prefix: `muster:${places}:` }),
+  });
+
+  it('lists no logs of another prefix, although its own looks like a pattern', async () => {
+    const [own, other] = await Promise.all(['muster:[x]*', 'muster:x-'].map((prefix) => redisLogs({ url, prefix })));
+    await own?.open('mine').append([Buffer.from('a')]);
+    await other?.open('theirs').append([Buffer.from('a')]);
+    expect(await own?.list?.('')).toEqual(['mine']);
+    await Promise.all([own?.close(), other?.close()]);
   });
 
   bundledSuite({ describe, it }, 'redisLogs', { open: () => redisLogs({ url, prefix: `muster:${(places += 1)}:` }) });

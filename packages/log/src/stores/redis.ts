@@ -27,13 +27,13 @@ type Entry = readonly [id: Buffer, fields: readonly [name: Buffer, record: Buffe
 
 /**
  * Records are entries of a stream whose id is their last position. Takes the position before the record, its last one, the record, the
- * channel, and the number of replicas. An earlier attempt may have written the record, and WAIT covers only what this connection has
+ * channel, the number of replicas, and the id of the record before, if that matters. An earlier attempt may have written the record, and WAIT covers only what this connection has
  * written: XSETID is a write that changes nothing. PUBLISH comes first, so that nothing is stored if it is refused.
  */
 const append = redisScript(`
 local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
 local last = newest and string.match(newest[1], '^%d+') or '0'
-if last ~= ARGV[1] then
+if last ~= ARGV[1] or (ARGV[6] ~= '' and not (newest and newest[2][2]:sub(2, 13) == ARGV[6])) then
   if newest and ARGV[5] ~= '0' then call('XSETID', KEYS[1], newest[1]) end
   return 0
 end
@@ -69,6 +69,14 @@ return { records, from:match('%d+') }`);
 
 /** It always writes, for WAIT. A full Redis allows that after UNLINK. */
 const remove = redisScript(`
+call('UNLINK', KEYS[1])
+call('SET', KEYS[1], '')
+call('UNLINK', KEYS[1])`);
+
+/** The same, if the newest record has this position and, unless that is empty, this id. */
+const removeAt = redisScript(`
+local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
+if newest and (newest[1] ~= ARGV[1] .. '-0' or (ARGV[2] ~= '' and newest[2][2]:sub(2, 13) ~= ARGV[2])) then return end
 call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
@@ -112,9 +120,9 @@ class RedisBackend implements LogBackend {
     this.#replicas = replicas;
   }
 
-  async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
+  async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
     const value = Buffer.from(record.buffer, record.byteOffset, record.length);
-    const args = [`${first - 1}`, `${last}`, value, this.#prefix + log, `${this.#replicas}`];
+    const args = [`${first - 1}`, `${last}`, value, this.#prefix + log, `${this.#replicas}`, Buffer.from(behind ?? [])];
     return (await this.#connection.confirmed.run(append, [await this.#key(log)], ...args)) === 1;
   }
 
@@ -148,6 +156,28 @@ class RedisBackend implements LogBackend {
     await this.#connection.confirmed.run(remove, [await this.#key(log)]);
   }
 
+  async removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    await this.#connection.confirmed.run(removeAt, [await this.#key(log)], `${last}`, Buffer.from(id ?? []));
+  }
+
+  async *list(): AsyncGenerator<readonly string[]> {
+    const skipped = Buffer.byteLength(this.#prefix);
+    for await (const keys of this.#bulk.scan(this.#prefix)) {
+      const rests = keys.map((key) => key.subarray(skipped)).filter(([mark]) => mark !== 0xff);
+      yield await Promise.all(rests.map((rest) => this.#nameOf(rest)));
+    }
+  }
+
+  /** Undoes `#key`. */
+  async #nameOf(rest: Buffer): Promise<string> {
+    if (rest[0] === 0xfe) return decodeName(rest.toString('utf8', 1));
+    if (!rest.includes('\ufffd')) return rest.toString();
+    const key = Buffer.concat([Buffer.from(this.#prefix), Buffer.of(0xff), rest]);
+    const owner = await this.#connection.call<Buffer | null>('GET', key);
+    if (owner === null || owner.toString() === encodeName(rest.toString())) return rest.toString();
+    return decodeName(owner.toString());
+  }
+
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const failed = (error: BackendError): void => (error.retryable ? undefined : refused(error));
     return this.#listener.listen(this.#prefix + log, { hear: wake, listening: wake, failed });
@@ -179,4 +209,11 @@ class RedisBackend implements LogBackend {
       (await this.#connection.confirmed.run<Buffer>(claim, [key], name));
     return owner.toString() === name ? this.#prefix + log : marked(0xfe, name);
   }
+}
+
+/** @throws LogError `corrupt` for a name that `encodeName` has shortened */
+function decodeName(encoded: string): string {
+  if (encoded.includes('__'))
+    throw new LogError('corrupt', { detail: `a long name with half of a surrogate pair cannot be listed: ${encoded}` });
+  return encoded.replaceAll(/_([0-9a-f]{4})/g, (_, unit: string) => String.fromCharCode(Number.parseInt(unit, 16)));
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { BackendError, flush, isFullDisk, reasonOf } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
+import { hasId } from '../backend/record.ts';
 import type { LogErrorCode } from '../errors.ts';
 import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 
@@ -11,6 +12,9 @@ export interface LateBackend extends LogBackend {
   names(): string[];
   /** The last position of a log. 0: it is empty. */
   endOf(log: string): number;
+  /** Whether the record that ends there has this id. No id: true. */
+  hasRecord(log: string, last: number, id: Uint8Array | undefined): boolean;
+  removeAt(log: string, last: number, id?: Uint8Array): Promise<unknown>;
   /** The number of the newest frame that it has taken. */
   readonly taken: number;
   /** Stores all of them or none. None: `after` is given, and `taken` is no longer that number. */
@@ -42,6 +46,7 @@ export async function recover(directory: string, database: LateBackend): Promise
 
 interface End {
   readonly last: number;
+  readonly record: Uint8Array;
   readonly number: number;
 }
 
@@ -115,12 +120,13 @@ export class WriteAhead implements LogBackend {
     return [...new Set([...this.#database.names(), ...this.#ends.keys()])].sort();
   }
 
-  async append(log: string, record: Uint8Array, { first, last }: Span): Promise<boolean> {
+  async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
     // A full disk must not fill these files as well.
     if (this.#hasFailed) await this.#bring();
     while (this.#removing.has(log)) await this.#removing.get(log);
     const before = this.#ends.get(log);
-    if ((before?.last ?? this.#database.endOf(log)) !== first - 1) {
+    const isSame = before ? hasId(before.record, behind) : this.#database.hasRecord(log, first - 1, behind);
+    if (!isSame || (before?.last ?? this.#database.endOf(log)) !== first - 1) {
       // The caller will look where the log ends, and sees only what is safe.
       await this.#written();
       return false;
@@ -129,7 +135,7 @@ export class WriteAhead implements LogBackend {
     const release = this.#database.keepRoom(record.length);
     const frame = { number: (this.#number += 1), log, record };
     this.#rooms.set(frame, release);
-    this.#ends.set(log, { last, number: frame.number });
+    this.#ends.set(log, { last, record, number: frame.number });
     return new Promise<true>((resolve, reject) => {
       this.#waiting.push({ frame, before, resolve, reject });
       this.#writing ??= this.#write();
@@ -151,9 +157,21 @@ export class WriteAhead implements LogBackend {
     await this.#database.trim(log, upTo);
   }
 
-  async remove(log: string): Promise<void> {
+  async *list(): AsyncGenerator<readonly string[]> {
+    yield this.names();
+  }
+
+  remove(log: string): Promise<void> {
+    return this.#withoutAppends(log, () => this.#database.remove(log));
+  }
+
+  removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    return this.#withoutAppends(log, () => this.#database.removeAt(log, last, id));
+  }
+
+  async #withoutAppends(log: string, remove: () => Promise<unknown>): Promise<void> {
     while (this.#removing.has(log)) await this.#removing.get(log);
-    const removal = this.#remove(log).finally(() => this.#removing.delete(log));
+    const removal = this.#remove(log, remove).finally(() => this.#removing.delete(log));
     this.#removing.set(
       log,
       removal.catch(() => undefined),
@@ -162,9 +180,9 @@ export class WriteAhead implements LogBackend {
   }
 
   /** A record that is still on its way would bring back the end of the log without its beginning. */
-  async #remove(log: string): Promise<void> {
+  async #remove(log: string, remove: () => Promise<unknown>): Promise<void> {
     while (this.#ends.has(log)) await (this.#safe.has(log) ? this.#settle(log) : this.#written());
-    await this.#database.remove(log);
+    await remove();
   }
 
   /** Resolves after the write that is under way, if there is one. */

@@ -46,6 +46,36 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
       await log.trim(3);
       assert.equal((await follower.next()).value?.position, 4);
     });
+    check('refuses a fenced writer whose log was written anew up to its position', async (log, store) => {
+      const fence = log.fence?.();
+      await write(log, 'abc');
+      await store.remove('a');
+      const anew = store.open('a');
+      await write(anew, 'xyz');
+      await assert.rejects(log.append([Buffer.from('d')], { after: 3 }), { code: 'conflict' });
+      await assert.rejects(log.end(), { code: 'conflict' });
+      await log.trim(2);
+      await fence?.removeAt(3);
+      assert.equal(await textOf(anew), 'xyz');
+    });
+    check('removes a log at a position only if it ends there', async (log) => {
+      const fence = log.fence?.();
+      assert.equal(await fence?.newest(), undefined);
+      await log.append([Buffer.from('a')], { after: 0 });
+      await log.append([Buffer.from('b'), Buffer.from('c')], { after: 1 });
+      await fence?.removeAt(1);
+      assert.deepEqual(await fence?.newest(), { position: 3, value: Buffer.from('c') });
+      await fence?.removeAt(3);
+      assert.equal(await textOf(log), '');
+    });
+    check('lists the logs with a prefix, whatever their names are', async (_, store) => {
+      const odd = ['*', '[a]', 'a.b c', '😀', '\ud800', '\ud801', '\ufffd', '\u0000', '__proto__', 'ä'.repeat(300)];
+      const names = [...odd, ...Array.from({ length: 70 }, (_, n) => `${n}`)].map((name) => `k/${name}`);
+      await Promise.all([...names, 'k/gone', 'other/a'].map((name) => write(store.open(name), 'a')));
+      await store.remove('k/gone');
+      await store.open('k/only read').end();
+      assert.deepEqual((await store.list?.('k/'))?.sort(), names.sort());
+    });
     check('leaves a whole log or none when it is removed during an append', async (_, store) => {
       for (let turns = 0; turns < 6; turns += 1) {
         const log = store.open(`log ${turns}`);
