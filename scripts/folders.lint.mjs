@@ -67,11 +67,12 @@ const mayImport = {
   },
   muster: {
     certs: ['type commands'], // upward: commands
-    commands: ['batches', 'certs', 'dev', 'runs'], // upward: batches, dev, runs
+    commands: ['actors', 'batches', 'certs', 'dev', 'runs'], // upward: actors, batches, dev, runs
     http: [],
     reduce: [],
     bin: ['commands'],
     local: ['bin'],
+    actors: ['commands'],
     batches: ['commands'],
     dev: ['commands'],
     runs: ['commands'],

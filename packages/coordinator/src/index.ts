@@ -73,6 +73,9 @@ export type {
 } from './operator/operator.ts';
 export type { OperateOptions, OperateSeams, OperatingRole } from './operator/options.ts';
 
+// For `muster actors`.
+export { LogKeepers } from './actor/log-keepers.ts';
+
 // For `Cluster.local`.
 export { connectWhen } from './api/connect.ts';
 

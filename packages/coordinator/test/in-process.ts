@@ -11,7 +11,7 @@ import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 export const secret = 'a secret of some length';
 type Lossy = Link & { lose(ms: number): void; die(): void };
 type NodeSettings = Partial<
-  Pick<MemoryNodeOptions, 'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret' | 'logs'>
+  Pick<MemoryNodeOptions, 'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret' | 'logs' | 'memory'>
 >;
 
 /** Who has dialled a link. */

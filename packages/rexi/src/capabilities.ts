@@ -16,7 +16,8 @@ export const capabilities: Readonly<
     | 'node-age'
     | 'interleaving'
     | 'late-arguments'
-    | 'escaped-keys',
+    | 'escaped-keys'
+    | 'actor-homes',
     string
   >
 > = {
@@ -28,6 +29,7 @@ export const capabilities: Readonly<
   'late-arguments': 'Takes large arguments behind their cast (`cast-args`), so that later casts can overtake them.',
   'escaped-keys':
     'Reads values with the header `13`: keys that begin with U+FEFF, and `__proto__` in a Map (section 5).',
+  'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
 };
 
 export type Capability = keyof typeof capabilities;

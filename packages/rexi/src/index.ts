@@ -152,3 +152,5 @@ export { memoryNetwork } from './transport/memory.ts';
 export type { MemoryNetwork, MemoryOptions } from './transport/memory.ts';
 export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
 export { privateDirectory } from './private-directory.ts';
+export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.ts';
+export type { Roster, RosterEntry } from './roster.ts';

@@ -1,5 +1,5 @@
 import { anything, checkOptions, ClusterError, shown } from '@muster/base';
-import type { ValueCodec } from '@muster/rexi';
+import type { Capability, ValueCodec } from '@muster/rexi';
 import { rendezvous } from '@muster/rexi';
 import type { PartSpec } from '../placement/placement.ts';
 
@@ -12,6 +12,10 @@ export interface ActorHost {
   readonly jobs: ReadonlyMap<string, unknown>;
   /** When it was started, on the coordinator's clock. Absent: long ago. */
   readonly bornAt?: number | undefined;
+  /** Why it is not up, if that is known. */
+  readonly trouble?: unknown;
+  /** Absent: it is of the first release. */
+  readonly session?: { readonly number: number; supports(capability: Capability): boolean };
 }
 
 /**
@@ -66,6 +70,17 @@ export function homeOf({ kind, key, node }: ActorName, nodes: readonly ActorHost
 /** Whether a node runs actors of this kind. */
 export function hasKind(jobs: ActorHost['jobs'], kind: string): boolean {
   return kindsOf(jobs).has(kind);
+}
+
+/** Whether it runs actors of any kind. */
+export function hasActors({ jobs }: ActorHost): boolean {
+  const all = kindsOf(jobs);
+  return all.size > Number(all.has(''));
+}
+
+/** Whether it runs this kind, or has not yet said which jobs it has. */
+export function mayRun({ jobs }: ActorHost, kind: string): boolean {
+  return jobs.size === 0 || hasKind(jobs, kind);
 }
 
 /** Nodes that were started together with the oldest one count from the beginning. */

@@ -5,16 +5,17 @@ import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.t
 import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
-import { actorPart, checkActorName, homeOf } from './actor-place.ts';
-import type { LogAnswer } from './holders.ts';
+import { actorPart, checkActorName, hasKind, homeOf } from './actor-place.ts';
 import { Holders } from './holders.ts';
 import { Homes } from './homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
 import { linkOf } from './link.ts';
+import type { LogAnswer } from './log-answer.ts';
 import { monitorOf } from './monitor.ts';
+import type { Rosters, RostersOptions } from './rosters.ts';
 import type { ActorHandle, PlainActor } from './typed-actor.ts';
 
-export interface ClusterActorsOptions {
+export interface ClusterActorsOptions extends Pick<RostersOptions, 'isFixed' | 'patience'> {
   readonly nodes: () => ActorHosts;
   readonly codec: () => ValueCodec;
   readonly value: (job: string, args: unknown, options: ActorCallOptions, target: RequestTarget) => Promise<unknown>;
@@ -30,6 +31,8 @@ export interface ClusterActorsOptions {
 
 /** Milliseconds that a node has to say whether it has a log. */
 const patience = 2_000;
+/** Milliseconds that it has to write or read one. */
+const workMs = 10_000;
 
 /** The nodes of a cluster, as actors are placed on them. */
 export interface ActorHosts {
@@ -64,6 +67,7 @@ export class ClusterActors {
   constructor(options: ClusterActorsOptions) {
     this.#options = options;
     this.#holders = new Holders({
+      ...options,
       nodes: () => options.nodes().all,
       ask: async (order, name, node, args) => {
         const target = { ...this.#at(name, node), isOrder: true };
@@ -71,7 +75,7 @@ export class ClusterActors {
         return (await options.value(
           `${kind}.$${order}`,
           args,
-          { timeout: order === 'give' ? 10_000 : patience },
+          { timeout: order === 'where' || order === 'roster' ? patience : workMs },
           target,
         )) as LogAnswer;
       },
@@ -80,9 +84,14 @@ export class ClusterActors {
     });
   }
 
-  /** The node takes nothing new, and will end: logs of durable actors that only it has go to other nodes. */
-  drains(node: ActorHost): void {
-    void this.#holders.drained(node).catch(nothing);
+  get rosters(): Rosters {
+    return this.#holders.rosters;
+  }
+
+  /** The state of a node has changed. If it drains, logs of durable actors that only it has go to other nodes. */
+  changed(node: ActorHost): void {
+    if (node.state === 'draining') void this.#holders.drained(node).catch(nothing);
+    else if (node.state === 'up') this.rosters.joined(node);
   }
 
   /** @throws ClusterError `bad_options` */
@@ -127,39 +136,43 @@ export class ClusterActors {
   #linkEnd(name: ActorName): LinkedActor {
     const { kind, key } = name;
     const { value } = this.#options;
-    const target = { ...this.#target(name), isOrder: true };
+    let home: string | undefined;
+    const target = { ...this.#followingTarget(name, (node) => (home = node)), isOrder: true };
     return {
       kind,
       key,
       link: (other, signal) => value(`${kind}.$link`, other, { signal }, target),
-      exit: (other) => value(`${kind}.$exit`, other, {}, target),
+      exit: (other) => value(`${kind}.$exit`, other, {}, { ...target, ...this.#at(name, home) }),
     };
   }
 
-  #at(name: ActorName, home: string = this.#homeOf(name)): Pick<RequestTarget, 'parts'> {
+  #at(name: ActorName, home: string = this.#homeOf(name)): RequestTarget {
     return { parts: [actorPart(name, home, this.#options.codec())] };
   }
 
   /** The target of a message. If a draining node refuses the message, the actor's next node gets it. */
-  #followingTarget(name: ActorName): RequestTarget {
+  #followingTarget(name: ActorName, sent?: (node: string | undefined) => void): RequestTarget {
+    this.rosters.use();
     const { parts, after } = this.#target(name);
     let home = parts[0]?.nodes[0];
+    sent?.(home);
     const follow = async (error: ClusterError): Promise<string | undefined> => {
       const previous = home;
       const owner = /^home (.+)$/s.exec(error.detail ?? '')?.[1];
       if (owner !== undefined) this.#homes.claimed(actorOf(name), owner);
-      if (error.detail === 'elsewhere') return (home = await this.#holders.locate(name));
-      const next = this.#target(name);
+      const isSought = error.detail === 'elsewhere';
+      const next = isSought ? this.#at(name, await this.#holders.locate(name)) : this.#target(name);
       await next.after;
       home = next.parts[0]?.nodes[0];
-      return home === previous ? undefined : home;
+      sent?.(home);
+      return home === previous && !isSought ? undefined : home;
     };
     return { parts: parts.map((part) => ({ ...part, follow })), ...(after && { after }) };
   }
 
   #target(name: ActorName): RequestTarget {
     const actor = actorOf(name);
-    const home = (name.node === undefined ? this.#claimedHome(actor) : undefined) ?? this.#homeOf(name);
+    const home = (name.node === undefined ? this.#claimedHome(actor, name) : undefined) ?? this.#homeOf(name);
     const at = this.#at(name, home);
     const previous = this.#homes.move(actor, home);
     // Until a node has reported its name, it is known by its address.
@@ -169,11 +182,11 @@ export class ClusterActors {
     return after === undefined ? at : { ...at, after };
   }
 
-  /** The node that took over the log of the actor, while it is reachable. */
-  #claimedHome(actor: string): string | undefined {
+  /** The node that took over the log of the actor, while it is reachable and has the kind. */
+  #claimedHome(actor: string, { kind }: ActorName): string | undefined {
     const owner = this.#homes.claimOf(actor);
-    const state = owner === undefined ? undefined : this.#options.nodes().find(owner)?.state;
-    if (state === 'up' || state === 'suspect') return owner;
+    const node = owner === undefined ? undefined : this.#options.nodes().find(owner);
+    if ((node?.state === 'up' || node?.state === 'suspect') && hasKind(node.jobs, kind)) return owner;
     this.#homes.unclaim(actor);
     return undefined;
   }

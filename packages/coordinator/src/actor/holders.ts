@@ -1,27 +1,14 @@
 import { ClusterError } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
-import { hasKind, homeOf, kindsOf } from './actor-place.ts';
+import { hasActors, hasKind, homeOf, kindsOf, mayRun } from './actor-place.ts';
+import type { AskAboutLog, Heard, LogAnswer } from './log-answer.ts';
+import { knowsRosters, noActor } from './log-answer.ts';
+import { inDoubt } from './missing-logs.ts';
+import type { RostersOptions } from './rosters.ts';
+import { Rosters } from './rosters.ts';
 
-/** What a node says of a log. The rest depends on what it was asked. */
-export interface LogAnswer {
-  /** `here`, `given`, `none`, `unknown`. */
-  readonly reason: string;
-  readonly keys?: readonly string[];
-  readonly values?: readonly Uint8Array[];
-  readonly last?: number;
-  readonly isLast?: boolean;
-}
-
-export type AskAboutLog = (
-  order: 'where' | 'begin' | 'keys' | 'give' | 'take' | 'gone',
-  name: ActorName,
-  node: string,
-  args?: unknown,
-) => Promise<LogAnswer>;
-
-export interface HoldersOptions {
-  readonly nodes: () => readonly ActorHost[];
-  /** Asks a node about the log of an actor. Rejects if the node does not answer. */
+export interface HoldersOptions extends RostersOptions {
+  /** Rejects if the node does not answer. */
   readonly ask: AskAboutLog;
   /** The actor's log is on this node. */
   readonly found: (name: ActorName, node: string) => void;
@@ -31,18 +18,29 @@ export interface HoldersOptions {
 
 /** Logs that are moved at a time. */
 const maxMoves = 8;
+/** How often all nodes are asked for one log, while their answers are outdated by what others do. */
+const maxRounds = 6;
 
 /**
  * Finds the nodes of durable actors whose logs do not leave them. Such an actor lives where its log is, and nowhere else: so it begins
- * anew only if every node says that it has none. The log of a node that drains is moved to another one.
+ * anew only if every node that may have logs says that it has none. A log is moved if its node drains, or no longer has the kind.
+ *
+ *     coordinator ── where ──> home      gives a ticket
+ *                 ── where ──> others    void their tickets for this actor, so that of two searches at most one begins it
+ *                 ── roster ─> all       only if it is news to them that the home holds such logs; then it asks again
+ *                 ── begin ──> home      with the ticket
  */
 export class Holders {
+  readonly rosters: Rosters;
   readonly #options: HoldersOptions;
   /** Messages to one actor share a search. */
   readonly #searches: Map<string, Promise<string>> = new Map();
+  /** Nodes whose store was given up, as far as they have answered. */
+  readonly #givenUp: WeakSet<ActorHost> = new WeakSet();
 
   constructor(options: HoldersOptions) {
     this.#options = options;
+    this.rosters = new Rosters({ ...options, ask: (...asked) => this.#ask(...asked) });
   }
 
   /** @throws ClusterError `unavailable` if a node that cannot be reached may have the log */
@@ -55,65 +53,171 @@ export class Holders {
     return search;
   }
 
-  /** A node drains: all of its logs are moved. Those that cannot be stay there. */
-  async drained({ name: node, jobs }: ActorHost): Promise<void> {
-    const names: ActorName[] = [];
+  /** A node drains: all of its logs are moved, and the others forget it. Logs that cannot be moved stay there. */
+  async drained(node: ActorHost): Promise<void> {
+    const isNew = knowsRosters(node);
+    if (!hasActors(node) && !this.rosters.entries.some((entry) => entry.node === node.name)) return;
+    let hasStore = false;
+    for await (const names of isNew ? this.#heldBy(node) : this.#keysOf(node)) {
+      const move = async (): Promise<void> => {
+        for (let name = names.shift(); name !== undefined; name = names.shift())
+          await this.locate(name).catch(() => undefined);
+      };
+      await Promise.all(Array.from({ length: maxMoves }, move));
+      hasStore = true;
+    }
+    if (!isNew || !hasStore) return;
+    await this.rosters.ask('roster', noActor, node, { leave: true });
+    await this.rosters.spread();
+  }
+
+  async *#heldBy(node: ActorHost): AsyncGenerator<ActorName[]> {
+    for (let after = ''; ;) {
+      const { keys, isLast = true } = await this.#ask('held', noActor, node.name, { after });
+      if (keys === undefined) return;
+      yield keys.map((name) => ({ kind: name.slice(0, name.indexOf('/')), key: name.slice(name.indexOf('/') + 1) }));
+      if (isLast) return;
+      after = keys.at(-1) ?? after;
+    }
+  }
+
+  async *#keysOf({ name: node, jobs }: ActorHost): AsyncGenerator<ActorName[]> {
     for (const kind of kindsOf(jobs)) {
       if (kind === '') continue;
       const { keys = [] } = await this.#ask('keys', { kind, key: '-' }, node);
-      names.push(...keys.map((key) => ({ kind, key })));
+      yield keys.map((key) => ({ kind, key }));
     }
-    const move = async (): Promise<void> => {
-      for (let name = names.shift(); name !== undefined; name = names.shift())
-        await this.locate(name).catch(() => undefined);
-    };
-    await Promise.all(Array.from({ length: maxMoves }, move));
   }
 
   async #search(name: ActorName): Promise<string> {
-    const { nodes, found } = this.#options;
-    const fit = nodes().filter(({ jobs }) => jobs.size === 0 || hasKind(jobs, name.kind));
-    const answers = await Promise.all(fit.map(async (node) => (await this.#ask('where', name, node.name)).reason));
-    const staying = fit.findIndex((node, at) => answers[at] === 'here' && node.state !== 'draining');
-    const holder = fit[staying >= 0 ? staying : answers.findIndex((answer) => answer === 'here' || answer === 'given')];
-    const silent = fit.filter((_, at) => answers[at] === 'unknown').map((node) => node.name);
-    if (holder === undefined && silent.length > 0) throw unreachable(name, silent);
-    const home = staying >= 0 ? (holder as ActorHost).name : await this.#settle(name, holder);
-    found(name, home);
-    return home;
+    for (let round = 0; round < maxRounds; round += 1) {
+      const home = await this.#settle(name, await this.#askAll(name), round);
+      if (home === undefined) continue;
+      this.#options.found(name, home);
+      return home;
+    }
+    throw unavailable(
+      `The nodes have changed, or other services were faster, each time that actor ${name.kind}/${name.key} was to be placed; try again.`,
+    );
+  }
+
+  async #askAll(name: ActorName): Promise<Heard[]> {
+    const { rosters } = this;
+    const asked = this.#options.nodes().filter((node) => mayRun(node, name.kind) || rosters.mayHold(node, name.kind));
+    const home = this.#homeOf(name);
+    const ask = (node: ActorHost): Promise<Heard> => rosters.ask('where', name, node, { isHome: node.name === home });
+    const first = asked.find((node) => node.name === home && knowsRosters(node));
+    const ofFirst = first && (await ask(first));
+    const heard = await Promise.all(asked.map(async (node) => (node === first && ofFirst ? ofFirst : ask(node))));
+    for (const each of heard) {
+      if (rosters.isGivenUp(each)) this.#givenUp.add(each.node);
+      else if (each.reason !== 'unknown') this.#givenUp.delete(each.node);
+    }
+    return heard.map((each) => (rosters.isGivenUp(each) ? { ...each, reason: 'none' } : each));
+  }
+
+  /** Returns the node where the log is now. Undefined: the answers do not decide it, and the nodes must be asked again. */
+  async #settle(name: ActorName, heard: readonly Heard[], round: number): Promise<string | undefined> {
+    const { rosters } = this;
+    const actor = `${name.kind}/${name.key}`;
+    const holders = heard.filter(({ reason }) => reason === 'here');
+    const resident = holders.find(({ node }) => node.state !== 'draining' && mayRun(node, name.kind));
+    const given = heard.filter(({ reason }) => reason === 'given');
+    if (resident !== undefined) {
+      // What is left of a move would bring the actor back after it is deleted.
+      await Promise.all([
+        rosters.spread(answering(heard)),
+        ...given.map(({ node }) => this.#ask('gone', name, node.name)),
+      ]);
+      return resident.node.name;
+    }
+    // A log that was given away may have arrived at the missing node, and have grown there.
+    const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
+    if (doubts.length > 0) {
+      await rosters.spread(answering(heard));
+      throw inDoubt(actor, doubts, rosters.isFixed);
+    }
+    const holder = holders[0] ?? given[0];
+    // It may have arrived at a node after that one answered.
+    if (holder === undefined && round === 0 && heard.some(({ hasLeft }) => hasLeft)) return undefined;
+    if (holder !== undefined && (holder.isShared || !this.#staying().some(({ jobs }) => hasKind(jobs, name.kind))))
+      throw new ClusterError('maintenance', `The node of actor ${actor} drains, and no other can take it.`, {
+        detail: 'drain',
+      });
+    return this.#place(name, heard, holder, round);
   }
 
   /** The log begins, or comes, where the actor is to live. */
-  async #settle(name: ActorName, holder: ActorHost | undefined): Promise<string> {
-    const staying = this.#options.nodes().filter(({ state }) => state === 'up' || state === 'suspect');
-    if (holder !== undefined && !staying.some(({ jobs }) => hasKind(jobs, name.kind)))
-      throw new ClusterError(
-        'maintenance',
-        `The node of actor ${name.kind}/${name.key} drains, and no other can take it.`,
-        {
-          detail: 'drain',
-        },
-      );
-    const home = homeOf(name, staying.length > 0 ? staying : this.#options.nodes());
-    if (holder === undefined || holder.name === home) await this.#ask('begin', name, home);
-    else await this.#move(name, holder.name, home);
-    return home;
+  async #place(
+    name: ActorName,
+    heard: readonly Heard[],
+    holder: Heard | undefined,
+    round: number,
+  ): Promise<string | undefined> {
+    const home = this.#homeOf(name);
+    const answer = heard.find(({ node }) => node.name === home);
+    const ticket = answer?.ticket;
+    // The nodes have changed since they were asked.
+    if (answer === undefined || (answer.store !== undefined && ticket === undefined)) return undefined;
+    if (!(await this.#enrol(name, heard, answer, round))) return undefined;
+    if (holder !== undefined && holder.node.name !== home)
+      return (await this.#move(name, holder.node.name, home, ticket)) ? home : undefined;
+    const { reason, cause = 'it does not answer' } = await this.#ask('begin', name, home, { ticket });
+    if (reason === 'unknown')
+      throw unavailable(`The log of actor ${name.kind}/${name.key} cannot begin on ${home}: ${cause}`);
+    return reason === 'here' ? home : undefined;
   }
 
-  async #move(name: ActorName, from: string, to: string): Promise<void> {
+  /**
+   * The others must know that a node holds logs of a kind before it does. False: they have learnt something only now. Then their answers
+   * do not count, because another search may have used what they knew before.
+   */
+  async #enrol({ kind }: ActorName, heard: readonly Heard[], home: Heard, round: number): Promise<boolean> {
+    const { rosters } = this;
+    rosters.enrol(home, kind);
+    const failed = await rosters.spread(answering(heard));
+    if (rosters.isGivenUp(home)) return true;
+    const keepers = heard.filter(({ store, node }) => store && mayRun(node, kind));
+    const isIgnorant = ({ roster = [] }: Heard): boolean =>
+      Boolean(home.store) && !roster.some(({ store, kinds }) => store === home.store && kinds.includes(kind));
+    for (const { node, cause = 'it does not answer' } of failed)
+      if ((!rosters.isFixed || node === home.node) && keepers.some((each) => each.node === node && isIgnorant(each)))
+        throw unavailable(`Node ${node.name} cannot store that ${home.node.name} holds logs of actors: ${cause}`);
+    const told = keepers.filter(({ node }) => !failed.some((each) => each.node === node));
+    // In a cluster that keeps changing, some node is always behind.
+    return !told.some((each) => isIgnorant(each) || (round === 0 && !rosters.isCurrent(each)));
+  }
+
+  /** False: another search has moved it, or is moving it. */
+  async #move(name: ActorName, from: string, to: string, ticket: number | undefined): Promise<boolean> {
     const journey = this.#options.journey();
     let after = 0;
     for (let part = 0; ; part += 1) {
-      const { values, last = after, isLast = false } = await this.#ask('give', name, from, { after });
-      const taken = values && (await this.#ask('take', name, to, { journey, part, values, isLast }));
-      if (taken?.reason !== 'here') {
-        const text = `The log of actor ${name.kind}/${name.key} could not be moved from ${from} to ${to}; try again.`;
-        throw new ClusterError('unavailable', text, { detail: 'log' });
+      const given = await this.#ask('give', name, from, { after });
+      const { values, last = after, isLast = false } = given;
+      const { reason, cause } = values
+        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket })
+        : given;
+      if (reason === 'none' && part === 0) return false;
+      if (reason !== 'here') {
+        const text = `The log of actor ${name.kind}/${name.key} could not be moved from ${from} to ${to}`;
+        throw unavailable(cause === undefined ? `${text}; try again.` : `${text}: ${cause}`);
       }
       after = last;
       if (isLast) break;
     }
     await this.#ask('gone', name, from);
+    return true;
+  }
+
+  #staying(): ActorHost[] {
+    const isStaying = (node: ActorHost): boolean => node.state === 'up' || node.state === 'suspect';
+    return this.#options.nodes().filter((node) => isStaying(node) && !this.#givenUp.has(node));
+  }
+
+  #homeOf(name: ActorName): string {
+    const staying = this.#staying();
+    return homeOf(name, staying.some(({ jobs }) => hasKind(jobs, name.kind)) ? staying : this.#options.nodes());
   }
 
   #ask(...asked: Parameters<AskAboutLog>): Promise<LogAnswer> {
@@ -121,7 +225,10 @@ export class Holders {
   }
 }
 
-function unreachable({ kind, key }: ActorName, nodes: readonly string[]): ClusterError {
-  const text = `The log of actor ${kind}/${key} is on none of the nodes that answer; it may be on ${nodes.join(', ')}.`;
+function answering(heard: readonly Heard[]): ActorHost[] {
+  return heard.flatMap(({ node, reason }) => (reason === 'unknown' ? [] : [node]));
+}
+
+function unavailable(text: string): ClusterError {
   return new ClusterError('unavailable', text, { detail: 'log' });
 }

@@ -5,6 +5,7 @@ import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
 import { EventEmitter } from 'node:events';
 import { checkActorOptions } from '../actor/actor-place.ts';
+import { rostersOf } from '../actor/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
 import { Children } from '../children/children.ts';
@@ -42,6 +43,7 @@ import { observeCluster } from '../hub/observe-cluster.ts';
 import { whenUp } from '../hub/when-up.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
+import { isNodeSource } from '../members/node-source.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
@@ -84,16 +86,20 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     const coordinator = (this.#coordinator = new Coordinator(options, seams, {
       events: this,
       hold,
-      draining: (node) => this.#actors.drains(node),
+      changed: (node) => this.#actors.changed(node),
       asked: (node, message) => children.handle(node, message),
     }));
+    const { giveUpActorsAfter: ms } = options;
     this.#actors = new ClusterActors({
+      isFixed: !isNodeSource(options.nodes),
+      patience: ms === undefined ? undefined : { ms, now: () => seams.clock.now() },
       nodes: () => coordinator.current().members,
       codec: () => coordinator.codec,
       journey: () => Buffer.from(seams.entropy.bytes(8)).toString('hex'),
       value: async (...request) => callAt(coordinator, ...request),
       stream: (...request) => streamAt(coordinator, ...request),
     });
+    rostersOf.set(this, this.#actors.rosters);
     const { unread, constants } = coordinator;
     const children = new Children({
       caller: this,

@@ -74,6 +74,11 @@ export interface ConnectOptions {
    * stay connected, and so do those that store objects for this service. `false`: never. Default: 600,000, 10 minutes.
    */
   readonly rest?: number | false;
+  /**
+   * Gives up the durable actors of a node that has left the list of nodes, or has come back without its logs, once this service has
+   * missed it for so many milliseconds. They then begin anew, and their state is lost. Default: only `muster actors give-up` does that.
+   */
+  readonly giveUpActorsAfter?: number;
   /** Protocol constants that differ from the defaults: see "Constants and options". */
   readonly constants?: Partial<Constants>;
   /** For tests and simulation: another clock, randomness, transport, guardian. */
@@ -118,6 +123,7 @@ const connect: Rules<ConnectOptions> = {
     holds: (value) => value === false || isInteger(value, minRest, Infinity),
     is: `false, or an integer of at least ${minRest} (ms)`,
   },
+  giveUpActorsAfter: countOf('milliseconds', 0),
   constants: anObject,
   seams: anObject,
 };

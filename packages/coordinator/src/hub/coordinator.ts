@@ -43,7 +43,7 @@ export interface CoordinatorOwner {
   readonly events: EventEmitter<ClusterEvents>;
   /** Keeps the process alive until the returned function is called. */
   readonly hold: () => () => void;
-  draining(node: ClusterNode): void;
+  changed(node: ClusterNode): void;
   /** A job at this node makes a request. */
   asked(node: ClusterNode, message: Ask): void;
 }
@@ -212,7 +212,7 @@ export class Coordinator {
   }
 
   #changed(node: ClusterNode): void {
-    if (node.state === 'draining') this.#owner.draining(node);
+    this.#owner.changed(node);
     if (node.state === 'dialling' || node.state === 'closed' || node.state === 'resting') {
       this.#objects.over(node, `the session with ${node.name} is over`);
       this.nodeRequests.over(node);

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/base';
+import { actors } from '../actors/actors.ts';
 import { batches } from '../batches/batches.ts';
 import { certs } from '../certs/command.ts';
 import type { Command, Terminal } from './command.ts';
@@ -33,6 +34,7 @@ export const commands: Readonly<Record<string, Command>> = {
   run,
   runs,
   batches,
+  actors,
   shards,
   key,
   certs,

@@ -1,42 +1,188 @@
+import type { Entropy } from '@muster/base';
+import { ClusterError, systemEntropy } from '@muster/base';
 import type { Log, LogStore, LogStoreConfig } from '@muster/log';
 import { openLogs } from '@muster/log';
+import type { Holding } from './given-logs.ts';
 import { GivenLogs } from './given-logs.ts';
+import { KeptRoster } from './kept-roster.ts';
+import { Recent } from './recent.ts';
+import { hasLogsOf, identify } from './store-identity.ts';
+import type { StoreMemory } from './store-memory.ts';
+import { Turns } from './turns.ts';
 
-/** The logs of a node's durable actors. The store is opened on first use, and again after an error. */
+export interface ActorLogsOptions {
+  /** Default: the node does not remember its store, and no roster names it. */
+  readonly memory?: StoreMemory | undefined;
+  /** Default: the kernel's. */
+  readonly entropy?: Entropy;
+}
+
+/** A store that was found to be the right one. */
+interface Checked {
+  readonly store: LogStore;
+  readonly given: GivenLogs;
+  /** Undefined: its logs end with the node by design, so nobody misses them. */
+  readonly id: string | undefined;
+}
+
+/**
+ * The logs of a node's durable actors. The store is opened on first use, and again after an error. The node uses no other store
+ * than the one that has its actors, since they would begin anew there.
+ */
 export class ActorLogs {
   /** The node's ID. */
   readonly node: string;
+  /** By actor: whatever makes, moves or removes a log, or asks whether it exists, takes a turn. */
+  readonly turns: Turns = new Turns();
+  /** With a store of the node's own, it is complete once that is open. */
+  readonly roster: KeptRoster;
+  /** Whether other nodes can use the same logs. */
+  readonly isShared: boolean;
+  /** Whether the logs outlive the node, and it remembers where they are. */
+  readonly lasts: boolean;
   readonly #config: LogStoreConfig | LogStore;
+  readonly #memory: StoreMemory | undefined;
+  readonly #entropy: Entropy;
+  /** Actors that may begin in a shared store although other nodes hold logs of their kind. */
+  readonly #begun: Recent<true> = new Recent();
   #store: Promise<LogStore> | undefined;
-  #own: GivenLogs | undefined;
+  #checked: Promise<Checked> | undefined;
+  /** What the memory says, once it has been read. */
+  #remembered: string | undefined;
 
-  constructor(node: string, config: LogStoreConfig | LogStore) {
+  constructor(
+    node: string,
+    config: LogStoreConfig | LogStore,
+    { memory, entropy = systemEntropy }: ActorLogsOptions = {},
+  ) {
     this.node = node;
+    this.roster = new KeptRoster(node);
+    this.isShared = 'kind' in config ? ['nats', 'redis'].includes(config.kind) : config.reach === 'network';
+    this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     this.#config = config;
+    this.#memory = memory;
+    this.#entropy = entropy;
   }
 
-  /** @throws ClusterError `bad_options`, LogError `unavailable` */
+  /** Whether the node has never had a store. */
+  get isUnused(): boolean {
+    return this.#store === undefined && this.#memory?.isUnused() === true;
+  }
+
+  /** Whether its logs no longer count. */
+  get isGivenUp(): boolean {
+    return this.roster.own?.state === 'given-up';
+  }
+
+  /** The log for a new life of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
   async of(actor: string): Promise<Log> {
-    return (await this.#open()).open(actor);
+    const { store, id } = await this.#checkAgain();
+    if (!this.isGivenUp) await this.#remember(id);
+    return store.open(actor);
   }
 
-  /** Logs that are this node's alone; undefined: all nodes share them. */
+  /** @throws like `of` */
+  async given(): Promise<GivenLogs> {
+    return (await this.#check()).given;
+  }
+
+  /** Logs that are this node's alone; undefined: all nodes share them. @throws like `of` */
   async own(): Promise<GivenLogs | undefined> {
-    const store = await this.#open();
-    return store.reach === 'network' ? undefined : (this.#own ??= new GivenLogs(store, this.node));
+    return this.isShared ? undefined : this.given();
+  }
+
+  async holding(actor: string): Promise<Holding> {
+    const given = await this.given();
+    if (this.isGivenUp) return 'none';
+    return this.#begun.get(actor) ? 'here' : given.holding(actor);
   }
 
   /**
-   * Whether the actor can start here: its log is on this node, or in a store that all nodes share. With a local store,
-   * a node never creates a log by itself, because another node may have it.
+   * Whether the actor can start here: its log is on this node, or in a store that all nodes share. While a node has logs
+   * of its own, no node creates one by itself, because that node may have it.
    */
   async has(actor: string): Promise<boolean> {
-    const own = await this.own();
-    return own === undefined || (await own.holding(actor)) === 'here';
+    await this.#check();
+    const kind = kindOf(actor);
+    if (this.isShared && !this.roster.entries.some(({ kinds }) => kinds.includes(kind))) return true;
+    return (await this.holding(actor)) === 'here';
+  }
+
+  /** No other node has the log of the actor, so it may start here. */
+  async begin(actor: string): Promise<void> {
+    if (this.isShared) return this.#begun.set(actor, true);
+    await (await this.receiving(actor)).begin(actor);
+  }
+
+  /** The store is about to get a log. */
+  async receiving(actor: string): Promise<GivenLogs> {
+    const { id, given } = await this.#checkAgain();
+    await this.#remember(id);
+    await this.roster.become('holds', [kindOf(actor)]);
+    return given;
+  }
+
+  /** The store has no logs that count. So the node may start with any other. */
+  forget(): Promise<void> {
+    return this.#remember(undefined);
+  }
+
+  /** An operator says that the present store is the right one, whatever the earlier one had. False: it was that anyway. */
+  async accept(): Promise<boolean> {
+    const [store, used] = [await this.#open(), await this.#memory?.read()];
+    if (used === undefined || (await hasLogsOf(store, used))) return false;
+    await (this.#checked = this.#identify(true).catch((error: unknown) => this.#uncheck(error)));
+    return true;
   }
 
   async close(): Promise<void> {
     await (await this.#store?.catch(() => undefined))?.close();
+  }
+
+  async #remember(id: string | undefined): Promise<void> {
+    if (this.#remembered === id && !this.turns.has('')) return;
+    await this.turns.take('', async () => {
+      if (this.#remembered !== id) await this.#memory?.write(id);
+      this.#remembered = id;
+    });
+  }
+
+  #check(): Promise<Checked> {
+    return (this.#checked ??= this.#identify().catch((error: unknown) => this.#uncheck(error)));
+  }
+
+  #uncheck(error: unknown): never {
+    this.#checked = undefined;
+    throw error;
+  }
+
+  /** A server can lose its data at any time. */
+  async #checkAgain(): Promise<Checked> {
+    const checking = this.#check();
+    const checked = await checking;
+    if (!this.isShared || checked.id === undefined || (await hasLogsOf(checked.store, checked.id))) return checked;
+    if (this.#checked === checking) this.#checked = undefined;
+    return this.#check();
+  }
+
+  async #identify(isAccepted = false): Promise<Checked> {
+    const { roster } = this;
+    const store = await this.#open();
+    const used = (this.#remembered = await this.#memory?.read());
+    if (used !== undefined && !isAccepted && !(await hasLogsOf(store, used))) throw anotherStore(this.node, store);
+    const given = new GivenLogs(store, this.node);
+    const id = this.lasts ? await identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex')) : undefined;
+    if (id !== undefined && !this.isShared) {
+      await roster.open(store, id);
+      // Earlier builds make logs without a word to the roster. A node that has drained is back.
+      const kinds = [...new Set(given.actors().map(kindOf))];
+      if (kinds.length > 0 || roster.own !== undefined || used !== undefined) await roster.become('holds', kinds);
+    }
+    // Its logs were copied or given up, so they are outdated from now on.
+    if (used !== undefined && used !== id) await roster.become('given-up', [], used);
+    if (this.isGivenUp) await this.forget();
+    else if (used !== undefined || roster.own?.kinds.length) await this.#remember(id);
+    return { store, given, id };
   }
 
   #open(): Promise<LogStore> {
@@ -50,4 +196,17 @@ export class ActorLogs {
   async #opened(): Promise<LogStore> {
     return 'kind' in this.#config ? openLogs(this.#config) : this.#config;
   }
+}
+
+function kindOf(actor: string): string {
+  return actor.slice(0, actor.indexOf('/'));
+}
+
+function anotherStore(node: string, { name }: LogStore): ClusterError {
+  return new ClusterError(
+    'unavailable',
+    `Node ${node} has kept durable actors in a log store, but its store "${name}" does not have their logs: --logs has changed, or the store ` +
+      `has lost its data. Bring the earlier store back, or copy its logs with "muster actors copy". To let the actors begin anew, run: muster actors accept ${node}`,
+    { detail: 'log' },
+  );
 }

@@ -1,5 +1,7 @@
+const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held'] as const;
+
 /** All requests about an actor that its node handles itself. */
-export const actorOrders = ['down', 'move', 'link', 'exit', 'where', 'begin', 'keys', 'give', 'take', 'gone'] as const;
+export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit', ...aboutLogs];
 
 /**
  * Requests about an actor that its node handles itself. They are cast like messages: `index.$down`. Handlers cannot
@@ -17,10 +19,11 @@ export const actorOrders = ['down', 'move', 'link', 'exit', 'where', 'begin', 'k
  * - `keys` is answered with the keys of this kind whose logs the node has.
  * - `give` ends the actor, and is answered with entries of its log. `take` gives them to another node, in order. `gone`
  *   removes the log where it was.
+ * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  */
-export type ActorOrder = (typeof actorOrders)[number];
+export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | LogOrder;
 
-/** Requests about a log. */
-export type LogOrder = Extract<ActorOrder, 'where' | 'begin' | 'keys' | 'give' | 'take' | 'gone'>;
+/** Requests about a log. A node answers them whether or not its jobs have the kind. */
+export type LogOrder = (typeof aboutLogs)[number];
 
-export const logOrders: ReadonlySet<string> = new Set<LogOrder>(['where', 'begin', 'keys', 'give', 'take', 'gone']);
+export const logOrders: ReadonlySet<string> = new Set(aboutLogs);

@@ -7,7 +7,7 @@ import type { Job } from '../node/jobs/job.ts';
 import { LiveActor } from './live-actor.ts';
 import type { MessageListener } from './live-actor.ts';
 import { readAddress } from './address.ts';
-import { LogOrders } from './log-orders.ts';
+import { givenUp, LogOrders } from './log-orders.ts';
 import type { LogOrder } from './actor-order.ts';
 import { logOrders } from './actor-order.ts';
 import type { ActorDown } from './orders.ts';
@@ -31,7 +31,15 @@ export class Actors implements HandOver {
   constructor(options: ActorsOptions) {
     this.#options = options;
     const end = async (actor: string): Promise<void> => this.#live.get(actor)?.end('moved');
-    this.#logOrders = new LogOrders({ ...options, end });
+    const kinds = (): ReadonlySet<string> => {
+      const roles = Array.from(options.executors.jobs.values(), ({ actor }) => actor);
+      return new Set(roles.flatMap((role) => (role?.rules.durable ? [role.kind] : [])));
+    };
+    const endAll = (): void => {
+      const durable = kinds();
+      for (const actor of this.#live.values()) if (durable.has(actor.info.kind)) void actor.end('moved');
+    };
+    this.#logOrders = new LogOrders({ ...options, end, endAll, kinds });
   }
 
   /** All actors that were started and not forgotten. */
@@ -54,8 +62,7 @@ export class Actors implements HandOver {
     if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key);
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const role = roleOf(job);
-    if (role.rules.durable && !this.#live.has(`${role.kind}/${key}`)) void this.#enterDurable(job, told, role, key);
-    else this.#enter(job, told, role, key);
+    this.#withLog(job, role, key, { run: () => this.#enter(job, told, role, key), refuse: told.refuse });
   }
 
   #enter(job: Job, told: MessageListener, role: ActorRole, key: string): void {
@@ -64,19 +71,36 @@ export class Actors implements HandOver {
     actor.enter(job, told);
   }
 
-  async #enterDurable(job: Job, told: MessageListener, role: ActorRole, key: string): Promise<void> {
-    const name = `${role.kind}/${key}`;
+  /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
+  #withLog(job: Job, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
+    if (!rules.durable) return entrance.run();
+    const name = `${kind}/${key}`;
+    const { turns } = this.#options.logs;
+    const { introductions } = this.#logOrders;
+    if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return entrance.run();
     this.#entering.add(job);
-    try {
-      const isHere = await this.#options.logs.has(name);
-      if (!this.#entering.delete(job)) return;
-      if (!isHere)
-        throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
-      this.#enter(job, told, role, key);
-    } catch (error) {
+    const enter = async (): Promise<void> => {
+      try {
+        if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name, entrance);
+        if (this.#entering.has(job)) entrance.run();
+      } catch (error) {
+        if (this.#entering.has(job)) entrance.refuse(error instanceof ClusterError ? error : unusable(name, error));
+      }
       this.#entering.delete(job);
-      told.refuse(error instanceof ClusterError ? error : unusable(name, error));
-    }
+    };
+    introductions.after(job.session, () => void turns.take(name, enter));
+  }
+
+  async #expectLog({ session }: Job, name: string, { isLink = false }: Entrance): Promise<void> {
+    const { logs } = this.#options;
+    const isEarlier = !session.supports('actor-homes');
+    // An earlier coordinator takes a shared store for one that has all logs.
+    if ((await logs.has(name)) || (isEarlier && logs.isShared)) return;
+    // It would come back here for ever.
+    if (isEarlier && logs.isGivenUp) throw givenUp(logs.node);
+    // It does not look for the log of a linked actor.
+    if (isEarlier && isLink) return logs.begin(name);
+    throw new ClusterError('maintenance', `The log of actor ${name} is not on this node.`, { detail: 'elsewhere' });
   }
 
   /** The message has ended or was cancelled. */
@@ -103,8 +127,7 @@ export class Actors implements HandOver {
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
   async handOver(): Promise<void> {
     await this.close();
-    const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
-    await this.#logOrders.givenAway(new Set(roles.flatMap((role) => (role?.rules.durable ? [role.kind] : []))));
+    await this.#logOrders.givenAway();
   }
 
   /** Ends all actors with their `terminate`. Resolves when none is left. */
@@ -118,25 +141,39 @@ export class Actors implements HandOver {
     const { kind, order } = role;
     const { answer } = this.#options;
     const told = (down: ActorDown): void => answer(job, down);
-    if (logOrders.has(order ?? ''))
-      return void this.#logOrders.perform(order as LogOrder, kind, key, job.task.args).then(told);
-    const actor = order === 'link' ? this.#actor(role, key) : this.#live.get(`${kind}/${key}`);
+    if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
+    if (order === 'link') return this.#link(job, role, key, told);
+    const actor = this.#live.get(`${kind}/${key}`);
     if (order === 'exit') {
       actor?.exit(job, readExit(job.task.args));
       return told({ reason: 'told' });
     }
     if (actor === undefined || actor.isDown) return told({ reason: 'none' });
     this.#of.set(job, actor);
-    if (order === 'link') return actor.link(job, readExit(job.task.args), told);
     actor.watch(job, told);
     if (order === 'move') void actor.end('moved');
+  }
+
+  #link(job: Job, role: ActorRole, key: string, told: (down: ActorDown) => void): void {
+    const run = (): void => {
+      const actor = this.#actor(role, key);
+      if (actor.isDown) return told({ reason: 'none' });
+      this.#of.set(job, actor);
+      actor.link(job, readExit(job.task.args), told);
+    };
+    this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error), isLink: true });
   }
 
   async #renew(actor: LiveActor): Promise<void> {
     const { kind, key } = actor.info;
     await actor.end('reloaded');
-    const role = this.#roleOf(kind);
-    if (role !== undefined && !this.#closing && this.#live.size < maxActors) this.#actor(role, key);
+    const { logs } = this.#options;
+    await logs.turns.take(`${kind}/${key}`, async () => {
+      const role = this.#roleOf(kind);
+      // Its log may have left meanwhile, or its kind is durable only now.
+      if (role?.rules.durable && !(await logs.has(`${kind}/${key}`).catch(() => false))) return;
+      if (role !== undefined && !this.#closing && this.#live.size < maxActors) this.#actor(role, key);
+    });
   }
 
   #roleOf(kind: string): ActorRole | undefined {
@@ -157,6 +194,13 @@ export class Actors implements HandOver {
     this.#live.set(name, made);
     return made;
   }
+}
+
+/** What happens to a request that needs its actor. */
+interface Entrance {
+  readonly run: () => void;
+  readonly refuse: (error: ClusterError) => void;
+  readonly isLink?: boolean;
 }
 
 function roleOf({ entry }: Job): ActorRole {

@@ -36,10 +36,20 @@ export class GivenLogs {
     return (await this.#endOf(leaving(actor))) > 0 ? 'given' : 'here';
   }
 
+  /** The names of the actors that have a log here, or a part of one. */
+  actors(): string[] {
+    return (this.#store.names?.() ?? []).filter((name) => name.indexOf('/') > 0);
+  }
+
+  /** Whether the store certainly has no log that counts. */
+  async isEmpty(): Promise<boolean> {
+    for (const actor of this.actors()) if ((await this.holding(actor)) !== 'none') return false;
+    return this.#store.names !== undefined;
+  }
+
   /** Keys of the actors of a kind. */
   keys(kind: string): string[] {
-    const names = this.#store.names?.() ?? [];
-    return names.filter((name) => name.startsWith(`${kind}/`)).map((name) => name.slice(kind.length + 1));
+    return this.actors().flatMap((name) => (name.startsWith(`${kind}/`) ? [name.slice(kind.length + 1)] : []));
   }
 
   /** The log is to be used here: one that is half here, or half gone, counts as whole again only if it is. */

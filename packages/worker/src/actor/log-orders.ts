@@ -1,77 +1,195 @@
+import { ClusterError, pause } from '@muster/base';
 import type { Clock } from '@muster/rexi';
-import { ValueCodec } from '@muster/rexi';
+import { digestOfRoster, isRoster, ValueCodec } from '@muster/rexi';
+import type { Job } from '../node/jobs/job.ts';
+import type { Session } from '../node/sessions.ts';
 import type { ActorLogs } from './actor-logs.ts';
-import type { LogPart } from './given-logs.ts';
 import type { LogOrder } from './actor-order.ts';
+import type { GivenLogs, LogPart } from './given-logs.ts';
+import { Introductions } from './introductions.ts';
+import { Recent } from './recent.ts';
 
 export interface LogOrdersOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
   /** Ends the actor if it lives here; resolves when nothing of it is left. */
   readonly end: (actor: string) => Promise<void>;
+  /** Ends all durable actors. */
+  readonly endAll: () => void;
+  /** The durable kinds among the jobs of the node. */
+  readonly kinds: () => ReadonlySet<string>;
+}
+
+/** The arguments of all orders; PROTOCOL.md says which order has which. */
+interface Args extends Partial<LogPart> {
+  readonly isHome?: boolean;
+  readonly ticket?: number;
+  readonly digest?: string;
+  readonly roster?: unknown;
+  readonly introduces?: boolean;
+  readonly leave?: boolean;
+  readonly accept?: boolean;
+  readonly after?: unknown;
+}
+
+interface Answer {
+  readonly reason: string;
+  readonly [field: string]: unknown;
 }
 
 const codec = new ValueCodec();
 /** Milliseconds after which nobody asks for logs any more. */
 const quietMs = 1_000;
+/** Milliseconds for which a node says that a log has just left it: longer than a coordinator waits for all answers. */
+const recentMs = 10_000;
+/** Names in one answer. */
+const maxNames = 1_000;
 
 /** What coordinators ask about the logs of a node, and do with them. */
 export class LogOrders {
+  readonly introductions: Introductions;
   readonly #options: LogOrdersOptions;
+  /** Actors that a coordinator means to begin here. A ticket is void once anybody means to begin the actor elsewhere. */
+  readonly #tickets: Recent<number> = new Recent();
+  #lastTicket = 0;
+  readonly #goneAt: Recent<number> = new Recent();
   /** When somebody has asked for one last. */
   #askedAt = -Infinity;
+  /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
+  #leaving = 0;
 
   constructor(options: LogOrdersOptions) {
-    this.#options = options;
+    const { clock, logs, kinds } = (this.#options = options);
+    this.introductions = new Introductions(clock, () => logs.lasts && !logs.isUnused && kinds().size > 0);
   }
 
   /** A store that cannot be used tells nothing of its logs: `unknown`. */
-  async perform(order: LogOrder, kind: string, key: string, args: Uint8Array): Promise<{ readonly reason: string }> {
+  async perform(order: LogOrder, kind: string, key: string, { task, session }: Job): Promise<Answer> {
     try {
-      return await this.#perform(order, kind, key, args.length === 0 ? undefined : codec.unpack(args));
+      const args = ((task.args.length === 0 ? undefined : codec.unpack(task.args)) ?? {}) as Args;
+      if (order === 'roster') return await this.#roster(session, args);
+      return await this.#perform(order, kind, `${kind}/${key}`, args);
     } catch (error) {
-      return { reason: 'unknown', ...{ cause: String(error) } };
+      return { reason: 'unknown', cause: error instanceof ClusterError ? error.text : String(error) };
     }
   }
 
-  async #perform(order: LogOrder, kind: string, key: string, args: unknown): Promise<{ readonly reason: string }> {
-    const { logs, end, clock } = this.#options;
-    const actor = `${kind}/${key}`;
-    const own = await logs.own();
-    // Nobody has to give what all of them have.
-    if (own === undefined) return { reason: order === 'where' || order === 'begin' ? 'here' : 'none' };
+  async #perform(order: LogOrder, kind: string, actor: string, args: Args): Promise<Answer> {
+    const { logs, end, clock, kinds } = this.#options;
+    // It opens no store for the sake of a kind that it never had.
+    if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
+    const given = await logs.given();
+    if (logs.isShared && order !== 'take' && (args.digest ?? args.ticket) === undefined)
+      // Nobody has to give what all of them have.
+      return { reason: order === 'where' || order === 'begin' ? 'here' : 'none' };
     if (order !== 'where') this.#askedAt = clock.now();
-    switch (order) {
-      case 'where':
-        return { reason: await own.holding(actor) };
-      case 'begin':
-        await own.begin(actor);
-        return { reason: 'here' };
-      case 'keys':
-        return { reason: 'keys', ...{ keys: own.keys(kind) } };
-      case 'give':
-        await end(actor);
-        return {
-          reason: 'here',
-          ...(await own.give(actor, Number((args as { after?: unknown } | undefined)?.after ?? 0))),
-        };
-      case 'take':
-        return { reason: (await own.take(actor, args as LogPart)) ? 'here' : 'none' };
-      case 'gone':
-        await own.gone(actor);
-        return { reason: 'none' };
+    if (order === 'keys') return { reason: 'keys', keys: logs.isGivenUp ? [] : given.keys(kind) };
+    if (order === 'held') return { reason: 'keys', ...pageOf(logs.isGivenUp ? [] : given.actors(), args.after) };
+    // A handler may take long, and questions about the log should not wait for it.
+    if (order === 'give') await end(actor);
+    return logs.turns.take(actor, async () => {
+      if (order === 'where') return this.#where(actor, args);
+      if (logs.isGivenUp) throw givenUp(logs.node);
+      return order === 'give' || order === 'gone'
+        ? this.#part(order, actor, given, args)
+        : this.#receive(order, kind, actor, args);
+    });
+  }
+
+  async #where(actor: string, args: Args): Promise<Answer> {
+    const { logs, clock } = this.#options;
+    const reason = await logs.holding(actor);
+    if (args.digest === undefined) return { reason };
+    const ticket = args.isHome === true ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
+    this.#tickets.set(actor, ticket);
+    const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
+    return { reason, ...this.#facts(args), ...(ticket !== undefined && { ticket }), ...(hasLeft && { hasLeft }) };
+  }
+
+  async #part(order: 'give' | 'gone', actor: string, given: GivenLogs, { after = 0 }: Args): Promise<Answer> {
+    const { end, clock } = this.#options;
+    if (order === 'gone') {
+      await given.gone(actor);
+      this.#goneAt.set(actor, clock.now());
+      return { reason: 'none' };
+    }
+    await end(actor);
+    if ((await given.holding(actor)) === 'none') return { reason: 'none' };
+    return { reason: 'here', ...(await given.give(actor, Number(after))) };
+  }
+
+  async #receive(order: LogOrder, kind: string, actor: string, args: Args): Promise<Answer> {
+    const { logs } = this.#options;
+    const { roster } = logs;
+    const isEnrolled = roster.id === '' || roster.own?.kinds.includes(kind) === true;
+    const isValid = isEnrolled && (args.ticket === this.#tickets.get(actor) || (args.part ?? 0) > 0);
+    if (this.#leaving > 0 || (args.ticket !== undefined && !isValid)) return { reason: 'none' };
+    if (order !== 'take') await logs.begin(actor);
+    else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart))) return { reason: 'none' };
+    this.#tickets.set(actor, undefined);
+    return { reason: 'here' };
+  }
+
+  async #roster(session: Session, args: Args): Promise<Answer> {
+    const { logs, endAll, kinds } = this.#options;
+    const isAccepted = args.accept === true && !logs.isUnused && (await logs.accept());
+    const keeps = !logs.isUnused || (kinds().size > 0 && args.roster !== undefined);
+    try {
+      if (keeps) await logs.own();
+      if (keeps && isRoster(args.roster)) await logs.roster.merge(args.roster);
+      if (logs.isGivenUp) await (endAll(), logs.forget());
+    } finally {
+      if (args.introduces === true) this.introductions.end(session);
+    }
+    if (logs.isGivenUp && args.accept === true) throw givenUp(logs.node);
+    if (args.leave === true) await this.#leave();
+    const waits = !this.introductions.isOver(session);
+    return { reason: isAccepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
+  }
+
+  /** If the node has no logs, its roster says so from now on. */
+  async #leave(): Promise<void> {
+    const { logs } = this.#options;
+    if (logs.roster.own?.state !== 'holds') return;
+    this.#leaving += 1;
+    try {
+      await logs.turns.idle();
+      if (await (await logs.given()).isEmpty()) await logs.roster.become('drained').then(() => logs.forget());
+    } finally {
+      this.#leaving -= 1;
     }
   }
 
-  /** The node drains: waits while coordinators take its logs away. */
-  async givenAway(kinds: ReadonlySet<string>): Promise<void> {
-    const { logs, clock } = this.#options;
-    const own = kinds.size === 0 ? undefined : await logs.own().catch(() => undefined);
-    if (own === undefined) return;
-    this.#askedAt = clock.now();
-    while ([...kinds].some((kind) => own.keys(kind).length > 0)) {
-      if (clock.now() - this.#askedAt > quietMs) return;
-      await new Promise<void>((resolve) => void clock.after(quietMs / 10, resolve));
-    }
+  /** What the node says of its store, and its roster unless the coordinator has the same. */
+  #facts({ digest }: Args): object {
+    const { roster, isShared } = this.#options.logs;
+    const isSame = digest === digestOfRoster(roster.entries);
+    return { store: roster.id, ...(isShared && { isShared }), ...(!isSame && { roster: roster.entries }) };
   }
+
+  /** The node drains: waits while coordinators take its logs away, and until one has heard that none is left. */
+  async givenAway(): Promise<void> {
+    const { logs, clock } = this.#options;
+    const own = logs.isUnused ? undefined : await logs.own().catch(() => undefined);
+    if (own === undefined || logs.isGivenUp) return;
+    const holds = (): boolean => (logs.lasts ? Boolean(logs.roster.own?.kinds.length) : own.actors().length > 0);
+    this.#askedAt = clock.now();
+    // The last pause lets the answer leave.
+    for (let waits = holds(); waits && clock.now() - this.#askedAt <= quietMs; await pause(quietMs / 10, { clock }))
+      waits = holds();
+    await this.#leave().catch(() => undefined);
+  }
+}
+
+/** The next names of actors, of all kinds. */
+function pageOf(names: readonly string[], after: unknown): object {
+  const rest = names.filter((name) => typeof after !== 'string' || name > after).sort();
+  return { keys: rest.slice(0, maxNames), isLast: rest.length <= maxNames };
+}
+
+export function givenUp(node: string): ClusterError {
+  const text =
+    `The durable actors of node ${node} were given up, and may have begun anew elsewhere, so its logs no longer count. ` +
+    'Stop the node, move the directory of its logs away, and start it again.';
+  return new ClusterError('unavailable', text, { detail: 'log' });
 }

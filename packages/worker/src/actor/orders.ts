@@ -1,7 +1,8 @@
 import type { ActorOrder } from './actor-order.ts';
-import { actorOrders } from './actor-order.ts';
+import { actorOrders, logOrders } from './actor-order.ts';
 import { ValueCodec, valueLimits } from '@muster/rexi';
 import type { JobEntry } from '../executor/executor.ts';
+import { rulesOf } from './rules.ts';
 
 /** Why an actor has ended, for its watchers. */
 export interface ActorDown {
@@ -27,7 +28,7 @@ export function trapOf(kind: string): string {
 
 const orders: ReadonlySet<string> = new Set(actorOrders);
 
-/** The job entry for a request about a known kind. Undefined: it is another job. */
+/** The job entry for a request about a known kind, or about a log. Undefined: it is another job. */
 export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | undefined {
   const [, kind, order = ''] = /^(.+)\.\$(\w+)$/.exec(job) ?? [];
   if (kind === undefined || !orders.has(order)) return undefined;
@@ -43,7 +44,9 @@ export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | u
       actor: { ...actor, concurrent: true, order: order as ActorOrder },
     };
   }
-  return undefined;
+  if (!logOrders.has(order) || kind.includes('/')) return undefined;
+  const actor = { kind, rules: rulesOf(kind, {}), concurrent: true, order: order as ActorOrder };
+  return { name: job, stream: false, isolation: 'shared', lane: '', actor };
 }
 
 /** Maximum size of the arguments in bytes. */

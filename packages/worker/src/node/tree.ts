@@ -26,6 +26,7 @@ import type { Supervisor } from '../supervisor/supervisor.ts';
 import { errorOf, startSupervisor } from '../supervisor/supervisor.ts';
 import { StoreError } from '@muster/store';
 import { ActorLogs } from '../actor/actor-logs.ts';
+import { fileMemory } from '../actor/store-memory.ts';
 import type { Snapshots } from '../actor/snapshots.ts';
 import { fileSnapshots } from '../actor/snapshots.ts';
 import { StoreSnapshots } from '../actor/store-snapshots.ts';
@@ -295,8 +296,7 @@ export class NodeTree {
   async #startSessions(): Promise<{ stop(): unknown }> {
     const { note, labels } = this.#options;
     const snapshots = await this.#openSnapshots();
-    const { dataDir, logs: place = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = this.#options;
-    const logs = new ActorLogs(this.identity.id, place);
+    const logs = this.#actorLogs();
     const descriptors = new Descriptors(this.#clock);
     const { executors, objects, constants } = this;
     const agent = new Agent({
@@ -325,6 +325,11 @@ export class NodeTree {
         await Promise.all([snapshots.close(), logs.close()]);
       },
     };
+  }
+
+  #actorLogs(): ActorLogs {
+    const { dataDir, logs = { kind: 'lmdb', directory: join(dataDir, 'logs'), alone: true } } = this.#options;
+    return new ActorLogs(this.identity.id, logs, { memory: fileMemory(dataDir, logs), entropy: this.#entropy });
   }
 
   /** A node can serve without a store for snapshots. Only actors need it, and each of them tries to connect again. */

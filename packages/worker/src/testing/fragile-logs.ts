@@ -49,7 +49,7 @@ export class FragileLogs {
   }
 }
 
-function overriding<T extends object>(real: T, own: object): T {
+export function overriding<T extends object>(real: T, own: object): T {
   return new Proxy(real, {
     get(_, name) {
       const value: unknown = Reflect.get(name in own ? own : real, name);

@@ -5,6 +5,7 @@ export type { ChildOrder } from './child-steps.ts';
 export type { Script, ScriptCall, Step, StoreAnswer } from './script.ts';
 export { ScriptedExecutor, ScriptedExecutors } from './scripted-executors.ts';
 export type { ScriptedExecutorsOptions } from './scripted-executors.ts';
+export { NodeDisk } from './node-disk.ts';
 export { FragileLogs } from './fragile-logs.ts';
 export { memoryNode, MemoryNode } from './memory-node.ts';
 export type { MemoryNodeOptions } from './memory-node.ts';

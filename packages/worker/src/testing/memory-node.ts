@@ -2,6 +2,7 @@ import type { LogStore } from '@muster/log';
 import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } from '@muster/rexi';
 import { constants as tableOf, newIdentity } from '@muster/rexi';
 import { ActorLogs } from '../actor/actor-logs.ts';
+import type { StoreMemory } from '../actor/store-memory.ts';
 import { Agent } from '../node/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
@@ -35,6 +36,8 @@ export interface MemoryNodeOptions {
   readonly log?: Log;
   /** Where durable actors keep their logs. Default: in the memory of this node. */
   readonly logs?: LogStore;
+  /** Where it remembers that store. Default: nowhere, and it takes no part in the roster. */
+  readonly memory?: StoreMemory;
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -108,7 +111,7 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     objects,
     shell,
     log,
-    ...(options.logs && { logs: new ActorLogs(id, options.logs) }),
+    ...(options.logs && { logs: new ActorLogs(id, options.logs, { memory: options.memory, entropy }) }),
     ...(labels && { labels }),
     ...(handOvers && { handOvers }),
   };

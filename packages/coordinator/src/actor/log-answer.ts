@@ -1,0 +1,44 @@
+import type { Roster } from '@muster/rexi';
+import type { ActorHost, ActorName } from './actor-place.ts';
+
+/** What a node says of a log. The rest depends on what it was asked: see PROTOCOL.md, "Messages to actors". */
+export interface LogAnswer {
+  /** `here`, `given`, `none`; `unknown`: the node did not answer, or cannot use its store. */
+  readonly reason: string;
+  /** Why it is unknown, if the node said so. */
+  readonly cause?: string;
+  /** The identity of the node's own store. Empty: it has none. Absent: the node is of an earlier build. */
+  readonly store?: string;
+  /** Its logs are in a store that other nodes use too. */
+  readonly isShared?: boolean;
+  readonly roster?: Roster;
+  /** Messages to durable actors wait until the node has heard what other nodes know. */
+  readonly waits?: boolean;
+  readonly ticket?: number;
+  /** The log has left this node a moment ago. */
+  readonly hasLeft?: boolean;
+  readonly keys?: readonly string[];
+  readonly values?: readonly Uint8Array[];
+  readonly last?: number;
+  readonly isLast?: boolean;
+}
+
+/** Asks a node about the log of an actor. */
+export type AskAboutLog = (
+  order: 'where' | 'begin' | 'keys' | 'give' | 'take' | 'gone' | 'roster' | 'held',
+  name: ActorName,
+  node: string,
+  args?: unknown,
+) => Promise<LogAnswer>;
+
+export interface Heard extends LogAnswer {
+  readonly node: ActorHost;
+}
+
+/** The address of orders that concern no single actor. */
+export const noActor: ActorName = { kind: '$', key: '-' };
+
+/** Whether the node keeps a roster, and answers for logs of kinds that it does not have. */
+export function knowsRosters({ session }: ActorHost): boolean {
+  return session?.supports('actor-homes') === true;
+}

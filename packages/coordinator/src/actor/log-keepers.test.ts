@@ -1,0 +1,259 @@
+import { FragileLogs, NodeDisk } from '@muster/worker/testing';
+import { describe, expect, it } from 'vitest';
+import { account, all, DiskScene, keys, kindWith } from '../../test/disk-scene.ts';
+import { told } from '../../test/durable-scene.ts';
+
+/** Some accounts have this balance, and the others are refused. */
+function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
+  expect(new Set(outcomes.map((each) => (refusal.test(String(each)) ? 'refused' : each)))).toEqual(
+    new Set([balance, 'refused']),
+  );
+}
+
+describe('A durable actor whose node is missing from a source of node lists', () => {
+  it('is unavailable also to a service that has never heard of the node, and goes on when that is listed again', async () => {
+    const scene = await DiskScene.with('ab');
+    const first = await scene.deposit(await scene.listing('a'));
+    expectSome(first, 2, /^unavailable: .* it may be on b\..*muster actors give-up b/);
+    expect(await scene.deposit(await scene.listing('ab'))).toEqual(first.map((each) => (each === 2 ? 3 : 2)));
+  });
+
+  it('is unavailable at a node that has joined later and has no log', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.start('b');
+    const cluster = await scene.listing('ab');
+    await scene.world.run(cluster.actor('account', 'k0', { node: 'a' }).call('deposit', 0));
+    await scene.world.clock.pass(100);
+    expect(await scene.deposit(await scene.listing('b'))).toEqual(
+      keys.map(() => expect.stringContaining('it may be on a') as unknown),
+    );
+  });
+
+  it('is unavailable although the other nodes have restarted', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.stop('ab');
+    await scene.start('a');
+    expectSome(await scene.deposit(await scene.listing('a')), 2, /may be on b/);
+  });
+
+  it('is unavailable if the node comes back without its data, until it is given up', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.replace('b');
+    const cluster = await scene.listing('ab');
+    const first = await scene.deposit(cluster);
+    expectSome(first, 2, /b has come back without its logs.*give-up b/);
+    await scene.operate('ab', (keepers) => keepers.giveUp(['b']));
+    expect(await scene.deposit(cluster)).toEqual(first.map((each) => (each === 2 ? 3 : 1)));
+    // Its new logs count like any others.
+    expectSome(await scene.deposit(await scene.listing('a')), 4, /may be on b|^2$/);
+    expect(await scene.operate('a', (keepers) => keepers.list())).toContainEqual(
+      expect.objectContaining({ node: 'b', state: 'missing' }),
+    );
+  });
+
+  it('begins anew once the service has missed the node for giveUpActorsAfter', async () => {
+    const scene = await DiskScene.with('ab');
+    const cluster = await scene.listing('a', { giveUpActorsAfter: 60_000 });
+    const first = await scene.deposit(cluster);
+    await scene.world.clock.pass(59_000);
+    expectSome(await scene.deposit(cluster), 3, /may be on b/);
+    await scene.world.clock.pass(1_000);
+    expect(await scene.deposit(cluster)).toEqual(first.map((each) => (each === 2 ? 4 : 1)));
+  });
+
+  it('is not given up by giveUpActorsAfter while its node is listed but down', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.stop('b');
+    expectSome(
+      await scene.deposit(await scene.listing('ab', { giveUpActorsAfter: 0, minNodes: 1 })),
+      2,
+      /^unavailable/,
+    );
+  });
+
+  it('does not hold up actors of a kind that the node never had', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.start('b', { account, cart: account });
+    await scene.expectBalances('ab', 2);
+    expect(await scene.deposit(await scene.listing('b'), 'cart')).toEqual(all(1));
+  });
+});
+
+describe('An array of nodes', () => {
+  it('gives up the actors of a node that it leaves out, or that has lost its data directory', async () => {
+    const scene = await DiskScene.with('abc');
+    await scene.replace('b');
+    expect(new Set(await scene.deposit(await scene.array('ab')))).toEqual(new Set([1, 2]));
+  });
+
+  it('begins new actors while a node with other kinds is down', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.start('b', { cart: account });
+    const cluster = await scene.array('ab');
+    await scene.deposit(cluster);
+    await scene.stop('a');
+    expect(await scene.deposit(cluster, 'cart')).toEqual(all(1));
+  });
+});
+
+describe('A node that has drained', () => {
+  it('is forgotten at once, and counts again when it has logs again', async () => {
+    const scene = await DiskScene.with('ab');
+    const cluster = await scene.listing('ab');
+    await scene.drain('b');
+    expect(await scene.world.run(cluster.actor('account', 'new').call('deposit', 1))).toBe(1);
+    expect(await scene.world.run((await scene.listing('a')).actor('account', 'newer').call('deposit', 1))).toBe(1);
+    await scene.expectBalances('a', 2);
+    await scene.start('bc');
+    await scene.listing('ab');
+    await scene.world.clock.pass(10_000);
+    await scene.drain('a');
+    await scene.expectBalances('bc', 3);
+    expect(await scene.deposit(await scene.listing('c'))).toEqual(
+      keys.map(() => expect.stringContaining('may be on b') as unknown),
+    );
+  });
+
+  it('is not forgotten if no service took its logs', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.drain('b');
+    expectSome(await scene.deposit(await scene.listing('a')), 2, /may be on b/);
+  });
+
+  it('hands over logs of kinds that its jobs no longer have', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.stop('a');
+    await scene.start('a', { cart: account });
+    await scene.start('b');
+    await scene.listing('ab');
+    await scene.drain('a');
+    expect(await scene.deposit(await scene.listing('b'))).toEqual(all(2));
+  });
+});
+
+describe.each(['listing', 'array'] as const)('With nodes in a %s,', (nodes) => {
+  it('an actor leaves a node that was rolled back to jobs without its kind, and keeps its state', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.stop('a');
+    await scene.start('a', { ping: async () => 1 });
+    await scene.start('b');
+    expect(await scene.deposit(await scene[nodes]('ab'))).toEqual(all(2));
+    await scene.stop('a');
+    await scene.start('a');
+    expect(await scene.deposit(await scene[nodes]('ab'))).toEqual(all(3));
+  });
+
+  it('a node that returns after it was given up serves none of its actors', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.stop('b');
+    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    const service = await scene[nodes]('a');
+    await scene.deposit(service);
+    await scene.deposit(service);
+    const before = await scene.deposit(service);
+    await scene.start('b');
+    expect(await scene.deposit(await scene[nodes]('ab'))).toEqual(before.map((each) => Number(each) + 1));
+    expect(await scene.deposit(await scene[nodes]('b'))).toEqual(
+      keys.map(() => expect.stringMatching(/^unavailable/) as unknown),
+    );
+  });
+
+  it('a node refuses durable actors after its store has changed, until an operator accepts that', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.stop('a');
+    scene.disk('a').logs = NodeDisk.emptyLogs();
+    await scene.start('a', { account, ping: async () => 1 });
+    const cluster = await scene[nodes]('a');
+    expect(await scene.deposit(cluster)).toEqual(
+      keys.map(() => expect.stringMatching(/^unavailable.*muster actors accept a/) as unknown),
+    );
+    expect(await scene.world.run(cluster.call('ping'))).toBe(1);
+    expect(await scene.operate('a', async (keepers) => [await keepers.accept('a'), await keepers.accept('a')])).toEqual(
+      [true, false],
+    );
+    expect(await scene.deposit(cluster)).toEqual(all(1));
+  });
+
+  it('actors keep their state while one node after the other drains and returns with a shared store', async () => {
+    const scene = await DiskScene.with('ab');
+    const { store } = new FragileLogs();
+    let balance = 1;
+    for (const id of 'ab') {
+      const service = await scene[nodes]('ab');
+      await scene.drain(id);
+      await scene.world.run(service.close());
+      scene.disk(id).logs = store;
+      await scene.start(id);
+      await scene.expectBalances('ab', (balance += 1));
+    }
+    await scene.stop('ab');
+    await scene.start('a');
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(4));
+  });
+
+  it('two services that know different nodes begin each actor once', async () => {
+    const scene = new DiskScene();
+    await scene.start('abc');
+    const services = [await scene[nodes]('ab'), await scene[nodes]('abc'), await scene[nodes]('bac')];
+    const calls = keys.map((key) =>
+      Promise.all(
+        services.map((each) =>
+          each
+            .actor('account', key)
+            .call('deposit', 1)
+            .catch(() => 0),
+        ),
+      ),
+    );
+    const balances = (await scene.world.run(Promise.all(calls))).map((some) => some.filter(Boolean));
+    // An array that leaves a node out gives it up.
+    const once = balances.filter((some) => new Set(some).size === some.length && some.length > 0);
+    expect(once.length).toBeGreaterThanOrEqual(nodes === 'listing' ? keys.length : 1);
+  });
+});
+
+it('A shared store that has lost its data begins no actor anew until an operator accepts that', async () => {
+  const scene = new DiskScene();
+  const { store } = new FragileLogs();
+  const names = new Set<string>();
+  const open = (name: string) => (names.add(name), store.open(name));
+  scene.disk('a').logs = Object.create(store, { open: { value: open } }) as typeof store;
+  await scene.start('a', { account: kindWith({ idleMs: 100 }) });
+  const cluster = await scene.listing('a');
+  await scene.deposit(cluster);
+  await scene.world.clock.pass(1_000);
+  for (const name of names) await store.remove(name);
+  expect(await scene.deposit(cluster)).toEqual(
+    keys.map(() => expect.stringMatching(/^unavailable.*muster actors accept a/) as unknown),
+  );
+  await scene.operate('a', (keepers) => keepers.accept('a'));
+  await scene.world.clock.pass(60_000);
+  expect(await scene.deposit(cluster)).toEqual(all(1));
+});
+
+it('A link begins no actor on a node that lacks its log', async () => {
+  const scene = await DiskScene.with('a');
+  await scene.start('b');
+  await scene.world.clock.pass(120_000);
+  const cluster = await scene.listing('ab');
+  for (const key of keys.slice(1)) cluster.actor('account', key).link(cluster.actor('account', 'k0'));
+  await scene.world.clock.pass(1_000);
+  expect(await scene.deposit(cluster)).toEqual(all(2));
+});
+
+it('The first messages of a session keep their order while the node waits for the roster', async () => {
+  const scene = await DiskScene.with('a');
+  await scene.start('b');
+  const ada = (await scene.listing('ab')).actor('account', 'k0', { node: 'a' });
+  const calls: Promise<unknown>[] = [];
+  for (let n = 0; n < 20; n += 1) await (calls.push(ada.call('deposit', 1)), scene.world.clock.pass(1));
+  expect(await scene.world.run(Promise.all(calls))).toEqual(calls.map((_, n) => n + 2));
+});
+
+it('An operator cannot give up a node that answers, nor one that nobody knows', async () => {
+  const scene = await DiskScene.with('ab');
+  const giveUp = (name: string) => scene.operate('ab', (keepers) => keepers.giveUp([name]).catch(told));
+  expect(await giveUp('b')).toMatch(/^bad_options.*muster drain b/);
+  expect(await giveUp('x')).toMatch(/^bad_options.*these do: a, b/);
+  await scene.expectBalances('ab', 2);
+});

@@ -1,0 +1,111 @@
+import { ClusterError } from '@muster/base';
+import type { Roster } from '@muster/rexi';
+import type { Heard } from './log-answer.ts';
+import { knowsRosters, noActor } from './log-answer.ts';
+import type { Rosters } from './rosters.ts';
+
+/** By cluster handle, so that its class needs no member for operators. */
+export const rostersOf: WeakMap<object, Rosters> = new WeakMap();
+
+/** A node that holds logs of durable actors, or has held some. */
+interface LogKeeper extends Pick<Roster[number], 'node' | 'store' | 'kinds'> {
+  /** `missing`: no node that answers has this store. */
+  readonly state: 'present' | 'missing' | 'drained' | 'given-up';
+}
+
+/** What an operator decides about nodes and their logs. */
+export class LogKeepers {
+  readonly #rosters: Rosters;
+
+  constructor(cluster: object) {
+    this.#rosters = rostersOf.get(cluster) as Rosters;
+  }
+
+  /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
+  async list(): Promise<LogKeeper[]> {
+    return this.#keepers(await this.#askAll());
+  }
+
+  /**
+   * The actors in the missing stores of these nodes may begin anew. If one of the nodes has none, nothing is given up.
+   * @throws ClusterError `bad_options`; `unavailable` if no node has stored the decision
+   */
+  async giveUp(names: readonly string[]): Promise<void> {
+    const heard = await this.#askAll();
+    const keepers = this.#keepers(heard);
+    const lost = names.flatMap((name) => {
+      const own = keepers.filter(({ node }) => node === name);
+      const missing = own.filter(({ state }) => state === 'missing');
+      const said = heard.find(({ node }) => node.name === name)?.cause;
+      if (said !== undefined) throw new ClusterError('bad_options', `Node ${name} runs, and says: ${said}`);
+      if (missing.length > 0 || (own.length > 0 && own.every(({ state }) => state !== 'present'))) return missing;
+      if (own.length > 0)
+        throw new ClusterError(
+          'bad_options',
+          `Node ${name} answers, and has its logs. To move them, run: muster drain ${name}`,
+        );
+      const known = [...new Set(keepers.filter(({ kinds }) => kinds.length > 0).map(({ node }) => node))];
+      const text = `No node remembers that ${name} holds logs; these do: ${known.join(', ') || 'none'}. Remove it from the list of nodes.`;
+      throw new ClusterError('bad_options', text);
+    });
+    for (const keeper of lost) this.#rosters.giveUp(keeper);
+    await this.#tell(heard);
+  }
+
+  /**
+   * The node goes on with the store that it has now, and gives up what only its earlier one had. False: its store has not changed.
+   * @throws ClusterError `bad_options`, `unavailable`, `version_mismatch`
+   */
+  async accept(name: string): Promise<boolean> {
+    const heard = await this.#askAll();
+    const node = this.#rosters.nodes.find((each) => each.name === name || each.address === name);
+    if (node === undefined)
+      throw new ClusterError(
+        'bad_options',
+        `Unknown node ${name}; known nodes: ${heard.map((each) => each.node.name).join(', ')}.`,
+      );
+    if (node.state === 'up' && !knowsRosters(node))
+      throw new ClusterError('version_mismatch', `Node ${name} is of an earlier build, which accepts every store.`);
+    const { reason, cause = 'It does not answer.' } = await this.#rosters.ask('roster', noActor, node, {
+      accept: true,
+    });
+    if (reason === 'unknown')
+      throw new ClusterError('unavailable', `Node ${name} has not accepted its store. ${cause}`);
+    await this.#rosters.spread();
+    return reason === 'accepted';
+  }
+
+  async #askAll(): Promise<Heard[]> {
+    const rosters = this.#rosters;
+    const heard = await Promise.all(rosters.nodes.map((node) => rosters.ask('roster', noActor, node)));
+    if (heard.some(({ store, cause }) => (store ?? cause) !== undefined)) return heard;
+    throw new ClusterError('unavailable', 'No node answers that keeps a roster. Nodes of earlier builds keep none.');
+  }
+
+  #keepers(heard: readonly Heard[]): LogKeeper[] {
+    // An earlier build does not say which store it has.
+    const isPresent = (node: string, store: string): boolean =>
+      heard.some(
+        (each) =>
+          each.store === store || (each.node.name === node && each.node.state === 'up' && !knowsRosters(each.node)),
+      );
+    return this.#rosters.entries
+      .map(({ node, store, state, kinds }): LogKeeper => {
+        return {
+          node,
+          store,
+          kinds,
+          state: state === 'holds' ? (isPresent(node, store) ? 'present' : 'missing') : state,
+        };
+      })
+      .sort((a, b) => a.node.localeCompare(b.node));
+  }
+
+  async #tell(heard: readonly Heard[]): Promise<void> {
+    const answering = heard.filter(({ store }) => store !== undefined).map(({ node }) => node);
+    const [failed] = await this.#rosters.spread(answering);
+    if (failed === undefined) return;
+    const text = `Node ${failed.node.name} has not stored the decision: ${failed.cause ?? 'it does not answer'}. Run the command again.`;
+    throw new ClusterError('unavailable', text);
+  }
+}

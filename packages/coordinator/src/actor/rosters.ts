@@ -1,0 +1,165 @@
+import type { Roster, RosterEntry } from '@muster/rexi';
+import { changeRoster, digestOfRoster, isRoster, mergeRosters } from '@muster/rexi';
+import type { ActorHost, ActorName } from './actor-place.ts';
+import { hasActors } from './actor-place.ts';
+import type { AskAboutLog, Heard } from './log-answer.ts';
+import { knowsRosters, noActor } from './log-answer.ts';
+import type { Doubt } from './missing-logs.ts';
+import { doubtsOf } from './missing-logs.ts';
+
+export interface RostersOptions {
+  readonly nodes: () => readonly ActorHost[];
+  /** Never rejects. */
+  readonly ask: AskAboutLog;
+  /** Whether the nodes are an array. Default: true. */
+  readonly isFixed?: boolean;
+  /** When the actors of a missing node are given up without an operator. Default: never. */
+  readonly patience?: { readonly ms: number; readonly now: () => number } | undefined;
+}
+
+/** Other nodes that are asked before a node serves durable actors in a new session. */
+const maxWitnesses = 3;
+const none: Roster = [];
+
+/** What a coordinator knows of the roster. It learns from the answers of nodes, and tells those that know less. */
+export class Rosters {
+  readonly #options: RostersOptions;
+  #roster: Roster = none;
+  /** By store: since when it has been found missing. */
+  readonly #missing: Map<string, number> = new Map();
+  /** The digest of what each node has said or been told in its present session. */
+  readonly #digests: WeakMap<ActorHost, string> = new WeakMap();
+  /** The number of the session in which each node was introduced. */
+  readonly #sessions: WeakMap<ActorHost, number | undefined> = new WeakMap();
+  #isUsed = false;
+
+  constructor(options: RostersOptions) {
+    this.#options = options;
+  }
+
+  get isFixed(): boolean {
+    return this.#options.isFixed ?? true;
+  }
+
+  get nodes(): readonly ActorHost[] {
+    return this.#options.nodes();
+  }
+
+  get entries(): Roster {
+    return this.#roster;
+  }
+
+  /** A message to an actor is about to leave. A service without actors asks nothing. */
+  use(): void {
+    if (this.#isUsed) return;
+    this.#isUsed = true;
+    for (const node of this.#options.nodes()) this.joined(node);
+  }
+
+  /** A node has come up. It may be the only one that a later service sees. */
+  joined(node: ActorHost): void {
+    if (
+      !knowsRosters(node) ||
+      !['up', 'suspect'].includes(node.state) ||
+      this.#sessions.get(node) === node.session?.number
+    )
+      return;
+    this.#digests.delete(node);
+    if (!this.#isUsed && this.#roster.length === 0) return;
+    this.#sessions.set(node, node.session?.number);
+    this.#introduce(node).catch(() => undefined);
+  }
+
+  /** Asks with `where` or `roster`. The answer of a node that knows rosters has its roster. */
+  async ask(order: 'where' | 'roster', name: ActorName, node: ActorHost, args: object = {}): Promise<Heard> {
+    const ours = this.#roster;
+    const answer = await this.#options.ask(order, name, node.name, { ...args, digest: digestOfRoster(ours) });
+    if (answer.store === undefined) return { ...answer, node };
+    const roster = isRoster(answer.roster) ? answer.roster : ours;
+    if (roster !== ours) this.#roster = mergeRosters(this.#roster, roster);
+    // A node that has no use for a roster drops it.
+    this.#digests.set(node, digestOfRoster('roster' in args && roster.length === 0 ? ours : roster));
+    this.#missing.delete(answer.store);
+    return { ...answer, node, roster };
+  }
+
+  /** Tells those nodes that know less; default: all that are up. Returns the answers of those that have not stored it. */
+  async spread(nodes: readonly ActorHost[] = this.#options.nodes().filter(isUp)): Promise<Heard[]> {
+    const roster = this.#roster;
+    const behind = nodes.filter(
+      (node) => roster.length > 0 && knowsRosters(node) && this.#digests.get(node) !== digestOfRoster(roster),
+    );
+    const told = await Promise.all(behind.map((node) => this.ask('roster', noActor, node, { roster })));
+    return told.filter(({ reason }) => reason === 'unknown');
+  }
+
+  /** Whether a node may have logs of a kind that is not among its jobs. Logs of earlier builds are known once it has answered. */
+  mayHold(node: ActorHost, kind: string): boolean {
+    if ((isUp(node) || node.state === 'draining') && knowsRosters(node) && !this.#digests.has(node)) return true;
+    return this.#roster.some((entry) => entry.node === node.name && entry.kinds.includes(kind));
+  }
+
+  isCurrent({ roster = none }: Heard): boolean {
+    return digestOfRoster(roster) === digestOfRoster(this.#roster);
+  }
+
+  isGivenUp({ store }: Heard): boolean {
+    return this.#roster.some((entry) => entry.store === store && entry.state === 'given-up');
+  }
+
+  /** The node is about to get a log. */
+  enrol({ node: { name: node }, store }: Heard, kind: string): void {
+    // An earlier build does not say which store it has: it is probably the one that the node had last.
+    const entries = this.#roster.filter((entry) => entry.node === node).sort((a, b) => b.generation - a.generation);
+    const id = store ?? entries[0]?.store;
+    if (id) this.#roster = changeRoster(this.#roster, { store: id, node, state: 'holds', kinds: [kind] });
+  }
+
+  giveUp({ node, store }: Pick<RosterEntry, 'node' | 'store'>): void {
+    this.#roster = changeRoster(this.#roster, { store, node, state: 'given-up', kinds: [] });
+    this.#missing.delete(store);
+  }
+
+  /** Where logs may be that these answers say nothing of. Gives up what has been missing for too long, if that is wanted. */
+  doubts(kind: string, heard: readonly Heard[]): Doubt[] {
+    const { patience } = this.#options;
+    const find = (): Doubt[] => doubtsOf({ kind, heard, isFixed: this.isFixed, roster: this.#roster });
+    // A node that has never answered has no name yet, and may be the one that seems unlisted.
+    if (patience === undefined || heard.some(({ node }) => node.name === node.address)) return find();
+    for (const { node, store, why } of find()) {
+      if (store === undefined || why === 'silent') continue;
+      const since = this.#missing.get(store) ?? patience.now();
+      this.#missing.set(store, since);
+      if (patience.now() - since >= patience.ms) this.giveUp({ node, store });
+    }
+    return find();
+  }
+
+  /**
+   * A node that returns does not know that it was given up meanwhile, and a new one does not know who has logs. So in each session, it
+   * holds messages to durable actors back until it has the roster of some others.
+   */
+  async #introduce(node: ActorHost): Promise<void> {
+    const { waits, reason } = await this.ask('roster', noActor, node);
+    if (waits === true || reason === 'unknown') {
+      const others = this.#options.nodes().filter((other) => other !== node && mayWitness(other));
+      const best = others.sort((a, b) => Number(isUp(b)) - Number(isUp(a))).slice(0, maxWitnesses);
+      await Promise.all(best.map((other) => this.ask('roster', noActor, other)));
+      const roster = this.#roster;
+      await this.ask('roster', noActor, node, { ...(roster.length > 0 && { roster }), introduces: true });
+    }
+    await this.spread();
+  }
+}
+
+function isUp({ state }: ActorHost): boolean {
+  return state === 'up';
+}
+
+/** Nobody waits for a node that is known to be away. The build and jobs of a node are only known once it is up. */
+function mayWitness(node: ActorHost): boolean {
+  if (node.state === 'up' || node.state === 'draining') return knowsRosters(node) && hasActors(node);
+  return (
+    node.state === 'opening' || node.state === 'resting' || (node.state === 'dialling' && node.trouble === undefined)
+  );
+}

@@ -1,0 +1,32 @@
+import type { Cluster } from '@muster/coordinator';
+import { connect, nodesFrom } from '@muster/coordinator';
+import type { Arguments, Options } from '../commands/arguments.ts';
+import type { Terminal } from '../commands/command.ts';
+import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
+
+/** One of the things that `muster actors` does. */
+export interface Action {
+  /** Its command line after `muster actors`, and what it does. */
+  readonly usage: readonly [line: string, says: string];
+  readonly options: Options;
+  /** `args.words`: the words after its name. Resolves with the exit code. @throws ClusterError */
+  run(args: Arguments, terminal: Terminal): Promise<number>;
+}
+
+export const clusterOptions: Options = {
+  ...{ nodes: 'text', secret: 'text' },
+  ...{ 'tls-ca': 'text', 'tls-cert': 'text', 'tls-key': 'text', 'tls-pin': 'text' },
+};
+
+/** Connects as a service does. @throws ClusterError */
+export function clusterOf(args: Arguments): Promise<Cluster> {
+  const tls = certificates(args, '--coordinator');
+  const id = tls && nameIn(tls.cert);
+  const nodes = nodesFrom(args.need('nodes'), { secure: tls !== undefined });
+  return connect({
+    nodes,
+    secret: clusterSecret(args.need('secret')),
+    ...(tls && { tls }),
+    ...(id !== undefined && { id }),
+  });
+}

@@ -1,0 +1,31 @@
+import { badUsage } from '@muster/base/cli';
+import { read } from '../commands/arguments.ts';
+import type { Command } from '../commands/command.ts';
+import type { Action } from './action.ts';
+import { accept, giveUp, nodes } from './keepers.ts';
+
+/** In the order of the help. */
+const actions: ReadonlyMap<string, Action> = new Map([
+  ['nodes', nodes],
+  ['give-up', giveUp],
+  ['accept', accept],
+]);
+
+export const actors: Command = {
+  says: 'looks after durable actors and their logs',
+  usage: `muster actors: looks after durable actors and their logs (see the guide "Durable state").
+
+${Array.from(actions.values(), ({ usage: [line, says] }) => `  muster actors ${line}\n      ${says}`).join('\n')}
+
+  --nodes A,B          addresses of all nodes; or file:PATH, or dns:NAME
+  --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input
+  --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B
+                       certificates for wss:// nodes; yours must have OU=coordinator (see muster certs)
+  --json               as one JSON document
+  --help`,
+  async run([name = '', ...argv], terminal) {
+    const action = actions.get(name);
+    if (action === undefined) throw badUsage(`Begin with what to do: ${[...actions.keys()].join(', ')} (see --help).`);
+    return action.run(read(argv, action.options, 'words'), terminal);
+  },
+};

@@ -1,0 +1,19 @@
+/** Names that are remembered. */
+const maxNames = 10_000;
+
+/** Values by name, of which the oldest are forgotten. */
+export class Recent<T> {
+  readonly #values: Map<string, T> = new Map();
+
+  get(name: string): T | undefined {
+    return this.#values.get(name);
+  }
+
+  /** Undefined: forgets the name. */
+  set(name: string, value: T | undefined): void {
+    this.#values.delete(name);
+    if (value === undefined) return;
+    if (this.#values.size >= maxNames) this.#values.delete(this.#values.keys().next().value as string);
+    this.#values.set(name, value);
+  }
+}

@@ -1,0 +1,45 @@
+/** How a node tells log stores apart. No kind of actors has the names of these logs. */
+import type { LogStore } from '@muster/log';
+import { LogError } from '@muster/log';
+import { newestOf, withLog } from './whole-log.ts';
+
+/** The only entry of this log is the random identity of the store. */
+const identityLog = '/store';
+
+/** A store has this log if it has the logs of the store with that identity: because it is that one, or they were copied to it. */
+const markOf = (id: string): string => `${identityLog}/${id}`;
+
+/** Undefined: no node has given it one yet. */
+async function identityOf(store: LogStore): Promise<string | undefined> {
+  const entry = await withLog(store, identityLog, newestOf);
+  return entry && Buffer.from(entry.value).toString();
+}
+
+/** Returns the identity of the store. One that has none gets `fresh`, unless another node is faster. */
+export async function identify(store: LogStore, fresh: string): Promise<string> {
+  const id = (await identityOf(store)) ?? (await writeOnce(store, identityLog, fresh));
+  await mark(store, id);
+  return id;
+}
+
+export async function hasLogsOf(store: LogStore, id: string): Promise<boolean> {
+  return (await withLog(store, markOf(id), (log) => log.end())) > 0;
+}
+
+async function mark(store: LogStore, id: string): Promise<void> {
+  if (!(await hasLogsOf(store, id))) await writeOnce(store, markOf(id), id);
+}
+
+/** Returns the text that the log has afterwards. */
+function writeOnce(store: LogStore, name: string, text: string): Promise<string> {
+  return withLog(store, name, async (log) => {
+    try {
+      await log.append([Buffer.from(text)], { after: 0 });
+      return text;
+    } catch (error) {
+      const other = error instanceof LogError && error.code === 'conflict' ? await newestOf(log) : undefined;
+      if (other === undefined) throw error;
+      return Buffer.from(other.value).toString();
+    }
+  });
+}

@@ -1,0 +1,29 @@
+import type { Log, LogStore } from '@muster/log';
+import { memoryLogs } from '@muster/log';
+import type { StoreMemory } from '../actor/store-memory.ts';
+import { overriding } from './fragile-logs.ts';
+
+/** What a node keeps of its durable actors from one process to the next: its own logs, and which store it has used. */
+export class NodeDisk {
+  /** Replace it, and the node's next process finds another store. */
+  logs: LogStore = NodeDisk.emptyLogs();
+  readonly memory: StoreMemory = {
+    read: async () => this.#used,
+    write: async (store) => void (this.#used = store),
+    isUnused: () => false,
+  };
+  #used: string | undefined;
+
+  /** Logs in memory that know their names, and outlive a node that closes them. */
+  static emptyLogs(): LogStore {
+    const real = memoryLogs();
+    const names = new Set<string>();
+    const open = (name: string): Log => {
+      const log = real.open(name);
+      const append: Log['append'] = (values, options) => (names.add(name), log.append(values, options));
+      return overriding(log, { append });
+    };
+    const remove = (name: string): Promise<void> => (names.delete(name), real.remove(name));
+    return overriding(real, { reach: 'machine', open, remove, names: () => [...names], close: async () => undefined });
+  }
+}
