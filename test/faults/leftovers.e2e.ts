@@ -415,6 +415,19 @@ describe('A shared process with a cancelled job', () => {
     },
   );
 
+  it('is not killed while one event wakes many jobs, whose steps are short', async (test) => {
+    const { cluster } = await start(test);
+    const leaving = new AbortController();
+    const stay = Array.from({ length: 59 }, () => cluster.call('computesWithOthers', { jobs: 60 }));
+    const leaves = cluster.call(
+      'computesWithOthers',
+      { jobs: 60 },
+      { signal: leaving.signal, onLog: () => leaving.abort() },
+    );
+    await leaves.catch(() => undefined);
+    expect(new Set(await Promise.all(stay)).size).toBe(1);
+  });
+
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
     const { cluster } = await start(test);
     const neighbour = cluster.stream('readsFiles');
