@@ -28,9 +28,10 @@ export interface LogBackend {
   remove(log: string): Promise<unknown>;
   /**
    * Calls `wake` once it listens, after each append from then on, and whenever it may have missed one. Returns a function that ends
-   * that. `refused`: the server does not let it listen, so the follower fails.
+   * that. `isAnew`: the log was removed, or has begun; for stores whose `read` cannot tell that from a trim. `refused`: the server does
+   * not let it listen, so the follower fails.
    */
-  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
+  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void;
   /** Calls or followers are under way: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import type { Log } from '../log.ts';
-import { bundledSuite, followTrimmedAnew } from '../testing/bundled-suite.ts';
+import { bundledSuite } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { lmdbLogs } from './lmdb.ts';
 
@@ -36,10 +36,6 @@ const openAlone = (): Promise<Awaited<ReturnType<typeof lmdbLogs>>> => lmdbLogs(
 logSuite({ describe, it }, 'lmdbLogs of one process', { open: openAlone });
 bundledSuite({ describe, it }, 'lmdbLogs', { open });
 bundledSuite({ describe, it }, 'lmdbLogs of one process', { open: openAlone });
-
-it('fails a follower whose log was written anew and trimmed up to its position', async () => {
-  await expect(followTrimmedAnew(await open())).rejects.toMatchObject({ code: 'conflict' });
-});
 
 it.each([
   [true, true],

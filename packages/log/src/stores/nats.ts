@@ -239,23 +239,28 @@ class NatsBackend implements LogBackend {
     await this.#purge({ filter: this.#subject(log) });
   }
 
-  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
+  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void {
     const tokens = isAmbiguous(log) ? [tokenOf(log), ownTokenOf(log)] : [tokenOf(log)];
     const subjects = tokens.map((token) => `${this.#wanted.config.name}_STORED.${token}`);
     const undo = [
       this.#watchers.add(log, wake),
       this.#nats.observe({ denied: (error, subject) => void (subjects.includes(subject) && refused(error)) }),
-      ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
+      ...subjects.map((subject) =>
+        this.#nats.listen(subject, ({ headers }) => wake(headers?.get('Nats-Last-Sequence') === '0')),
+      ),
     ];
     this.#looking ??= this.#lookLater();
     // The server has the subscription when it has answered.
-    this.#nats.flush().then(wake, (error: BackendError) => (error.retryable ? wake() : refused(error)));
+    this.#nats.flush().then(
+      () => wake(),
+      (error: BackendError) => (error.retryable ? wake() : refused(error)),
+    );
     return () => undo.forEach((run) => run());
   }
 
   /**
-   * What tells of an append is lost while the route between two servers is broken, and no client notices. So one request for all
-   * followers asks now and then whether the stream has changed since `known`.
+   * What tells of an append is lost while the route between two servers is broken, and no client notices. Nothing tells of a
+   * removal. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
   #lookLater(known?: string): Timer {
     return this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));
@@ -266,7 +271,7 @@ class NatsBackend implements LogBackend {
     const now = await this.#nats
       .ask(({ streams }) => streams.info(this.#wanted.config.name))
       .then(
-        ({ created, state }) => `${created} ${state.last_seq}`,
+        ({ created, state }) => `${created} ${state.last_seq} ${state.messages}`,
         () => undefined,
       );
     if (now !== undefined && now !== known) this.#watchers.wakeAll();

@@ -67,8 +67,9 @@ while #records < 256 and bytes < tonumber(ARGV[3]) do
 end
 return { records, from:match('%d+') }`);
 
-/** It always writes, for WAIT. A full Redis allows that after UNLINK. */
+/** Takes the channel, and tells followers the position 0. It always writes, for WAIT. A full Redis allows that after UNLINK. */
 const remove = redisScript(`
+call('PUBLISH', ARGV[1], '0')
 call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
@@ -145,12 +146,13 @@ class RedisBackend implements LogBackend {
   }
 
   async remove(log: string): Promise<void> {
-    await this.#connection.confirmed.run(remove, [await this.#key(log)]);
+    await this.#connection.confirmed.run(remove, [await this.#key(log)], this.#prefix + log);
   }
 
-  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
+  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void {
     const failed = (error: BackendError): void => (error.retryable ? undefined : refused(error));
-    return this.#listener.listen(this.#prefix + log, { hear: wake, listening: wake, failed });
+    const hear = (position: Buffer): void => wake(position.toString() === '0');
+    return this.#listener.listen(this.#prefix + log, { hear, listening: () => wake(), failed });
   }
 
   busy(is: boolean): void {

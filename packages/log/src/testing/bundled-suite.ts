@@ -40,6 +40,22 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
         await write(log, anew);
         await assert.rejects(follower.next(), { code: 'conflict' });
       });
+    check('fails a follower whose log was written anew and trimmed up to its position', async (log, store) => {
+      const follower = await followerBehind(log, 'ab');
+      // Only a follower that listens gets this entry.
+      await Promise.all([follower.next(), roundTrips(log).then(() => write(log, 'c'))]);
+      await store.remove(log.name);
+      await write(log, 'vwxyz');
+      await log.trim(3);
+      await assert.rejects(follower.next(), { code: 'conflict' });
+    });
+    check('fails a follower that waits when its log is removed', async (log, store) => {
+      const follower = await followerBehind(log, 'abc');
+      const waits = assert.rejects(follower.next(), { code: 'conflict' });
+      await roundTrips(log);
+      await store.remove(log.name);
+      await waits;
+    });
     check('lets a follower go on when what it has read is trimmed', async (log) => {
       const follower = await followerBehind(log, 'abc');
       await write(log, 'de');
@@ -58,16 +74,6 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
       }
     });
   });
-}
-
-/** The next step of a follower whose log was written anew, and then trimmed up to the follower's position. */
-export async function followTrimmedAnew(store: LogStore): Promise<unknown> {
-  const log = store.open('a');
-  const follower = await followerBehind(log, 'abc');
-  await store.remove('a');
-  await write(log, 'vwxyz');
-  await log.trim(3);
-  return follower.next().finally(() => store.close());
 }
 
 /**
@@ -115,6 +121,11 @@ async function followerBehind(log: Log, letters: string): Promise<AsyncIterator<
   const follower = log.follow()[Symbol.asyncIterator]();
   for (let n = 0; n < letters.length; n += 1) await follower.next();
   return follower;
+}
+
+/** Enough for a follower to have read all that there is. */
+async function roundTrips(log: Log): Promise<void> {
+  for (let n = 0; n < 10; n += 1) await log.end();
 }
 
 async function textOf(log: Log): Promise<string> {
