@@ -41,6 +41,15 @@ describe('A generator behind a wrapper', () => {
     await expect(world.run(late.toArray())).rejects.toMatchObject({ code: 'deadline' });
   });
 
+  it('is explained once, as a request that has succeeded', async () => {
+    const { world, cluster } = await up(['w1'], { module });
+    const outcomes: unknown[] = [];
+    await world.run(
+      cluster.scatter('count', { most: 3 }, { explain: (plan) => outcomes.push(plan.outcome) }).toArray(),
+    );
+    expect(outcomes).toEqual(['done']);
+  });
+
   it('is no value, and says how it can be asked', async () => {
     const { world, cluster } = await up(['w1'], { module });
     const failure = await world.run(cluster.call('count', { most: 3 }).catch((error: unknown) => error));

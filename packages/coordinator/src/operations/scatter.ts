@@ -42,12 +42,16 @@ function scatterOver<Row>(
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
   const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
   const overrides = { parts, single: false, merge: order(), race, partial, limit, skip, startAfter, partBuffer };
-  const first = startRequest(coordinator, job, args, options, overrides);
+  const first = startRequest(coordinator, job, args, options, { ...overrides, isFirstTry: true });
   const began = coordinator.current().clock.now();
   // The nodes say whether the job gives values or rows. If it turns out to give rows after all, it is asked again for those.
   return new RowStream(first, () => {
     const incarnation = coordinator.current();
-    const again = new Request(incarnation, { ...first.spec, stream: true, merge: order() }, { began });
+    const again = new Request(
+      incarnation,
+      { ...first.spec, stream: true, isFirstTry: false, merge: order() },
+      { began },
+    );
     if (incarnation.clock.now() - began >= first.spec.timeout) again.expire();
     return again;
   });

@@ -1,6 +1,7 @@
 import type { ErrorCode, ErrorContext, Trace } from '@muster/base';
 import { ClusterError, codes, JobError } from '@muster/base';
 import type { Exit, ValueCodec } from '@muster/rexi';
+import { valueExpected } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 
 /**
@@ -93,4 +94,17 @@ export function asClusterError(error: unknown, job: string): ClusterError {
     job,
     cause: error,
   });
+}
+
+/** More causes than any error of ours has. */
+const maxCauses = 4;
+
+/** Whether a job was asked for its value, and has turned out to give rows. */
+export function givesRows(error: unknown): boolean {
+  let cause = error as { readonly code?: unknown; readonly cause?: unknown } | undefined;
+  for (let step = 0; typeof cause === 'object' && cause !== null && step < maxCauses; step += 1) {
+    if (cause.code === valueExpected) return true;
+    cause = cause.cause as typeof cause;
+  }
+  return false;
 }

@@ -60,6 +60,8 @@ export interface RequestSpec<T> {
    * the running requests, and its duration says nothing about the node's speed.
    */
   readonly isOrder?: boolean | undefined;
+  /** If the job turns out to give rows, another request takes the place of this one, which then is neither counted nor explained. */
+  readonly isFirstTry?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
@@ -183,6 +185,7 @@ export function specOf<T>(
       startAfter: overrides.startAfter,
       after: overrides.after,
       isOrder: overrides.isOrder,
+      isFirstTry: overrides.isFirstTry,
       inlineUpTo: overrides.inlineUpTo,
       merge: overrides.merge,
       replyFormat: overrides.replyFormat,

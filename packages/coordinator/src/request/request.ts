@@ -12,7 +12,7 @@ import type { CastHandler } from '../session/casts.ts';
 import type { SentCast } from './attempts.ts';
 import { callBack } from './attempts.ts';
 import { bookmarkOf } from './bookmark.ts';
-import { asClusterError, retold } from './exit-error.ts';
+import { asClusterError, givesRows, retold } from './exit-error.ts';
 import type { PartAttempt } from './part.ts';
 import type { PartsOwner } from './parts.ts';
 import { Parts } from './parts.ts';
@@ -258,16 +258,17 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
   }
 
   #finish(failure: ClusterError | undefined): void {
-    const { job, trace, isOrder, explain } = this.spec;
+    const { job, trace, isOrder, isFirstTry, explain } = this.spec;
+    const isReplaced = isFirstTry === true && givesRows(failure);
     const error = failure && this.#described(failure);
     this.#state = { is: 'over', error };
     this.#timer?.cancel();
     this.#parts.end();
     const record = this.#record;
     record?.over(error?.code ?? 'done');
-    if (record !== undefined) callBack(this, () => explain?.(record.plan));
+    if (record !== undefined && !isReplaced) callBack(this, () => explain?.(record.plan));
     const { metrics } = this.#incarnation;
-    if (isOrder !== true)
+    if (isOrder !== true && !isReplaced)
       metrics.over({ job, began: this.#began, rows: this.stats.delivered, missing: this.missing, trace, error });
     this.#unlisten?.();
     this.#incarnation.finish(this.#admitted);

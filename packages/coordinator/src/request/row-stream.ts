@@ -1,8 +1,9 @@
 import type { RowSource } from '@muster/rexi';
-import { RowReader, valueExpected } from '@muster/rexi';
+import { RowReader } from '@muster/rexi';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
+import { givesRows } from './exit-error.ts';
 import type { Request } from './request.ts';
 
 /**
@@ -44,9 +45,6 @@ export class RowStream<Row> extends RowReader<Row> {
   }
 }
 
-/** More causes than any error of ours has. */
-const maxCauses = 4;
-
 /**
  * A scattered request for a job whose function shows neither that it gives rows nor that it does not. It is called for its value, and
  * if it turns out to give rows, asked again for those. Nothing was computed by then.
@@ -80,13 +78,4 @@ class RestartableRequest<Row> implements RowSource<Row> {
     this.#again = undefined;
     this.request.end(unread);
   }
-}
-
-function givesRows(error: unknown): boolean {
-  let cause = error as { readonly code?: unknown; readonly cause?: unknown } | undefined;
-  for (let step = 0; typeof cause === 'object' && cause !== null && step < maxCauses; step += 1) {
-    if (cause.code === valueExpected) return true;
-    cause = cause.cause as typeof cause;
-  }
-  return false;
 }
