@@ -415,15 +415,30 @@ describe('A shared process with a cancelled job', () => {
     },
   );
 
-  it('is not killed while one event wakes many jobs, whose steps are short', async (test) => {
+  it.for(['promise', 'microtask', 'tick'])(
+    'is killed if that job loops for ever, each time with a %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      const neighbour = cluster.stream('readsFiles');
+      const { value: pid } = await neighbour.next();
+      for await (const _ of cluster.stream('loopsWithoutEvents', { kind })) break;
+      await expect(neighbour.next()).rejects.toMatchObject({
+        code: 'executor_lost',
+        message: expect.stringContaining('blocked event loop') as string,
+      });
+      await until('its process has ended', () => hasEnded(pid));
+    },
+  );
+
+  it.for([
+    { jobs: 60, steps: 1, ms: 20 },
+    { jobs: 7, steps: 1, ms: 100 },
+    { jobs: 4, steps: 100, ms: 2 },
+  ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
     const { cluster } = await start(test);
     const leaving = new AbortController();
-    const stay = Array.from({ length: 59 }, () => cluster.call('computesWithOthers', { jobs: 60 }));
-    const leaves = cluster.call(
-      'computesWithOthers',
-      { jobs: 60 },
-      { signal: leaving.signal, onLog: () => leaving.abort() },
-    );
+    const stay = Array.from({ length: work.jobs - 1 }, () => cluster.call('computesWithOthers', work));
+    const leaves = cluster.call('computesWithOthers', work, { signal: leaving.signal, onLog: () => leaving.abort() });
     await leaves.catch(() => undefined);
     expect(new Set(await Promise.all(stay)).size).toBe(1);
   });

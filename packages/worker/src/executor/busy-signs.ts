@@ -1,5 +1,5 @@
 import type { AsyncHook } from 'node:async_hooks';
-import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
 import type { Clock } from '@muster/rexi';
 import type { HostedTask } from './host.ts';
 import { outside } from './job-contexts.ts';
@@ -10,19 +10,16 @@ const signMs = 50;
 /** A timer measures the event loop at this interval in ms, while jobs share it. */
 const tickMs = 100;
 
-/** After a long turn, every callback is a step for this time in ms. */
-const watchMs = 5_000;
+/** Jobs that take turns without ever letting the event loop go on count as busy for this time in ms. */
+const maxTakingTurnsMs = 4_000;
 
-/** So many jobs can make a long turn out of short steps, if one event wakes them all. */
-const manyJobs = 8;
+/** A longer turn of the event loop than this, in ms, will not end, whatever happens in it. */
+const maxTurnMs = 60_000;
 
 /** The jobs of an executor. */
 export interface Crowd {
   /** Whether a job runs beside another one, or beside an actor. */
   readonly isCrowded: boolean;
-  /** Number of jobs and messages that run. */
-  readonly jobCount: number;
-  readonly hasAborted: boolean;
   /** The job that the running code belongs to, if it has not ended. */
   readonly current: HostedTask | undefined;
 }
@@ -31,22 +28,24 @@ export interface Crowd {
  * Tells the agent that an executor is busy, not blocked. Many short steps can make a turn of the event loop so long that an abort is not
  * read in time, and the agent would kill all jobs here.
  *
- * Rows, timers and sockets report their steps. Files, hashes and addons cannot, so an async hook reports every callback. It slows
- * promises down, and is only enabled among many jobs, after a long turn, or beside an aborted job.
+ * Rows, timers and sockets report their steps. Files, hashes, addons and promises cannot, so an async hook reports them. It slows
+ * promises down, and is only enabled while jobs share the process.
  */
 export class BusySigns {
   readonly #clock: Clock;
   readonly #crowd: Crowd;
   readonly #send: (progress: boolean) => void;
-  readonly #hook: AsyncHook = createHook({ before: () => this.#beforeCallback() });
-  /** The jobs whose promises were seen to continue since the last callback. */
+  readonly #hook: AsyncHook = createHook({
+    before: () => (isMicrotask(executionAsyncResource()) ? this.#beforeMicrotask() : this.step()),
+  });
+  /** The jobs whose microtasks have run since the last tick, and the last of them. */
   readonly #woken: Set<HostedTask> = new Set();
+  #last: HostedTask | undefined;
   #signAt = 0;
   /** Whether a job that was not aborted has taken a step since the last sign. */
   #hasProgress = false;
-  /** Undefined: no tick is scheduled. */
+  /** Undefined: no tick is scheduled, and the hook is off. */
   #tickDue: number | undefined;
-  #watchedUntil = 0;
 
   /** `send` writes at once. */
   constructor(clock: Clock, crowd: Crowd, send: (progress: boolean) => void) {
@@ -58,61 +57,55 @@ export class BusySigns {
   /** The event loop has got on to another callback. `task`: the job that takes the step, if the caller knows it. */
   step(task?: HostedTask): void {
     if (!this.#crowd.isCrowded) return;
-    this.#note(task);
-    const now = this.#clock.now();
-    if (this.#tickDue === undefined) this.#scheduleTick(now);
-    if (now > this.#watchedUntil && this.#crowd.jobCount >= manyJobs) this.#watch(now);
-    if (this.#woken.size > 0) this.#woken.clear();
-    if (now - this.#signAt >= signMs) this.#sign(now);
+    if (!this.#hasProgress) this.#note(task ?? this.#crowd.current);
+    if (this.#tickDue === undefined) {
+      this.#hook.enable();
+      this.#scheduleTick();
+    }
+    this.#sign(maxTurnMs);
   }
 
-  #sign(now: number): void {
-    this.#signAt = now;
-    this.#send(this.#hasProgress);
-    this.#hasProgress = false;
-    if (now > (this.#tickDue ?? now) + signMs) this.#watch(now);
+  /** A loop of promises blocks the event loop like any other. So a microtask is a step only if another job gets its turn with it. */
+  #beforeMicrotask(): void {
+    const task = this.#crowd.current;
+    if (task === undefined) return;
+    this.#note(task);
+    if (task === this.#last) return;
+    this.#last = task;
+    this.#sign(this.#woken.has(task) ? maxTakingTurnsMs : maxTurnMs);
+    this.#woken.add(task);
   }
 
   #note(task: HostedTask | undefined): void {
-    this.#hasProgress ||= ((task ?? this.#crowd.current)?.state ?? 'aborting') !== 'aborting';
+    this.#hasProgress ||= task !== undefined && task.state !== 'aborting';
   }
 
-  #beforeCallback(): void {
-    if (executionAsyncResource() instanceof Promise) this.#beforePromise();
-    else this.step();
-  }
-
-  /** A loop of promises blocks the event loop like any other. So a promise is a step only if one more job gets its turn with it. */
-  #beforePromise(): void {
-    this.#note(undefined);
+  /** Sends a sign if one is due, unless the event loop has not turned for `maxMs`. */
+  #sign(maxMs: number): void {
     const now = this.#clock.now();
-    const task = now - this.#signAt < signMs ? undefined : this.#crowd.current;
-    if (task === undefined || this.#woken.has(task)) return;
-    if (this.#woken.add(task).size > 1) this.#sign(now);
+    if (now - this.#signAt < signMs || now > (this.#tickDue ?? now) + maxMs) return;
+    this.#signAt = now;
+    this.#send(this.#hasProgress);
+    this.#hasProgress = false;
   }
 
-  #watch(now: number): void {
-    this.#watchedUntil = now + watchMs;
-    this.#hook.enable();
+  #scheduleTick(): void {
+    this.#tickDue = this.#clock.now() + tickMs;
+    outside(() => this.#clock.after(tickMs, () => this.#tick()));
   }
 
-  #stopWatching(): void {
-    this.#watchedUntil = 0;
+  #tick(): void {
     this.#woken.clear();
+    this.#last = undefined;
+    if (this.#crowd.isCrowded) return this.#scheduleTick();
     this.#hook.disable();
+    this.#tickDue = undefined;
   }
+}
 
-  #scheduleTick(now: number): void {
-    const due = (this.#tickDue = now + tickMs);
-    outside(() => this.#clock.after(tickMs, () => this.#tick(due)));
-  }
-
-  #tick(due: number): void {
-    const now = this.#clock.now();
-    const { isCrowded, jobCount, hasAborted } = this.#crowd;
-    if (isCrowded && (now > due + signMs || jobCount >= manyJobs || hasAborted)) this.#watch(now);
-    else if (!isCrowded || now > this.#watchedUntil) this.#stopWatching();
-    if (isCrowded) this.#scheduleTick(now);
-    else this.#tickDue = undefined;
-  }
+/** Whether code runs without a new event: for a promise, `queueMicrotask`, a bound function, or `process.nextTick`. */
+function isMicrotask(resource: object): boolean {
+  return (
+    resource instanceof Promise || resource instanceof AsyncResource || ('callback' in resource && 'args' in resource)
+  );
 }

@@ -235,14 +235,6 @@ export class Runtime implements Host, Tenants, Crowd {
     return this.#tasks.size > Math.max(1, this.#actors);
   }
 
-  get jobCount(): number {
-    return this.#tasks.size - this.#actors;
-  }
-
-  get hasAborted(): boolean {
-    return [...this.#tasks.values()].some(({ state }) => state === 'aborting');
-  }
-
   get current(): RunningTask | undefined {
     const { owner } = this.contexts;
     return owner instanceof RunningTask && !owner.isOver ? owner : undefined;
