@@ -24,7 +24,7 @@ const index = actor({
     },
   },
   terminate: ({ docs }, reason) => {
-    expectTypeOf(reason).toEqualTypeOf<'crashed' | 'idle' | 'closing' | 'moved' | 'linked' | 'reloaded'>();
+    expectTypeOf(reason).toEqualTypeOf<'crashed' | 'idle' | 'closing' | 'moved' | 'linked' | 'reloaded' | 'deleted'>();
     docs.clear();
   },
 });

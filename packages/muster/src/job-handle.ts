@@ -24,7 +24,7 @@ export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {
     kind: string,
     key: string,
     options?: { readonly node?: string },
-  ): Omit<ActorOf<A>, Exclude<keyof ActorHandle, 'kind' | 'key'>>;
+  ): Omit<ActorOf<A>, Exclude<keyof ActorHandle, 'kind' | 'key' | 'delete'>>;
 }
 
 declare module '@muster/worker/jobs' {

@@ -5,6 +5,7 @@ import type { ActorCallOptions, ActorStreamOptions } from '../contract/options.t
 import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
+import { keysOf } from './actor-keys.ts';
 import { actorPart, checkActorName, hasKind, homeOf } from './actor-place.ts';
 import { Holders } from './holders.ts';
 import { Homes } from './homes.ts';
@@ -105,6 +106,8 @@ export class ClusterActors {
       call: async (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;
         checkRequest('actor call', job, options);
+        // A life on an older node would not notice that its log was removed and written anew.
+        if (handler === '$delete') for (const node of this.#options.nodes().all) expectLives(node, kind, 'delete');
         return value(job, args, options, this.#followingTarget(name));
       },
       stream: (handler, args, options = {}) => {
@@ -112,6 +115,7 @@ export class ClusterActors {
         checkRequest('actor stream', job, options);
         return stream(job, args, options, this.#followingTarget(name));
       },
+      delete: async (options) => void (await handle.call('$delete', undefined, options)),
       monitor: () =>
         monitorOf(async (signal) =>
           value(`${kind}.$down`, undefined, { signal }, { ...this.#at(name), isOrder: true }),
@@ -120,6 +124,29 @@ export class ClusterActors {
     };
     this.#names.set(handle, name);
     return handle;
+  }
+
+  /** The keys of the durable actors of a kind. @throws ClusterError `bad_options` */
+  keys(kind: string, options: Pick<ActorCallOptions, 'signal' | 'timeout'>): AsyncIterable<string> {
+    const name = { kind, key: '-' };
+    checkActorName(name);
+    checkRequest('actor call', `${kind}.$list`, options);
+    const { value } = this.#options;
+    const ask = async (node: ActorHost, cursor: unknown): Promise<unknown> => {
+      const target = { ...this.#at(name, node.name), isOrder: true };
+      return value(`${kind}.$list`, cursor, options, target).catch((error: unknown) => {
+        expectLives(node, kind, 'list');
+        throw error;
+      });
+    };
+    return { [Symbol.asyncIterator]: () => keysOf({ kind, rosters: this.rosters, ask }) };
+  }
+
+  /** Sends a message on behalf of the actor itself. */
+  async wake(name: ActorName, message: '$wake' | '$remind'): Promise<unknown> {
+    const isOrder = message === '$wake';
+    const target = { ...this.#followingTarget(name), isOrder, isBackground: true };
+    return this.#options.value(`${name.kind}.${message}`, undefined, isOrder ? { timeout: 60_000 } : {}, target);
   }
 
   /** @throws ClusterError `bad_options` */
@@ -214,6 +241,13 @@ export class ClusterActors {
 }
 
 const nothing = (): void => undefined;
+
+/** @throws ClusterError `version_mismatch` */
+function expectLives({ name, state, jobs, session }: ActorHost, kind: string, verb: string): void {
+  if (!linked.has(state) || !hasKind(jobs, kind) || session?.supports('actor-lives') === true) return;
+  const text = `Node ${name} runs an older version that cannot ${verb} actors; upgrade it.`;
+  throw new ClusterError('version_mismatch', text, { node: name });
+}
 
 function actorOf({ kind, key }: ActorName): string {
   return `${kind}/${key}`;

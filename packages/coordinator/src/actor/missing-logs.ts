@@ -54,11 +54,13 @@ const explanations = {
   replaced: 'has come back without its logs',
 } as const;
 
+export function reasonOf({ node, why, cause }: Doubt): string {
+  return cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`;
+}
+
 export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolean): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
-  const reasons = doubts.map(({ node, why, cause }) =>
-    cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`,
-  );
+  const reasons = doubts.map(reasonOf);
   // A node that answers has said itself what to do.
   const missing = doubts.filter(({ cause }) => cause === undefined);
   const known = nodesOf(missing.filter(({ store }) => store !== undefined && !isFixed));

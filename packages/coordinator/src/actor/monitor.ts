@@ -5,7 +5,7 @@ export interface ActorDown {
   /**
    * `crashed`: failed; it may have been restarted · `idle`: stopped after a time without messages · `closing`: its node
    * drains · `moved`: to another node · `linked`: a linked actor ended · `reloaded`: continues in a new jobs module ·
-   * `none`: it was not running, or its kind is unknown · `unreachable`: its node is lost, so its state is unknown ·
+   * `deleted`: it was deleted, or has expired · `none`: it was not running, or its kind is unknown · `unreachable`: its node is lost, so its state is unknown ·
    * `unmonitored`, `unlinked`: the monitor or link was closed.
    */
   readonly reason:
@@ -15,6 +15,7 @@ export interface ActorDown {
     | 'moved'
     | 'linked'
     | 'reloaded'
+    | 'deleted'
     | 'none'
     | 'unreachable'
     | 'unmonitored'

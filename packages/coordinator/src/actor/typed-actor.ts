@@ -46,6 +46,12 @@ export interface ActorHandle {
    * @throws ClusterError `bad_options` if `other` is not an actor of this cluster
    */
   link(other: ActorHandle): ActorLink;
+  /**
+   * Deletes a durable actor with its reminders, after the messages that wait for it. Resolves when its data has left the log's store, also if
+   * there was none. The next message begins with `init`.
+   * @throws ClusterError `bad_options` for a kind that is not durable; `version_mismatch` while a node with the kind is too old
+   */
+  delete(options?: Pick<ActorCallOptions, 'signal' | 'timeout'>): Promise<void>;
 }
 
 /** An actor with known types. */

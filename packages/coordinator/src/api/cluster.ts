@@ -8,6 +8,7 @@ import { checkActorOptions } from '../actor/actor-place.ts';
 import { rostersOf } from '../actor/log-keepers.ts';
 import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
+import { WakeUps } from '../actor/wake-ups.ts';
 import { Children } from '../children/children.ts';
 import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
@@ -44,6 +45,7 @@ import { whenUp } from '../hub/when-up.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
+import type { ClusterNode } from '../session/node.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
@@ -87,6 +89,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       events: this,
       hold,
       changed: (node) => this.#actors.changed(node),
+      jobsChanged: (node) => wakeUps.watch(node),
       asked: (node, message) => children.handle(node, message),
     }));
     const { giveUpActorsAfter: ms } = options;
@@ -100,6 +103,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       stream: (...request) => streamAt(coordinator, ...request),
     });
     rostersOf.set(this, this.#actors.rosters);
+    const wakeUps = new WakeUps({
+      clock: seams.clock,
+      ask: (node) => coordinator.nodeRequests.ask(node as ClusterNode, 'actors-due'),
+      revive: () => void coordinator.current(),
+      send: (name, message) => this.#actors.wake(name, message),
+    });
     const { unread, constants } = coordinator;
     const children = new Children({
       caller: this,
@@ -260,6 +269,19 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   actor<A = unknown>(kind: string, key: string, options: { readonly node?: string } = {}): ActorOf<A> {
     checkActorOptions(options);
     return this.#actors.handle({ kind, key, node: options.node }) as ActorOf<A>;
+  }
+
+  /**
+   * The keys of all durable actors of a kind that have recorded something, running or not, in no order. The list has each actor that exists
+   * from its start to its end, or fails with `unavailable`. `timeout` is for each page.
+   * @example
+   * for await (const key of cluster.actorKeys('account')) console.log(key);
+   */
+  actorKeys(
+    kind: string,
+    options: { readonly signal?: AbortSignal; readonly timeout?: number } = {},
+  ): AsyncIterable<string> {
+    return this.#actors.keys(kind, options);
   }
 
   /**

@@ -44,6 +44,8 @@ export interface CoordinatorOwner {
   /** Keeps the process alive until the returned function is called. */
   readonly hold: () => () => void;
   changed(node: ClusterNode): void;
+  /** A node has announced its jobs. */
+  jobsChanged(node: ClusterNode): void;
   /** A job at this node makes a request. */
   asked(node: ClusterNode, message: Ask): void;
 }
@@ -176,6 +178,7 @@ export class Coordinator {
       hold,
       changed: (node) => this.#changed(node),
       troubled: (node) => this.#context.run(() => events.emit('trouble', infoOf(node))),
+      jobsChanged: (node) => this.#owner.jobsChanged(node),
       fenced: (why) => {
         this.metrics.fenced.add();
         if (this.incarnation === incarnation) this.incarnation = undefined;

@@ -49,6 +49,8 @@ export interface IncarnationOptions {
   readonly changed: (node: ClusterNode) => void;
   /** A node is not up, for a reason that was not reported yet. */
   readonly troubled: (node: ClusterNode) => void;
+  /** A node has announced its jobs. */
+  readonly jobsChanged?: (node: ClusterNode) => void;
   /** This incarnation is over. */
   readonly fenced: (why: string) => void;
   /** The incarnation after this one, in which waiting requests begin. @throws ClusterError if the cluster handle is closed */
@@ -68,6 +70,7 @@ const trimMs = 5_000;
 interface AdmissionSpec {
   readonly priority: number;
   readonly isOrder?: boolean | undefined;
+  readonly isBackground?: boolean | undefined;
   readonly isChild?: boolean | undefined;
 }
 
@@ -182,6 +185,7 @@ export class Incarnation {
       keepsObjects: async (node) => keepsObjects(await ask(node, 'stats')),
       changed: notice(options.changed),
       troubled: notice(options.troubled),
+      jobsChanged: options.jobsChanged,
       connect: (addresses, hooks) =>
         new ClusterNode({
           ...about,
@@ -225,7 +229,7 @@ export class Incarnation {
   /** Registers a request. If it has to wait, the returned promise resolves when it was admitted or refused. */
   admit(request: OpenRequest): Promise<void> | undefined {
     const now = this.#standstill.look();
-    const state: OpenState = { release: this.#hold() };
+    const state: OpenState = { release: request.spec.isBackground === true ? () => undefined : this.#hold() };
     this.#requests.set(request, state);
     if (request.spec.isOrder === true) return undefined;
     const effects = this.#admissionFor(request.spec).add(request, request.spec.priority, now);

@@ -22,6 +22,7 @@ export interface MembersOptions {
   readonly connect: (addresses: readonly string[], hooks: MemberHooks) => ClusterNode;
   readonly changed: (node: ClusterNode) => void;
   readonly troubled: (node: ClusterNode) => void;
+  readonly jobsChanged?: ((node: ClusterNode) => void) | undefined;
   /** A list has changed what the coordinator knows. Default: nobody is told. */
   readonly listed?: (change: 'added' | 'moved' | 'removed') => void;
   /** Whether the node stores objects for this coordinator. Only called for a missing node without jobs. */
@@ -70,6 +71,7 @@ export class Members implements KnownNodes {
       jobsChanged: (node, before) => {
         this.version += 1;
         this.jobs.changed(before.values(), node.jobs.values());
+        options.jobsChanged?.(node);
       },
       renamed: (node) => this.#removeNames(node),
       changed: (node) => this.#updateState(node, options.changed),

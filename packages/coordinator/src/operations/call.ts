@@ -50,11 +50,22 @@ export function callAt(
   job: string,
   args: unknown,
   options: ActorCallOptions,
-  { parts, after, isOrder, hedge }: RequestTarget & { readonly hedge?: Hedge },
+  { parts, after, isOrder, isBackground, hedge }: RequestTarget & { readonly hedge?: Hedge },
 ): Promise<unknown> {
   const inlineUpTo = inlineUpToOf(options.result);
   const times = coordinator.hedging.of(job);
-  const overrides = { parts, after, isOrder, hedge, inlineUpTo, times, stream: false, single: true, limit: 1 };
+  const overrides = {
+    parts,
+    after,
+    isOrder,
+    isBackground,
+    hedge,
+    inlineUpTo,
+    times,
+    stream: false,
+    single: true,
+    limit: 1,
+  };
   const spec = specOf<unknown>(coordinator, job, args, options, overrides);
   const incarnation = coordinator.current();
   if (!isPlain(spec) || !incarnation.hasRoomFor(spec)) return valueOf(new Request(incarnation, spec));

@@ -62,6 +62,8 @@ export interface RequestSpec<T> {
   readonly isOrder?: boolean | undefined;
   /** If the job turns out to give rows, another request takes the place of this one, which then is neither counted nor explained. */
   readonly isFirstTry?: boolean | undefined;
+  /** Nobody in this process waits for it, so it does not keep the process alive. */
+  readonly isBackground?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
@@ -131,7 +133,7 @@ export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'lim
 };
 
 /** The target of a request, if its options do not name it. */
-export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder'>;
+export type RequestTarget = Pick<RequestSpec<unknown>, 'parts' | 'after' | 'isOrder' | 'isBackground'>;
 
 /** No field can be forgotten. */
 type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
@@ -186,6 +188,7 @@ export function specOf<T>(
       after: overrides.after,
       isOrder: overrides.isOrder,
       isFirstTry: overrides.isFirstTry,
+      isBackground: overrides.isBackground,
       inlineUpTo: overrides.inlineUpTo,
       merge: overrides.merge,
       replyFormat: overrides.replyFormat,

@@ -57,6 +57,13 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{open}`',
     answers: 'nothing',
   },
+  'actors-due': {
+    from: coordinators,
+    changes: false,
+    says: 'Durable actors that have a due reminder or may have expired. The node leaves each out of its answers for a while afterwards.',
+    takes: '`{max?}`: default 16',
+    answers: '`{due, nextIn}`: a list of `{kind, key, isLive}`, and the ms until the next one',
+  },
   'node-info': {
     from: people,
     changes: false,
@@ -174,7 +181,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
 };
 
 /** What a coordinator may ask about itself, or say. */
-type OwnQuestion = 'stats' | 'jobs' | 'errors' | 'circuit';
+type OwnQuestion = 'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due';
 export type OperationName = OwnQuestion | keyof OperationTakes;
 
 /** Whether there is such an operation, and the role may ask it. */

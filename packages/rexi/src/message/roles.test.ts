@@ -106,6 +106,7 @@ const askable: Readonly<Record<OperationName, string>> = {
   jobs: 'c.p...',
   errors: 'c.p...',
   circuit: 'c.p...',
+  'actors-due': 'c.p...',
   'node-info': '....ob',
   'node-sessions': '....ob',
   'node-jobs': '....ob',

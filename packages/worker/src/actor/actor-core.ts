@@ -251,7 +251,7 @@ export class ActorCore<M extends Letter> {
 }
 
 /** After these ends, the next message restarts the actor here. */
-const restartsHere: ReadonlySet<ActorEnd> = new Set(['idle', 'linked', 'reloaded']);
+const restartsHere: ReadonlySet<ActorEnd> = new Set(['idle', 'linked', 'reloaded', 'deleted']);
 
 /** States from which it can be stopped. */
 const mayStop: ReadonlySet<ActorPhase> = new Set(['starting', 'ready', 'restarting']);

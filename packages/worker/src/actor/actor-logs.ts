@@ -135,6 +135,11 @@ export class ActorLogs {
     return true;
   }
 
+  /** For what concerns many actors. @throws like `of` */
+  async store(): Promise<LogStore> {
+    return (await this.#check()).store;
+  }
+
   async close(): Promise<void> {
     await (await this.#store?.catch(() => undefined))?.close();
   }

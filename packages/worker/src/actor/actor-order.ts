@@ -1,7 +1,7 @@
 const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held'] as const;
 
 /** All requests about an actor that its node handles itself. */
-export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit', ...aboutLogs];
+export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit', 'delete', 'wake', 'list', ...aboutLogs];
 
 /**
  * Requests about an actor that its node handles itself. They are cast like messages: `index.$down`. Handlers cannot
@@ -12,6 +12,8 @@ export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit
  *   session of the link's coordinator is lost, the state of the other actor is unknown, so this one ends.
  * - `exit` reports the end of the other actor of a link. It is answered at once.
  *
+ * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, and `wake` with `due` if a reminder is.
+ *
  * Logs that only one node has:
  *
  * - `where` is answered with `here` if the node has the log of this durable actor, with `given` if it has begun to give it
@@ -21,7 +23,7 @@ export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit
  *   removes the log where it was.
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  */
-export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | LogOrder;
+export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | LogOrder;
 
 /** Requests about a log. A node answers them whether or not its jobs have the kind. */
 export type LogOrder = (typeof aboutLogs)[number];

@@ -11,9 +11,9 @@ export const actorMark: unique symbol = Symbol.for('muster.actor');
 /**
  * Why an actor ends. `crashed`: an error. `idle`: it got no messages for a while. `closing`: its node drains or closes.
  * `moved`: another node runs it from now on. `linked`: a linked actor has ended. `reloaded`: it restarts in another
- * process, because there is a new jobs module or its process is replaced.
+ * process, because there is a new jobs module or its process is replaced. `deleted`: it was deleted, or has expired.
  */
-export type ActorEnd = 'crashed' | 'idle' | 'closing' | 'moved' | 'linked' | 'reloaded';
+export type ActorEnd = 'crashed' | 'idle' | 'closing' | 'moved' | 'linked' | 'reloaded' | 'deleted';
 
 /** The end of a linked actor. */
 export interface LinkedEnd {
@@ -26,6 +26,16 @@ export interface LinkedEnd {
   readonly reason: string;
   /** The error of the actor, if it failed. */
   readonly cause?: string | undefined;
+}
+
+/** A reminder, as `onReminder` gets it. */
+interface DueReminder {
+  readonly name: string;
+  readonly message: unknown;
+  /** When it was due, in ms since the epoch. */
+  readonly at: number;
+  /** 1 at first, and more if earlier deliveries have failed. */
+  readonly attempt: number;
 }
 
 /** The context of an actor. Each message has its own context in addition. */
@@ -63,6 +73,19 @@ export interface Recorder<Event> {
    * @throws ClusterError `unavailable` if the actor has lost its log
    */
   saved(): Promise<void>;
+  /**
+   * Has `onReminder` called with this message after so many milliseconds, or at that date: also after crashes and restarts, and if the actor
+   * is not running then. It replaces a reminder of the same name, and is in the log before the reply is sent.
+   * @throws ClusterError `bad_options`, `not_serializable`
+   */
+  remind(name: string, when: number | Date, message?: unknown): void;
+  /** Cancels the reminder of this name, if there is one. */
+  cancelReminder(name: string): void;
+  /**
+   * Deletes this durable actor with its reminders. Its data has left the log's store before the reply is sent. Nothing can be recorded
+   * afterwards, and the next message begins with `init`.
+   */
+  delete(): void;
 }
 
 /** The context of a handler: that of a job, and `record` for durable actors. */
@@ -105,7 +128,7 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never> 
   };
   /**
    * Returns a serializable copy of the state. It is stored every `snapshotMs`, and when the actor ends without a crash.
-   * `undefined`: removes the snapshot, so that the actor starts with `init` next time. Requires `restore`.
+   * `undefined`: removes the snapshot, so that the actor starts with `init` next time; a durable one has `ctx.delete()` for that. Requires `restore`.
    */
   readonly snapshot?: (state: State) => unknown;
   /** Creates the state from the latest snapshot instead of `init`. Its type is the result of `snapshot`. */
@@ -115,6 +138,8 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never> 
    * actor.
    */
   readonly trapExit?: (state: State, ended: LinkedEnd) => unknown;
+  /** Handles the reminders that `ctx.remind` has set, like messages. If it throws before it records, it is called again later. Requires `durable`. */
+  readonly onReminder?: (state: State, reminder: DueReminder, ctx: MessageContext<Event>) => unknown;
   /** Called once at the end of the actor, even after an error in a handler, but not if its process died. */
   readonly terminate?: (state: State, reason: ActorEnd) => unknown;
   /** Handlers that may run at the same time as others. Default: none. */

@@ -13,6 +13,8 @@ export interface ActorsOptions {
   readonly snapshots: Snapshots;
   /** Stores the state of durable actors. */
   readonly logs: ActorLogs;
+  /** Milliseconds since the epoch. */
+  readonly wallClock: () => number;
   /** Ends a running message. */
   readonly fail: (job: Job, error: ClusterError) => void;
   /** Answers a request about an actor. */

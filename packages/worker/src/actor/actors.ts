@@ -6,6 +6,8 @@ import type { HandOver } from '../node/hand-over.ts';
 import type { Job } from '../node/jobs/job.ts';
 import { LiveActor } from './live-actor.ts';
 import type { MessageListener } from './live-actor.ts';
+import { Lives, notDurable, wakes } from './lives.ts';
+import type { DueActors } from './lives.ts';
 import { readAddress } from './address.ts';
 import { givenUp, LogOrders } from './log-orders.ts';
 import type { LogOrder } from './actor-order.ts';
@@ -26,6 +28,7 @@ export class Actors implements HandOver {
   /** Messages to durable actors that wait until the node knows whether it has the log. */
   readonly #entering: Set<Job> = new Set();
   readonly #logOrders: LogOrders;
+  readonly #lives: Lives;
   #closing = false;
 
   constructor(options: ActorsOptions) {
@@ -40,6 +43,7 @@ export class Actors implements HandOver {
       for (const actor of this.#live.values()) if (durable.has(actor.info.kind)) void actor.end('moved');
     };
     this.#logOrders = new LogOrders({ ...options, end, endAll, kinds });
+    this.#lives = new Lives({ ...options, now: options.wallClock, isLive: (actor) => this.#live.has(actor) });
   }
 
   /** All actors that were started and not forgotten. */
@@ -59,7 +63,7 @@ export class Actors implements HandOver {
    */
   enter(job: Job, told: MessageListener): void {
     const { key } = readAddress(job.task.shard, job.entry.name);
-    if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key);
+    if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const role = roleOf(job);
     this.#withLog(job, role, key, { run: () => this.#enter(job, told, role, key), refuse: told.refuse });
@@ -73,16 +77,16 @@ export class Actors implements HandOver {
 
   /** A durable actor only starts where its log is. Requests keep their order while the node looks for that. */
   #withLog(job: Job, { kind, rules }: ActorRole, key: string, entrance: Entrance): void {
-    if (!rules.durable) return entrance.run();
+    if (!rules.durable) return void entrance.run();
     const name = `${kind}/${key}`;
     const { turns } = this.#options.logs;
     const { introductions } = this.#logOrders;
-    if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return entrance.run();
+    if (this.#live.has(name) && !turns.has(name) && introductions.isOver(job.session)) return void entrance.run();
     this.#entering.add(job);
     const enter = async (): Promise<void> => {
       try {
         if (!this.#live.has(name) || this.#options.logs.isGivenUp) await this.#expectLog(job, name, entrance);
-        if (this.#entering.has(job)) entrance.run();
+        if (this.#entering.has(job)) await entrance.run();
       } catch (error) {
         if (this.#entering.has(job)) entrance.refuse(error instanceof ClusterError ? error : unusable(name, error));
       }
@@ -108,6 +112,21 @@ export class Actors implements HandOver {
     this.#entering.delete(job);
     this.#of.get(job)?.leave(job);
     this.#of.delete(job);
+  }
+
+  /** The actors that a coordinator should wake. @throws ClusterError `unavailable` */
+  async due(max: number): Promise<DueActors> {
+    const roles = Array.from(this.#options.executors.jobs.values(), ({ actor }) => actor);
+    const kinds = new Set(roles.flatMap((role) => (role && wakes(role.rules) && !this.#closing ? [role.kind] : [])));
+    return this.#lives.due([...kinds], max).catch((cause: unknown) => {
+      throw new ClusterError('unavailable', `The index of due actors cannot be read: ${String(cause)}`, { cause });
+    });
+  }
+
+  /** The same as `close` when the node ends, so that no log will move any more. */
+  async shutDown(): Promise<void> {
+    await this.close();
+    await this.#lives.blank.close();
   }
 
   /** The job entry for a request about an actor. Undefined: it is another job. */
@@ -137,11 +156,16 @@ export class Actors implements HandOver {
   }
 
   /** Handles a request about an actor. If there is no such actor, the answer comes at once. */
-  #order(job: Job, role: ActorRole, key: string): void {
+  #order(job: Job, role: ActorRole, key: string, listener: MessageListener): void {
     const { kind, order } = role;
     const { answer } = this.#options;
     const told = (down: ActorDown): void => answer(job, down);
-    if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
+    if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
+    if (order === 'list') return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
+    if (logOrders.has(order ?? '')) {
+      const perform = (): Promise<ActorDown> => this.#logOrders.perform(order as LogOrder, kind, key, job);
+      return void this.#lives.around(role, key, perform).then(told);
+    }
     if (order === 'link') return this.#link(job, role, key, told);
     const actor = this.#live.get(`${kind}/${key}`);
     if (order === 'exit') {
@@ -162,6 +186,32 @@ export class Actors implements HandOver {
       actor.link(job, readExit(job.task.args), told);
     };
     this.#withLog(job, role, key, { run, refuse: (error) => this.#options.fail(job, error), isLink: true });
+  }
+
+  /** The orders `delete` and `wake`. They start no actor. */
+  #tend(job: Job, role: ActorRole, key: string, listener: MessageListener): void {
+    if (!role.rules.durable) throw notDurable(role.kind, 'deleted');
+    if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
+    const name = `${role.kind}/${key}`;
+    const visit = (): Promise<void> => this.#settle(job, name, this.#lives.tend(role, key));
+    const run = (): Promise<void> | void => {
+      const actor = this.#live.get(name);
+      if (actor === undefined) return visit();
+      if (role.order === 'wake') return void this.#settle(job, name, actor.wake());
+      // A deletion waits for earlier messages. It is also the way out for an actor that cannot start.
+      const refuse = (error: ClusterError): void =>
+        error.detail === 'gave up' ? void this.#options.logs.turns.take(name, visit) : listener.refuse(error);
+      return this.#enter(job, { ...listener, refuse }, role, key);
+    };
+    this.#withLog(job, role, key, { run, refuse: listener.refuse });
+  }
+
+  #settle(job: Job, name: string, work: Promise<ActorDown>): Promise<void> {
+    const { answer, fail } = this.#options;
+    return work.then(
+      (result) => answer(job, result),
+      (error: unknown) => fail(job, error instanceof ClusterError ? error : unusable(name, error)),
+    );
   }
 
   async #renew(actor: LiveActor): Promise<void> {
@@ -188,9 +238,14 @@ export class Actors implements HandOver {
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     if (this.#live.size >= maxActors)
       throw new ClusterError('overloaded', `The node already has ${maxActors} actors, the maximum.`);
-    const forget = (): void => void this.#live.delete(name);
+    const lives = this.#lives;
+    const forget = (): void => {
+      this.#live.delete(name);
+      // While the node drains, its log may be on its way.
+      if (!this.#closing) lives.blank.ended(name);
+    };
     const newRules = (): ActorRules | undefined => this.#roleOf(kind)?.rules;
-    const made = new LiveActor({ ...this.#options, kind, key, rules, newRules, forget });
+    const made = new LiveActor({ ...this.#options, kind, key, rules, lives, newRules, forget });
     this.#live.set(name, made);
     return made;
   }
@@ -198,7 +253,8 @@ export class Actors implements HandOver {
 
 /** What happens to a request that needs its actor. */
 interface Entrance {
-  readonly run: () => void;
+  /** Later requests wait for its promise. */
+  readonly run: () => Promise<void> | void;
   readonly refuse: (error: ClusterError) => void;
   readonly isLink?: boolean;
 }

@@ -47,6 +47,11 @@ export class GivenLogs {
     return this.#store.names !== undefined;
   }
 
+  /** Whether any entry of the log is here, also while it arrives. */
+  async hasPartOf(actor: string): Promise<boolean> {
+    return (await this.#endOf(actor)) > 0;
+  }
+
   /** Keys of the actors of a kind. */
   keys(kind: string): string[] {
     return this.actors().flatMap((name) => (name.startsWith(`${kind}/`) ? [name.slice(kind.length + 1)] : []));

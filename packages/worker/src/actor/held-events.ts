@@ -8,10 +8,21 @@ export interface HeldEventsOptions {
   readonly events: ExecutorEvents;
   readonly journal: Journal;
   readonly executor: Pick<Executor, 'answer'>;
+  /** Absent: the message only records events. */
+  readonly life?: MessageLife;
   /** Its handler has failed. */
   readonly failed: (failure: Failure) => void;
   /** Its handler has ended, so the next message can start, even if this answer is still delayed. */
   readonly handlerEnded: () => void;
+}
+
+/** What a message changes beside the state. */
+export interface MessageLife {
+  /** Writes events, like `Journal.record`. */
+  record(events: Uint8Array, saved: () => void): void;
+  change(operation: 'remind' | 'delete', payload: Uint8Array): void;
+  /** The handler has returned a value. */
+  returned(): void;
 }
 
 const empty = new Uint8Array(0);
@@ -57,11 +68,13 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   reply(task: number, value: Uint8Array, keys: readonly string[]): void {
+    this.#options.life?.returned();
     this.#hold((events) => events.reply(task, value, keys));
     this.#handlerEnded();
   }
 
   last(task: number, value: Uint8Array, keys: readonly string[]): void {
+    this.#options.life?.returned();
     this.#hold((events) => events.last(task, value, keys));
     this.#handlerEnded();
   }
@@ -87,8 +100,9 @@ export class HeldEvents implements ExecutorEvents {
   }
 
   request(task: number, request: number, operation: string, payload: Uint8Array): void {
-    const { journal, executor } = this.#options;
-    if (operation === 'record') return journal.record(payload, () => (this.hasEffects = true));
+    const { journal, executor, life } = this.#options;
+    if (operation === 'record') return (life ?? journal).record(payload, () => (this.hasEffects = true));
+    if (operation === 'remind' || operation === 'delete') return this.#change(operation, payload);
     if (operation === 'saved') return this.#confirm(request);
     const leaves = operation === 'ask';
     // The bytes belong to the socket's buffer.
@@ -101,6 +115,12 @@ export class HeldEvents implements ExecutorEvents {
     if (leaves) journal.whenOwned(send);
     else if (journal.isSaved && !journal.isLost) this.#options.events.request(task, request, operation, payload);
     else journal.whenSaved(send);
+  }
+
+  #change(operation: 'remind' | 'delete', payload: Uint8Array): void {
+    const { journal, life } = this.#options;
+    life?.change(operation, payload);
+    journal.whenSaved(() => (this.hasEffects ||= !journal.isLost));
   }
 
   #confirm(request: number): void {

@@ -17,6 +17,10 @@ export const entryKinds = {
   life: 6,
   /** The log came from another node, where what was before had been trimmed. */
   trimmed: 7,
+  /** The actor was deleted: nothing before this entry counts. */
+  deleted: 20,
+  /** A change of its reminders, or of the time of its last use: see `packChange`. */
+  agenda: 21,
 } as const;
 
 export type EntryKind = (typeof entryKinds)[keyof typeof entryKinds];
@@ -35,12 +39,12 @@ export interface JournalEntry {
   readonly bytes: Uint8Array;
 }
 
-const newestKind = Math.max(...Object.values(entryKinds));
+const knownKinds: ReadonlySet<number> = new Set(Object.values(entryKinds));
 
 /** Undefined: a later version has written it. */
 export function readEntry(value: Uint8Array): JournalEntry | undefined {
   const kind = value[0] ?? 0;
-  return kind >= 1 && kind <= newestKind ? { kind: kind as EntryKind, bytes: value.subarray(1) } : undefined;
+  return knownKinds.has(kind) ? { kind: kind as EntryKind, bytes: value.subarray(1) } : undefined;
 }
 
 export function packEntry(kind: EntryKind, bytes: Uint8Array = new Uint8Array(0)): Uint8Array {

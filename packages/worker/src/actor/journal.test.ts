@@ -5,14 +5,16 @@ import { Replay } from '../executor/replay.ts';
 import { HeldEvents } from './held-events.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
-import { entryKinds, packEntry, pieceBytes, readPage } from './journal-entry.ts';
+import { entryKinds, lifeEntry, packEntry, pieceBytes, readPage } from './journal-entry.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 /** Lives of one actor on nodes that share its log. */
 function lives() {
   const store = memoryLogs();
+  const exists = store.open('a/k').append([lifeEntry('first')]);
   return async (node: string) => {
+    await exists;
     const losses: JournalLoss[] = [];
     const log = store.open('a/k');
     const journal = new Journal({ log, node, lost: (loss) => void losses.push(loss) });

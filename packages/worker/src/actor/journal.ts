@@ -1,9 +1,13 @@
-import type { Log } from '@muster/log';
+import type { LogFence } from '@muster/log';
 import { LogError } from '@muster/log';
 import { ClusterError } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
+import type { AgendaChange } from './agenda.ts';
+import { Agenda, entryOf, readChange } from './agenda.ts';
 import type { EntryKind } from './journal-entry.ts';
 import { cut, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
+import type { TakeOptions } from './take-log.ts';
+import { eraseLog, takeLog } from './take-log.ts';
 
 /** Why nothing more can be recorded. */
 export interface JournalLoss {
@@ -14,10 +18,7 @@ export interface JournalLoss {
   readonly owner?: string | undefined;
 }
 
-export interface JournalOptions {
-  readonly log: Log;
-  /** The node's ID. */
-  readonly node: string;
+export interface JournalOptions extends TakeOptions {
   /** Called once. Ends all running messages. */
   readonly lost: (loss: JournalLoss) => void;
 }
@@ -38,9 +39,13 @@ const snapshotKinds: ReadonlySet<number> = new Set([
 
 /**
  * The log of one run of a durable actor. Each run starts with its own entry, after which the previous owner can no
- * longer append. Output of the actor waits here until all previous events are durable.
+ * longer append. If there is no log yet, that entry waits for the first events, and of two runs the first that writes wins.
+ * Output of the actor waits here until all previous events are durable.
  */
 export class Journal {
+  readonly agenda: Agenda = new Agenda();
+  /** Whether the actor has recorded nothing, in this run or before. Known once the log has been read. */
+  isBlank = true;
   readonly #options: JournalOptions;
   /** The position of the newest entry, which may not be durable yet. */
   #last = 0;
@@ -54,6 +59,13 @@ export class Journal {
   #entries: AsyncIterator<{ readonly position: number; readonly value: Uint8Array }> | undefined;
   /** The start of the snapshot that is being written. */
   #snapshotAt = 0;
+  /** The entry of this run, while it is not appended. */
+  #opening: Uint8Array | undefined;
+  /** The page that stands for a log that does not exist. */
+  #blankPage: Uint8Array | undefined;
+  #remover: LogFence | undefined;
+  /** Resolves when the deletion of the actor has succeeded or failed. */
+  #erasure: Promise<unknown> | undefined;
 
   constructor(options: JournalOptions) {
     this.#options = options;
@@ -62,12 +74,69 @@ export class Journal {
   /** Takes over the log. @throws LogError */
   async begin(): Promise<void> {
     const { log, node } = this.#options;
-    this.#last = this.#saved = await log.append([lifeEntry(node)]);
-    this.#entries = log.read()[Symbol.asyncIterator]();
+    const { end, isBegun, remover } = await takeLog(this.#options);
+    this.#last = this.#saved = end;
+    this.#remover = remover;
+    if (isBegun) this.#entries = log.read()[Symbol.asyncIterator]();
+    else this.#blankPage = packPage(1, [(this.#opening = lifeEntry(node))]);
+  }
+
+  /** Whether anything of the log is durable. */
+  get hasLog(): boolean {
+    return this.#saved > 0;
+  }
+
+  get isErased(): boolean {
+    return this.#erasure !== undefined;
+  }
+
+  /** A message begins. A run that has written nothing has fenced no other run, so it must ask whether one has written. */
+  confirmBlank(): void {
+    if (this.#opening !== undefined && this.#held.at(-1)?.after !== Infinity) this.whenOwned(() => undefined);
+  }
+
+  /** Deletes the actor, behind all that was recorded. Output waits until its data has left the store. */
+  erase(): void {
+    this.agenda.clear();
+    this.isBlank = true;
+    const earlier = new Promise<void>((resolve) => (this.#opening ? this.whenOwned(resolve) : this.whenSaved(resolve)));
+    const { log } = this.#options;
+    const erased = earlier.then(async () => this.#isLost || this.#opening || eraseLog(log, this.#last, this.#remover));
+    this.#erasure = erased.catch(() => undefined);
+    this.waitFor(erased);
+  }
+
+  /** Writes a change of the agenda. */
+  change(change: AgendaChange): void {
+    this.#append([this.#applied(change)]);
+  }
+
+  /** Later output waits for this work too. If it fails, the log is lost. */
+  waitFor(work: Promise<unknown>): void {
+    const held = { after: Infinity, run: (): void => undefined };
+    if (!this.#isLost) this.#held.push(held);
+    work.then(
+      () => ((held.after = 0), this.#release()),
+      (error: unknown) => this.#failed(error),
+    );
+  }
+
+  #applied(change: AgendaChange): Uint8Array {
+    if (!this.isErased) this.agenda.apply(change);
+    return entryOf(change);
+  }
+
+  #replayed(value: Uint8Array): void {
+    if (value[0] === entryKinds.agenda) this.agenda.apply(readChange(value.subarray(1)) as AgendaChange);
+    else if (value[0] === entryKinds.deleted) this.agenda.clear();
+    if (value[0] !== entryKinds.life) this.isBlank = value[0] === entryKinds.deleted;
   }
 
   /** The next entries of earlier runs. Empty: no more. @throws LogError */
   async page(): Promise<Uint8Array> {
+    const blank = this.#blankPage;
+    this.#blankPage = undefined;
+    if (blank !== undefined) return blank;
     const values: Uint8Array[] = [];
     let first = 0;
     for (let bytes = 0; bytes < pieceBytes && this.#entries !== undefined;) {
@@ -79,14 +148,15 @@ export class Journal {
       }
       const { position, value } = next.value;
       if (values.length === 0) first = position;
+      this.#replayed(value);
       values.push(value);
       bytes += value.length;
     }
     return values.length === 0 ? empty : packPage(first, values);
   }
 
-  /** Writes a list of events. `saved` is called when it is durable. */
-  record(events: Uint8Array, saved: () => void): void {
+  /** Writes a list of events. `saved` is called when it is durable. `change` is saved with it, or not at all. */
+  record(events: Uint8Array, saved: () => void, change?: AgendaChange): void {
     this.#waitingBytes += events.length;
     if (this.#waitingBytes > maxWaiting)
       return this.#lose({ cause: `more than ${maxWaiting} bytes of events wait for its log`, isTaken: false });
@@ -97,7 +167,8 @@ export class Journal {
     };
     for (let at = 0; at < entries.length; at += piecesPerAppend) {
       const isEnd = at + piecesPerAppend >= entries.length;
-      this.#append(entries.slice(at, at + piecesPerAppend), isEnd ? done : undefined);
+      const more = isEnd && change !== undefined ? [this.#applied(change)] : [];
+      this.#append([...entries.slice(at, at + piecesPerAppend), ...more], isEnd ? done : undefined);
     }
   }
 
@@ -105,7 +176,10 @@ export class Journal {
   async append(entry: Uint8Array): Promise<Uint8Array> {
     const kind = readEntry(entry)?.kind as EntryKind;
     if (!snapshotKinds.has(kind)) throw new InvalidMessage('an entry that is no part of a snapshot');
+    if (this.isErased) return empty;
     if (kind === entryKinds.snapshotBegin) this.#snapshotAt = this.#last + 1;
+    // The agenda is no part of the state, and its entries are about to be trimmed.
+    if (kind === entryKinds.snapshotEnd) for (const change of this.agenda.changes) this.change(change);
     await this.#write(Uint8Array.prototype.slice.call(entry));
     // If removing old entries fails, the next snapshot removes them.
     if (kind === entryKinds.snapshotEnd) await this.#options.log.trim(this.#snapshotAt - 1).catch(() => undefined);
@@ -149,7 +223,7 @@ export class Journal {
    * way, it asks where the log ends: otherwise an old run could act on its old state for ever.
    */
   whenOwned(run: () => void): void {
-    if (this.#isLost || !this.isSaved) return this.whenSaved(run);
+    if (this.#isLost || this.isErased || !this.isSaved) return this.whenSaved(run);
     const held = { after: Infinity, run };
     const saved = this.#saved;
     this.#held.push(held);
@@ -171,11 +245,16 @@ export class Journal {
   /** Resolves when no write is running. */
   async close(): Promise<void> {
     void this.#entries?.return?.();
+    await this.#erasure;
     await this.#options.log.close();
   }
 
-  #append(entries: readonly Uint8Array[], saved?: () => void): void {
+  #append(own: readonly Uint8Array[], saved?: () => void): void {
     if (this.#isLost) return;
+    if (this.isErased) return this.whenSaved(() => this.#lose({ cause: 'it was deleted', isTaken: false }));
+    const entries = this.#opening === undefined ? own : [this.#opening, ...own];
+    this.#opening = undefined;
+    this.isBlank = false;
     const after = this.#last;
     this.#last += entries.length;
     if (this.#hasFailed) return;
@@ -209,7 +288,7 @@ export class Journal {
   /** The node of the newest run. */
   async #findOwner(): Promise<string | undefined> {
     let owner: string | undefined;
-    for await (const { value } of this.#options.log.read({ after: this.#saved })) {
+    for await (const { value } of this.#options.log.read(this.hasLog ? { after: this.#saved } : {})) {
       const entry = readEntry(value);
       if (entry?.kind !== entryKinds.life) continue;
       const { node } = JSON.parse(Buffer.from(entry.bytes).toString()) as { node: string };

@@ -22,6 +22,7 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     init,
     terminate,
     trapExit,
+    onReminder,
     apply,
     snapshot,
     restore,
@@ -30,7 +31,9 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
     args = {},
     ...manner
   } = options;
-  checkHooks(kind, { init, terminate, trapExit, apply, snapshot, restore });
+  checkHooks(kind, { init, terminate, trapExit, onReminder, apply, snapshot, restore });
+  if (manner.durable !== true && (onReminder ?? manner.expireMs) !== undefined)
+    throw bad(`The actor "${kind}": ${onReminder ? 'onReminder' : 'expireMs'} requires "durable: true".`);
   if ((apply !== undefined) !== (manner.durable === true))
     throw bad(`The actor "${kind}" needs both "durable: true" and "apply", or neither.`);
   const all = handlersOf(kind, handlers ?? {});
@@ -43,8 +46,22 @@ export function readKind(kind: string, options: ActorOptions<unknown, unknown, u
   check(schemas.keys(), 'take "args"');
   if (manner.snapshotMs !== undefined && snapshot === undefined)
     throw bad(`The actor "${kind}": snapshotMs requires "snapshot" and "restore".`);
-  const rules = rulesOf(kind, manner, { keeps: snapshot !== undefined, traps: trapExit !== undefined });
-  return { rules, handlers: all, concurrent: new Set(concurrent), schemas };
+  const rules = rulesOf(kind, manner, {
+    keeps: snapshot !== undefined,
+    traps: trapExit !== undefined,
+    reminds: onReminder !== undefined,
+  });
+  const isWoken = (onReminder ?? manner.expireMs) !== undefined;
+  const handlersAndOwn = isWoken ? new Map([...all, ['$remind', reminderHandler(kind, options)]]) : all;
+  return { rules, handlers: handlersAndOwn, concurrent: new Set(concurrent), schemas };
+}
+
+/** The agent chooses the reminder, and passes it as the arguments. */
+function reminderHandler(kind: string, options: ActorOptions<unknown, unknown, unknown>): Handler<unknown> {
+  return async (state, reminder, ctx) => {
+    if (options.onReminder === undefined) throw bad(`The actor "${kind}" has a due reminder, but no "onReminder".`);
+    await options.onReminder(state, reminder, ctx);
+  };
 }
 
 function checkHooks(kind: string, { init, ...hooks }: Readonly<Record<string, unknown>>): void {

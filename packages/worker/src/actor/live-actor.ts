@@ -9,13 +9,17 @@ import type { ActorEffect, Refusal } from './actor-core.ts';
 import { ActorCore, errorFor } from './actor-core.ts';
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
+import type { Reminder } from './agenda.ts';
+import type { MessageLife } from './held-events.ts';
 import { HeldEvents } from './held-events.ts';
 import { Instance, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
-import { Journal } from './journal.ts';
+import type { Journal } from './journal.ts';
 import { SnapshotWriter } from './keeping.ts';
+import type { Life, Lives } from './lives.ts';
 import type { Letter } from './mailbox.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
+import { remindOf } from './orders.ts';
 import type { ActorRules } from './rules.ts';
 import { Watchers } from './watchers.ts';
 
@@ -23,6 +27,7 @@ export interface LiveActorOptions extends ActorsOptions {
   readonly kind: string;
   readonly key: string;
   readonly rules: ActorRules;
+  readonly lives: Lives;
   /** The rules of the current jobs module. Undefined: it does not contain the kind. */
   readonly newRules: () => ActorRules | undefined;
   /** The actor has ended, and nobody waits for it. */
@@ -34,6 +39,8 @@ export interface Turn {
   readonly executor: Executor;
   /** The actor's task number. */
   readonly actor: number;
+  /** The packed arguments of the handler. Absent: those of the message. */
+  readonly args?: Uint8Array;
   /** Called when the handler has failed. */
   readonly failed: (failure: Failure) => void;
   /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
@@ -52,6 +59,8 @@ interface Message extends Letter, MessageListener {
   readonly job: Job;
   /** Its delayed events after its start, for a durable actor. */
   held?: HeldEvents;
+  /** The reminder that it delivers. */
+  reminder?: Reminder;
 }
 
 /** One actor of this node. It carries out the decisions of `ActorCore`, and a supervisor restarts it. */
@@ -74,6 +83,8 @@ export class LiveActor {
   #withdraw: (() => void) | undefined;
   /** The log of the current run, for a durable actor. */
   #journal: Journal | undefined;
+  #life: Life | undefined;
+  readonly #remindJob: string;
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
@@ -83,6 +94,7 @@ export class LiveActor {
 
   constructor(options: LiveActorOptions) {
     this.#options = options;
+    this.#remindJob = remindOf(options.kind);
     this.#since = options.clock.now();
     this.#rules = options.rules;
     this.#core = new ActorCore(options.rules);
@@ -118,10 +130,24 @@ export class LiveActor {
   }
 
   enter(job: Job, listener: MessageListener): void {
-    const message = { job, ...listener, concurrent: job.entry.actor?.concurrent === true };
+    const { concurrent = false, order } = job.entry.actor ?? {};
+    const message = { job, ...listener, concurrent: concurrent && order === undefined };
     this.#messages.set(job, message);
     this.#checkExecutor();
     this.#perform(this.#core.arrive(message));
+  }
+
+  /** The index has named it. The answer is `due` if a reminder is. If it is starting or ending, the index names it again. */
+  async wake(): Promise<ActorDown> {
+    const [life, { phase, running, waiting }] = [this.#life, this.#core];
+    if (life?.schedule === undefined || life.journal.isErased || (phase !== 'ready' && phase !== 'busy'))
+      return { reason: 'none' };
+    const { schedule } = life;
+    if (schedule.due === 'reminder') return { reason: 'due' };
+    if (running + waiting > 0) schedule.use();
+    if (schedule.due === 'expiry') this.#erase(life);
+    await schedule.settle();
+    return { reason: 'none' };
   }
 
   /** Whether it is not running at all. */
@@ -293,19 +319,20 @@ export class LiveActor {
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
   async #beginJournal(): Promise<Uint8Array> {
-    const { logs, key } = this.#options;
+    const { lives, kind, key } = this.#options;
     await this.#journal?.close();
     this.#movedTo = undefined;
     try {
-      const log = await logs.of(this.name);
-      const journal: Journal = new Journal({ log, node: logs.node, lost: (loss) => this.#lostLog(journal, loss) });
-      this.#journal = journal;
-      await journal.begin();
+      const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
+        this.#lostLog(life.journal, loss),
+      );
+      [this.#life, this.#journal] = [life, life.journal];
+      await life.journal.begin();
     } catch (cause) {
       const text = cause instanceof Error ? cause.message : String(cause);
       throw new ClusterError('unavailable', `its log cannot be used: ${text}`, { cause });
     }
-    return codec.pack({ key, confirms: true });
+    return codec.pack({ key, confirms: true, plans: true });
   }
 
   async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
@@ -314,7 +341,58 @@ export class LiveActor {
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     journal.record(payload, () => undefined);
+    if (journal.agenda.usedUntil === undefined) this.#life?.schedule?.use();
     return payload;
+  }
+
+  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail. */
+  #erase(life: Life): void {
+    const { lives, clock, fail } = this.#options;
+    if (life.journal.isErased) return;
+    lives.erase(this.name, life);
+    const error = new ClusterError(
+      'executor_lost',
+      `The actor ${this.name} was deleted while this message was running.`,
+    );
+    const running = (): Message[] => [...this.#messages.values()].filter(({ held }) => held?.journal === life.journal);
+    life.journal.whenSaved(() =>
+      clock.after(this.#rules.stopMs, () => running().forEach(({ job }) => fail(job, error))),
+    );
+    this.#perform(this.#core.end('deleted', this.#now));
+  }
+
+  /** The turn of the order `delete`. */
+  #delete(message: Message, life: Life): void {
+    const { answer, fail } = this.#options;
+    this.#erase(life);
+    life.journal.saved().then(
+      () => answer(message.job, { reason: 'deleted' }),
+      (cause: unknown) => {
+        const text = `The actor ${this.name} has lost its log, and may not be deleted. Try again.`;
+        fail(message.job, new ClusterError('unavailable', text, { detail: 'log', cause }));
+      },
+    );
+  }
+
+  /** A reminder is used up with the first events of its handler, or when that returns. */
+  #lifeFor(message: Message, life: Life): MessageLife {
+    const { journal, schedule } = life;
+    return {
+      record: (events, saved) => {
+        journal.record(events, saved, schedule?.endOf(message.reminder));
+        schedule?.use();
+      },
+      change: (operation, payload) => {
+        if (operation === 'delete') return this.#erase(life);
+        const refusal = schedule?.remind(payload);
+        if (refusal !== undefined) this.#options.fail(message.job, refusal);
+      },
+      returned: () => {
+        const end = schedule?.endOf(message.reminder);
+        if (end !== undefined) journal.change(end);
+        schedule?.use();
+      },
+    };
   }
 
   /**
@@ -341,6 +419,7 @@ export class LiveActor {
 
   #up(instance: Instance): void {
     this.#instance = instance;
+    this.#life?.schedule?.begin();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);
     this.#perform(this.#core.up(this.#now));
@@ -366,7 +445,18 @@ export class LiveActor {
     // A message that started at the same moment may have crashed it.
     if (instance === undefined || instance.executor.ending)
       return this.#refuse(message, { code: 'executor_lost', detail: 'crashed', cause: 'its executor is ending' });
+    const life = this.#life;
+    if (life !== undefined && message.job.entry.actor?.order === 'delete') return this.#delete(message, life);
+    const isReminder = message.job.entry.name === this.#remindJob;
+    const due = isReminder ? life?.schedule?.deliver() : undefined;
+    // Another service has delivered it. The answer waits, because the next message would start within this call.
+    if (isReminder && due === undefined)
+      return this.#options.clock.soon(() => this.#options.answer(message.job, { reason: 'none' }));
+    if (due !== undefined) message.reminder = due.reminder;
+    life?.journal.confirmBlank();
+    life?.schedule?.use();
     message.turn({
+      ...(due && { args: due.args }),
       executor: instance.executor,
       actor: instance.task,
       failed: (failure) => this.#failed(instance, failure),
@@ -377,8 +467,16 @@ export class LiveActor {
   #delayedEvents(message: Message, instance: Instance, journal: Journal): (events: ExecutorEvents) => ExecutorEvents {
     const failed = (failure: Failure): void => this.#failed(instance, failure);
     const over = (): void => this.#perform(this.#core.left(message, this.#now));
+    const life = this.#lifeFor(message, this.#life as Life);
     return (events) =>
-      (message.held = new HeldEvents({ events, journal, executor: instance.executor, failed, handlerEnded: over }));
+      (message.held = new HeldEvents({
+        events,
+        journal,
+        life,
+        executor: instance.executor,
+        failed,
+        handlerEnded: over,
+      }));
   }
 
   /** A handler has thrown. Depending on the kind's rules, that crashes the actor. */

@@ -26,6 +26,11 @@ export function trapOf(kind: string): string {
   return `${kind}.$trap`;
 }
 
+/** The job that delivers a due reminder. A kind has it if coordinators should wake its actors. */
+export function remindOf(kind: string): string {
+  return `${kind}.$remind`;
+}
+
 const orders: ReadonlySet<string> = new Set(actorOrders);
 
 /** The job entry for a request about a known kind, or about a log. Undefined: it is another job. */
@@ -44,7 +49,7 @@ export function orderEntry(job: string, known: Iterable<JobEntry>): JobEntry | u
       actor: { ...actor, concurrent: true, order: order as ActorOrder },
     };
   }
-  if (!logOrders.has(order) || kind.includes('/')) return undefined;
+  if ((!logOrders.has(order) && order !== 'list') || kind.includes('/')) return undefined;
   const actor = { kind, rules: rulesOf(kind, {}), concurrent: true, order: order as ActorOrder };
   return { name: job, stream: false, isolation: 'shared', lane: '', actor };
 }

@@ -61,6 +61,8 @@ export interface ActorManner {
   readonly finishMs?: number;
   /** Interval between snapshots in ms, for kinds with `snapshot` and `restore`. Default: 60,000. */
   readonly snapshotMs?: number;
+  /** Time without messages in ms after which a durable actor without reminders is deleted. Default: it stays. */
+  readonly expireMs?: number;
 }
 
 /** The same options as plain data with all defaults, as an executor sends them to its agent. */
@@ -89,6 +91,10 @@ export interface ActorRules {
   readonly finishMs?: number;
   /** Whether the kind is one of Muster's own, whose process does not count among the node's executors. Default: no. */
   readonly isOwn?: boolean;
+  /** Default: its actors do not expire. */
+  readonly expireMs?: number;
+  /** Whether it has `onReminder`. Default: no. */
+  readonly reminds?: boolean;
 }
 
 /** Marks the options of Muster's own kinds. Other packages write it out, so that it is no export. */
@@ -121,6 +127,11 @@ const checks: Readonly<Record<keyof ActorRules, { readonly holds: (value: unknow
     traps: { holds: oneOf(true, false), is: 'true or false' },
     durable: { holds: oneOf(true, false), is: 'true or false' },
     finishMs: { holds: (value) => value === undefined || whole(1)(value), is: 'milliseconds, 1 or more' },
+    expireMs: {
+      holds: (value) => value === undefined || (Number.isSafeInteger(value) && (value as number) >= 1),
+      is: 'milliseconds, 1 or more',
+    },
+    reminds: { holds: oneOf(true, undefined), is: 'true' },
     isOwn: { holds: oneOf(true, undefined), is: 'true' },
   };
 
@@ -148,6 +159,7 @@ const known: Readonly<Record<'' | 'mailbox' | 'restart', readonly string[]>> = {
     'stopMs',
     'finishMs',
     'snapshotMs',
+    'expireMs',
   ] satisfies (keyof ActorManner)[],
   mailbox: ['size', 'overflow'],
   restart: ['policy', 'maxRestarts', 'withinMs', 'waiting'],
@@ -161,7 +173,7 @@ function checkNames(kind: string, options: object, within: keyof typeof known): 
   const names = known[within].map((name) => prefix + name).join(', ');
   throw new ClusterError(
     'bad_options',
-    `Unknown option "${prefix}${unknownOption}" for the actor "${kind}"; known options: ${names}${within === '' ? ', init, handlers, args, concurrent, terminate, trapExit, apply, snapshot, restore' : ''}.`,
+    `Unknown option "${prefix}${unknownOption}" for the actor "${kind}"; known options: ${names}${within === '' ? ', init, handlers, args, concurrent, terminate, trapExit, onReminder, apply, snapshot, restore' : ''}.`,
     { detail: unknownOption },
   );
 }
@@ -172,13 +184,15 @@ export interface ActorFaculties {
   readonly keeps?: boolean;
   /** It has `trapExit`. */
   readonly traps?: boolean;
+  /** It has `onReminder`. */
+  readonly reminds?: boolean;
 }
 
 /** Creates the rules of a kind. @throws ClusterError `bad_options` with the name of the invalid option. */
 export function rulesOf(
   kind: string,
   manner: ActorManner,
-  { keeps = false, traps = false }: ActorFaculties = {},
+  { keeps = false, traps = false, reminds = false }: ActorFaculties = {},
 ): ActorRules {
   const { mailbox = {}, restart = {}, idleMs = 600_000, snapshotMs = 60_000 } = manner;
   checkNames(kind, manner, '');
@@ -201,6 +215,8 @@ export function rulesOf(
     traps,
     durable: manner.durable ?? false,
     ...(manner.finishMs !== undefined && { finishMs: manner.finishMs }),
+    ...(manner.expireMs !== undefined && { expireMs: manner.expireMs }),
+    ...(reminds && { reminds }),
     ...(ownMark in manner && { isOwn: true }),
   };
   const wrong = wrongRule(rules);

@@ -1,7 +1,7 @@
 import type { Timer } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorContext, ActorEnd, ActorOptions } from '../actor/actor.ts';
-import { overdue, trapOf } from '../actor/orders.ts';
+import { overdue, remindOf, trapOf } from '../actor/orders.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
@@ -19,6 +19,8 @@ interface ActorArgs {
   readonly snapshot?: Uint8Array | undefined;
   /** Whether the agent knows the request `saved`. */
   readonly confirms?: boolean;
+  /** Whether the agent knows the requests `remind` and `delete`. */
+  readonly plans?: boolean;
 }
 
 const empty = new Uint8Array(0);
@@ -83,6 +85,8 @@ export class ActorTask extends RunningTask {
     const { init, restore } = this.#options;
     const { key, snapshot } = this.args as ActorArgs;
     this.key = key;
+    if ((this.#options.onReminder ?? this.#options.expireMs) !== undefined)
+      this.#expectPlans('onReminder and expireMs');
     const ctx = this.#actorContext(key);
     if (this.#durable !== undefined) return this.#durable.make(key, ctx);
     if (restore === undefined || snapshot === undefined) return init(key, ctx);
@@ -104,7 +108,11 @@ export class ActorTask extends RunningTask {
     const { handlers } = this.#options;
     const handler = job.message?.handler as unknown as (...all: unknown[]) => unknown;
     const run: LoadedJob['run'] = (args, ctx) => Reflect.apply(handler, handlers, [this.#state, args, ctx]);
-    const made = { ...job, run };
+    const remind: LoadedJob['run'] = (args, ctx) => {
+      const reminder = args as { readonly message: Uint8Array };
+      return run({ ...reminder, message: this.host.plainCodec.unpack(reminder.message) }, ctx);
+    };
+    const made = { ...job, run: job.name === remindOf(job.actor?.kind ?? '') ? remind : run };
     this.#bound.set(job.name, made);
     return made;
   }
@@ -122,6 +130,23 @@ export class ActorTask extends RunningTask {
     const asker = by.state === 'ended' ? this : by;
     if (asker.state === 'ended') throw new ClusterError('closed', 'The actor has ended.');
     await this.host.ask(asker, 'saved', empty);
+  }
+
+  change(by: RunningTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
+    const durable = this.#durableTo(operation === 'delete' ? 'be deleted' : 'have reminders');
+    this.#expectPlans(`ctx.${operation}()`);
+    if (operation === 'remind' && this.#options.onReminder === undefined)
+      throw new ClusterError(
+        'bad_options',
+        `The actor "${this.job.actor?.kind}" needs "onReminder" to have reminders.`,
+      );
+    durable.change(by, operation, payload);
+    if (operation === 'delete') for (const timer of this.#timers) timer.cancel();
+  }
+
+  #expectPlans(what: string): void {
+    if ((this.args as ActorArgs).plans !== true)
+      throw new ClusterError('version_mismatch', `The node runs an older version without ${what}; restart it.`);
   }
 
   #durableTo(what: string): DurableState {

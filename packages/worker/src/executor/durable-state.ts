@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../actor/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
@@ -29,6 +30,10 @@ export function unpackState(codec: ValueCodec, bytes: Uint8Array, what: Part): u
 
 const empty = new Uint8Array(0);
 
+function refuse(): never {
+  throw new ClusterError('closed', 'This state is only made for a comparison.');
+}
+
 /** A run that finds so many entries behind the newest snapshot takes one at once, because runs may all end before `snapshotMs`. */
 const overdueEntries = 32;
 
@@ -52,6 +57,9 @@ export class DurableState {
   /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
   isOverdue = false;
   #writing: 'no' | 'yes' | 'never again' = 'no';
+  #isDeleted = false;
+  /** Makes a state from a snapshot, without any effect on this actor. */
+  #rehearse: ((snapshot: unknown) => unknown) | undefined;
 
   constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>) {
     this.#actor = actor;
@@ -62,6 +70,7 @@ export class DurableState {
   async make(key: string, ctx: ActorContext): Promise<unknown> {
     const { host } = this.#actor;
     const { init, restore } = this.#options;
+    this.#rehearse = (snapshot) => restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse });
     const replay = new Replay({
       init: () => init(key, ctx),
       restore: (snapshot) => {
@@ -106,8 +115,7 @@ export class DurableState {
    * @throws ClusterError `not_serializable`; errors of `apply`, which crash the actor
    */
   record(by: HostedTask, events: readonly unknown[]): void {
-    if (by.state === 'ended' || this.#actor.state === 'ended')
-      throw new ClusterError('closed', 'The message has ended and cannot record more events.');
+    this.#expectOpen(by, 'record more events');
     const { host } = this.#actor;
     const packed = this.#pack(events);
     try {
@@ -120,6 +128,22 @@ export class DurableState {
     }
     this.#recorded += 1;
     host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
+  }
+
+  /** Sets or cancels a reminder, or deletes the actor. The agent keeps track of both. @throws ClusterError `closed` */
+  change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void {
+    if (operation === 'delete' && this.#isDeleted) return;
+    this.#expectOpen(by, operation === 'delete' ? 'delete its actor' : 'change reminders');
+    this.#recorded += 1;
+    this.#isDeleted = operation === 'delete';
+    if (this.#isDeleted) this.stopWriting();
+    this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
+  }
+
+  #expectOpen(by: HostedTask, what: string): void {
+    if (by.state === 'ended' || this.#actor.state === 'ended')
+      throw new ClusterError('closed', `The message has ended and cannot ${what}.`);
+    if (this.#isDeleted) throw new ClusterError('closed', `The actor was deleted and cannot ${what}.`);
   }
 
   /** The limits of a value apply to each event. */
@@ -145,9 +169,23 @@ export class DurableState {
     this.isOverdue = false;
     this.#tell(packEntry(entryKinds.snapshotBegin));
     const value = await host.inside(this.#actor, () => snapshot(this.#state));
-    if (this.#recorded > 0 || value === undefined) return undefined;
+    const isWhole = value !== undefined || (await this.#needsNothing());
+    if (this.#recorded > 0 || !isWhole) return undefined;
     const bytes = host.snapshotCodec.pack(value, 'snapshot');
     return () => this.#write(bytes);
+  }
+
+  /** `snapshot` may return undefined to skip its turn, or by mistake. That replaces the log only if it is sure to give the same state. */
+  async #needsNothing(): Promise<boolean> {
+    const { host } = this.#actor;
+    const { snapshotCodec } = host;
+    try {
+      // Only plain data can be compared, and its `restore` has no reason to open anything.
+      if (!isDeepStrictEqual(snapshotCodec.unpack(snapshotCodec.pack(this.#state)), this.#state)) return false;
+      return isDeepStrictEqual(await host.inside(this.#actor, () => this.#rehearse?.(undefined)), this.#state);
+    } catch {
+      return false;
+    }
   }
 
   /** Each piece waits for the previous one, so that the log does not fall behind. */

@@ -30,6 +30,8 @@ export interface HostedActor extends HostedTask {
   record(by: HostedTask, events: readonly unknown[]): void;
   /** Waits for the log. @throws ClusterError */
   saved(by: HostedTask): Promise<void>;
+  /** Sets or cancels a reminder, or deletes the actor. @throws ClusterError */
+  change(by: HostedTask, operation: 'remind' | 'delete', payload: Uint8Array): void;
   /** The actor fails because of an uncaught error. */
   blame(error: unknown): void;
   /** Whether the message has not begun, because a timer or a snapshot occupies the actor. */

@@ -37,7 +37,7 @@ export class Replay {
 
   /** @throws errors of `init`, `restore` and `apply`; ClusterError `version_mismatch` */
   async take(first: number, values: readonly Uint8Array[]): Promise<void> {
-    if (!this.#isBegun && first === 1 && values[0]?.[0] !== entryKinds.trimmed)
+    if (!this.#isBegun && first === 1 && values[0]?.[0] !== entryKinds.trimmed && values[0]?.[0] !== entryKinds.deleted)
       await this.#setState(this.#factory.init());
     this.#isBegun = true;
     for (const value of values) {
@@ -49,6 +49,7 @@ export class Replay {
         );
       this.sinceSnapshot = entry.kind === entryKinds.snapshotEnd ? 0 : this.sinceSnapshot + 1;
       if (entry.kind === entryKinds.snapshotEnd) await this.#restore();
+      else if (entry.kind === entryKinds.deleted) await this.#beginAnew();
       else this.#handle(entry.kind, entry.bytes);
     }
   }
@@ -74,6 +75,11 @@ export class Replay {
   #events(events: Uint8Array): void {
     if (this.#isMade) this.#factory.apply(this.#state, events);
     else this.#snapshot?.events.push(events);
+  }
+
+  async #beginAnew(): Promise<void> {
+    [this.#pieces, this.#snapshot] = [[], undefined];
+    await this.#setState(this.#factory.init());
   }
 
   async #restore(): Promise<void> {

@@ -5,6 +5,7 @@ import type { JobContext, JobShard, JobStore } from '../job/context.ts';
 import { TaskCluster } from '../nested/task-cluster.ts';
 import { packLine, packProgress } from '../wire/notice.ts';
 import type { HostedActor, HostedTask } from './host.ts';
+import { packCancellation, packReminder } from './reminders.ts';
 import type { RunMessage } from '../wire/messages.ts';
 
 /** The part of a request that a job handles. */
@@ -118,6 +119,24 @@ export class TaskContext implements MessageContext<unknown> {
 
   get saved(): MessageContext<unknown>['saved'] {
     return async () => this.#actorThatCan('wait for a log').saved(this.#task);
+  }
+
+  get remind(): MessageContext<unknown>['remind'] {
+    const task = this.#task;
+    return (name, when, message) =>
+      this.#actorThatCan('set reminders').change(
+        task,
+        'remind',
+        packReminder(task.host.plainCodec, name, when, message),
+      );
+  }
+
+  get cancelReminder(): MessageContext<unknown>['cancelReminder'] {
+    return (name) => this.#actorThatCan('cancel reminders').change(this.#task, 'remind', packCancellation(name));
+  }
+
+  get delete(): MessageContext<unknown>['delete'] {
+    return () => this.#actorThatCan('delete an actor').change(this.#task, 'delete', new Uint8Array(0));
   }
 
   #actorThatCan(what: string): HostedActor {

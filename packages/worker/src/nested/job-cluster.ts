@@ -10,6 +10,7 @@ interface ActorHandle {
   readonly key: string;
   call(handler: string, args?: unknown, options?: Options): Promise<unknown>;
   stream(handler: string, args?: unknown, options?: Options): ChildStream;
+  delete(options?: Options): Promise<void>;
 }
 
 const noop = (): void => undefined;
@@ -96,6 +97,7 @@ export class JobCluster implements Caller {
       key,
       call: (job, args, options) => this.#value({ verb: 'actor.call', job, actor }, args, options),
       stream: (job, args, options) => this.#rows({ verb: 'actor.stream', job, actor }, args, options),
+      delete: (options) => this.#value({ verb: 'actor.call', job: '$delete', actor }, undefined, options).then(noop),
     };
   }
 

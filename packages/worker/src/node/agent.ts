@@ -15,8 +15,6 @@ import type {
 import { chance, Channel, CloseCode, ClusterError, constants as tableOf, ProtocolError, tooOld } from '@muster/rexi';
 import { pause } from '@muster/base';
 import { Registry } from '@muster/metrics';
-import type { ActorLogs } from '../actor/actor-logs.ts';
-import type { Snapshots } from '../actor/snapshots.ts';
 import type { Executors } from '../executor/executor.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
@@ -25,6 +23,7 @@ import { Drain } from './drain.ts';
 import type { HandOver } from './hand-over.ts';
 import { checkKeys } from './jobs/check-keys.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
+import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
 import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
@@ -39,7 +38,7 @@ import type { RequestedNode, Shell } from './requests/requested-node.ts';
 import { answer } from './requests/requests.ts';
 import type { LinkId, Session, SessionEffect } from './sessions.ts';
 
-export interface AgentOptions {
+export interface AgentOptions extends Pick<JobsOptions, 'wallClock' | 'snapshots' | 'logs'> {
   readonly id: string;
   /** The node's incarnation, as its links have proved it. */
   readonly incarnation: string;
@@ -52,10 +51,6 @@ export interface AgentOptions {
   /** Why the node accepts no jobs now. Undefined: it does. Default: always. */
   readonly room?: () => string | undefined;
   readonly objects: Objects;
-  /** The store for actors' snapshots. Default: memory. */
-  readonly snapshots?: Snapshots;
-  /** Where the state of durable actors is. Default: in memory. */
-  readonly logs?: ActorLogs;
   /** The node's labels. Default: none. */
   readonly labels?: Labels;
   /** Parts that hand something over when the node drains, in addition to its objects. Default: none. */
@@ -259,7 +254,7 @@ export class Agent {
     for (const job of this.jobs.all) this.jobs.kills.end(job, undefined, 0);
     this.jobs.finishing.hurry();
     await Promise.race([
-      Promise.all([this.jobs.table.idle(), this.jobs.actors.close()]),
+      Promise.all([this.jobs.table.idle(), this.jobs.actors.shutDown()]),
       pause(this.#constants.kill, { clock: this.#clock }),
     ]);
     const isOver = this.jobs.all.length === 0;

@@ -1,21 +1,28 @@
-import type { Log, LogStore } from '@muster/log';
+import type { Log, LogSeams, LogStore } from '@muster/log';
 import { LogError, memoryLogs } from '@muster/log';
 
 /** Logs in memory that nodes share, as on a server that can hang and lose the appends that wait for it. */
 export class FragileLogs {
   readonly store: LogStore;
-  readonly #real: LogStore = memoryLogs();
+  readonly #real: LogStore;
   #waiting: { readonly go: () => void; readonly fail: (error: Error) => void }[] | undefined;
+  #prefix = '';
 
-  constructor() {
-    const real = this.#real;
+  constructor(seams: LogSeams = {}) {
+    const real = (this.#real = memoryLogs(seams));
     const open = (name: string): Log => this.#open(name);
     const own = { reach: 'network', open, close: () => Promise.resolve() };
     this.store = overriding(real, own);
   }
 
-  /** Appends wait from now on. */
-  hang(): void {
+  /** The logs as a store of one node, which never hangs. */
+  get local(): LogStore {
+    return this.#real;
+  }
+
+  /** Appends wait from now on, in the logs whose names begin so. */
+  hang(prefix = ''): void {
+    this.#prefix = prefix;
     this.#waiting ??= [];
   }
 
@@ -42,7 +49,7 @@ export class FragileLogs {
     const append: Log['append'] = (values, options) =>
       new Promise((resolve, fail) => {
         const go = (): void => resolve(log.append(values, options));
-        if (this.#waiting === undefined) go();
+        if (this.#waiting === undefined || !name.startsWith(this.#prefix)) go();
         else this.#waiting.push({ go, fail });
       });
     return overriding(log, { append });

@@ -107,6 +107,7 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
   const live = module === undefined ? executors : liveJobs(module, executors, id, clock);
   const around = {
     executors: live,
+    wallClock: () => clock.now(),
     lanes,
     objects,
     shell,

@@ -1,3 +1,4 @@
+import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Last, Message, Reply } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
@@ -46,6 +47,8 @@ export interface JobsOptions {
   readonly snapshots?: Snapshots;
   /** Where the state of durable actors is. Default: in memory. */
   readonly logs?: ActorLogs;
+  /** Milliseconds since the epoch. Default: the machine's. */
+  readonly wallClock?: () => number;
   readonly port: JobsPort;
   /** Receives the log lines of jobs. Default: none. */
   readonly log?: Log;
@@ -106,14 +109,16 @@ export class Jobs {
       executors,
       snapshots: options.snapshots ?? memorySnapshots(),
       logs: options.logs ?? new ActorLogs('', memoryLogs()),
+      wallClock: options.wallClock ?? wallClock,
       nextTask: () => this.admission.nextTask(),
       // A question about an actor never runs in an executor.
       answer: (job: Job, down) => {
-        if (job.state === 'dying') return;
+        if (job.state === 'dying' || job.isOver) return;
         this.send(job, { type: 'reply', counter: job.counter, value: codec.pack(down) });
         this.finish(job);
       },
-      fail: (job: Job, { code, detail = '', text: message }) => this.kills.end(job, { code, detail, message }),
+      fail: (job: Job, { code, detail = '', text: message }) =>
+        void (job.isOver || this.kills.end(job, { code, detail, message })),
       note: (event, facts) => port.note(event, facts),
     });
   }
@@ -219,7 +224,10 @@ export class Jobs {
     if (turn === undefined) return executor.run(taskAt(job, job.began), new JobEvents(this, job));
     const events = turn.hold?.(new JobEvents(this, job)) ?? new JobEvents(this, job, turn);
     // The part's value was only needed to find the actor.
-    executor.run({ ...taskAt(job, job.began), actor: turn.actor, shard: nothing }, events);
+    executor.run(
+      { ...taskAt(job, job.began), actor: turn.actor, shard: nothing, args: turn.args ?? task.args },
+      events,
+    );
   }
 
   /** Sends the job's value. `keys`: the objects that it refers to. Each step may end the job. */

@@ -421,7 +421,7 @@ describe('a coordinator', () => {
     const victim = await world.coordinator('victim', 'hang', 1);
     const coordinator = await world.coordinator('c', 'hang', 1);
     expect(await coordinator.ask(name, { coordinator: victim.incarnation })).toMatch(
-      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit\./,
+      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit, actors-due\./,
     );
     expect([exits(victim), coordinator.ended]).toEqual([[], undefined]);
   });

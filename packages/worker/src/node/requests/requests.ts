@@ -1,7 +1,7 @@
 import type { OperationName, Peer, Request, Response } from '@muster/rexi';
 import { ClusterError, mayAsk, mostListed, operationsOf, ProtocolError, ValueCodec } from '@muster/rexi';
 import { drain, kill, logLevel, reload } from './orders.ts';
-import { aSwitch, fieldsOf } from './question.ts';
+import { aSwitch, fieldsOf, whole } from './question.ts';
 import { actorFacts, events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
 import { errorFacts, jobFacts, nodeFacts, noHolds, sessionFacts } from './reports.ts';
 import type { RequestedNode } from './requested-node.ts';
@@ -36,6 +36,7 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   errors: ({ agent }, { incarnation }) =>
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
+  'actors-due': ({ agent }, _peer, read) => agent.jobs.actors.due(fieldsOf(read(), { max: whole(1, 1_000) }).max ?? 16),
   'node-info': nodeFacts,
   'node-sessions': (node, _peer, read) => sessionFacts(node, read()),
   'node-jobs': (node, _peer, read) => jobFacts(node, read()),

@@ -1,0 +1,118 @@
+import type { Clock, Timer } from '@muster/base';
+import type { ActorHost, ActorName } from './actor-place.ts';
+
+export interface WakeUpsOptions {
+  readonly clock: Clock;
+  /** The request `actors-due`. */
+  readonly ask: (node: ActorHost) => Promise<unknown>;
+  /** Begins the next incarnation, if this one was declared dead. @throws ClusterError `closed` */
+  readonly revive: () => void;
+  /** Sends a message that keeps no process alive. */
+  readonly send: (name: ActorName, message: '$wake' | '$remind') => Promise<unknown>;
+}
+
+interface DueActors {
+  readonly due: readonly { readonly kind: string; readonly key: string; readonly isLive: boolean }[];
+  readonly nextIn: number;
+}
+
+/** Milliseconds between two questions to a node, at most and at least. */
+const [pollMs, minPollMs] = [500, 10];
+/** A node is not asked while so many actors that it has named are being woken. */
+const maxWaking = 48;
+
+/** A node that is being asked. */
+interface Watch {
+  /** Undefined: a question is under way. */
+  timer: Timer | undefined;
+  waking: number;
+}
+
+/**
+ * Wakes durable actors whose reminder is due, or that may have expired. A reminder arrives as a message of this coordinator, so
+ * its handler can make requests. Only nodes with such a kind are asked.
+ *
+ *     coordinator ── actors-due ──> node     names actors from its index
+ *                 ── $wake ───────> home     expires the actor, corrects the index, or answers `due`
+ *                 ── $remind ─────> home     runs `onReminder`; then `$wake` again
+ */
+export class WakeUps {
+  readonly #options: WakeUpsOptions;
+  readonly #watches: Map<ActorHost, Watch> = new Map();
+  readonly #waking: Set<string> = new Set();
+
+  constructor(options: WakeUpsOptions) {
+    this.#options = options;
+  }
+
+  /** A node has announced its jobs. */
+  watch(node: ActorHost): void {
+    if (this.#watches.has(node) || !hasReminders(node)) return;
+    const watch: Watch = { timer: undefined, waking: 0 };
+    this.#watches.set(node, watch);
+    this.#plan(node, watch, pollMs);
+  }
+
+  #plan(node: ActorHost, watch: Watch, ms: number): void {
+    watch.timer?.cancel();
+    watch.timer = this.#options.clock.after(ms, () => void this.#poll(node, watch));
+  }
+
+  /** Whatever fails here stays in the index, and is named again. */
+  async #poll(node: ActorHost, watch: Watch): Promise<void> {
+    watch.timer = undefined;
+    if (node.state === 'closed' || !hasReminders(node)) return this.#leave(node);
+    const isAsked = (node.state === 'up' || node.state === 'suspect') && watch.waking < maxWaking;
+    const answer = isAsked ? await this.#options.ask(node).catch(() => undefined) : undefined;
+    const { due = [], nextIn = pollMs } = (answer ?? {}) as Partial<DueActors>;
+    this.#plan(node, watch, Math.max(minPollMs, Math.min(pollMs, nextIn)));
+    for (const { kind, key, isLive } of due) {
+      const actor = `${kind}/${key}`;
+      if (this.#waking.has(actor)) continue;
+      this.#waking.add(actor);
+      watch.waking += 1;
+      // An actor that runs may be pinned to its node.
+      void this.#wake({ kind, key, node: isLive ? node.name : undefined }).then((hasWorked) => {
+        this.#waking.delete(actor);
+        watch.waking -= 1;
+        if (hasWorked && watch.timer !== undefined && watch.waking % (maxWaking / 2) === 0)
+          this.#plan(node, watch, minPollMs);
+      });
+    }
+  }
+
+  /** A service that only waits makes no request, which would dial the nodes again after it was declared dead. */
+  #leave(node: ActorHost): void {
+    this.#watches.delete(node);
+    try {
+      this.#options.revive();
+    } catch {
+      // The handle is closed.
+    }
+  }
+
+  async #wake(name: ActorName): Promise<boolean> {
+    const { send } = this.#options;
+    try {
+      // A failed handler has put its reminder off, and the next one is due. Other failures would repeat.
+      while (((await send(name, '$wake')) as { readonly reason: string }).reason === 'due')
+        await send(name, '$remind').catch((error: { readonly code?: string }) => {
+          if (error.code !== 'job_failed') throw error;
+        });
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}
+
+const woken: WeakMap<ActorHost['jobs'], boolean> = new WeakMap();
+
+function hasReminders({ jobs }: ActorHost): boolean {
+  if (!woken.has(jobs))
+    woken.set(
+      jobs,
+      [...jobs.keys()].some((job) => job.endsWith('.$remind')),
+    );
+  return woken.get(jobs) === true;
+}
