@@ -65,13 +65,15 @@ async function* round(options: KeysOptions, seen: Set<string>): AsyncGenerator<s
 function learnRoster(rosters: Rosters): Promise<Heard[]> {
   const answers = (node: ActorHost): boolean => knowsRosters(node) && ['up', 'draining'].includes(node.state);
   return Promise.all(
-    rosters.nodes.map(async (node) => (answers(node) ? rosters.ask('roster', noActor, node) : { node, reason: 'none' })),
+    rosters.nodes.map(async (node) =>
+      answers(node) ? rosters.ask('roster', noActor, node) : { node, reason: 'none' },
+    ),
   );
 }
 
 /** Returns the last page. */
 async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>): AsyncGenerator<string, KeyPage> {
-  for (let cursor: unknown; ; ) {
+  for (let cursor: unknown; ;) {
     const page = (await ask(node, cursor)) as KeyPage;
     for (const key of page.keys ?? []) if (seen.size < seen.add(key).size) yield key;
     if ((cursor = page.next) === undefined) return page;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { DiskScene } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
 import type { CartContext } from '../../test/lives-scene.ts';
 import { cartOf, LivesScene, places } from '../../test/lives-scene.ts';
@@ -179,12 +180,21 @@ describe('Two nodes that both run an actor', () => {
   });
 });
 
+it('The list fails while a node with logs is in no list of nodes, and has the logs of a node without the kind', async () => {
+  const scene = await DiskScene.with('abc');
+  const listed = async (ids: string) => scene.world.run(keysOf(await scene.listing(ids), 'account').catch(told));
+  expect(await listed('ab')).toMatch(/^unavailable: .*incomplete, because of node c: c is not among/);
+  await scene.stop('c');
+  await scene.start('c', { other: async () => 0 });
+  expect(await listed('abc')).toHaveLength(12);
+});
+
 it('A deletion that was cut short is finished by the next life', async () => {
   const scene = new LivesScene('a shared store');
   const ada = (await scene.start({ cart: cartOf({ idleMs: 100 }) })).actor('cart', 'ada');
   await scene.outcome(ada.call('add', 'secret'));
   await scene.pass(200);
-  await scene.shared.store.open('cart/ada').append([Uint8Array.of(20)]);
+  await scene.outcome(scene.shared.store.open('cart/ada').append([Uint8Array.of(20)]));
   expect(await scene.outcome(ada.call('items'))).toEqual([]);
   expect(await scene.stored()).toEqual({});
 });

@@ -1,7 +1,16 @@
 const aboutLogs = ['where', 'begin', 'keys', 'give', 'take', 'gone', 'roster', 'held'] as const;
 
 /** All requests about an actor that its node handles itself. */
-export const actorOrders: readonly ActorOrder[] = ['down', 'move', 'link', 'exit', 'delete', 'wake', 'list', ...aboutLogs];
+export const actorOrders: readonly ActorOrder[] = [
+  'down',
+  'move',
+  'link',
+  'exit',
+  'delete',
+  'wake',
+  'list',
+  ...aboutLogs,
+];
 
 /**
  * Requests about an actor that its node handles itself. They are cast like messages: `index.$down`. Handlers cannot

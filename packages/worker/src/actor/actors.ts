@@ -161,7 +161,8 @@ export class Actors implements HandOver {
     const { answer } = this.#options;
     const told = (down: ActorDown): void => answer(job, down);
     if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
-    if (order === 'list') return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
+    if (order === 'list')
+      return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
     if (logOrders.has(order ?? '')) {
       const perform = (): Promise<ActorDown> => this.#logOrders.perform(order as LogOrder, kind, key, job);
       return void this.#lives.around(role, key, perform).then(told);
