@@ -46,7 +46,7 @@ export class DueIndex {
   /** The entries up to this position are no longer needed. */
   #from = 0;
   /** No actor is due before. */
-  nextAt = Infinity;
+  nextAt: number = Infinity;
 
   constructor(log: Log, node: string) {
     this.#log = log;
