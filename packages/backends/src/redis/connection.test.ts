@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '@muster/base';
 import { addressOf, command, RedisLab, untilSays } from '../testing/redis-servers.ts';
 import { lacks } from '../../../store/src/testing/servers.ts';
 import { RedisConnection } from './connection.ts';
@@ -15,6 +16,51 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
       onTestFinished(() => redis.close());
       expect(String(await redis.send('', ['ACL', 'WHOAMI']))).toBe('ann');
     }
+  });
+
+  it('uses no answer of a primary that has become a replica, and leaves it on all lanes', async () => {
+    const lab = new RedisLab('redis-server');
+    const [old, next] = await Promise.all([lab.server(), lab.server('repl-diskless-sync-delay 600')]);
+    const address = await addressOf(old);
+    let skipped = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + skipped };
+    const redis = await RedisConnection.open({ url: address.url }, { kind: 'test', clock, report: () => {} });
+    onTestFinished(() => redis.close());
+    const other = redis.another();
+    await other.call('GET', 'a');
+    await command(next, 'SET', 'a', 'new');
+    address.leadTo(next);
+    await command(old, 'REPLICAOF', '127.0.0.1', next.port);
+    skipped = 1_000;
+    const answers = await Promise.allSettled([redis.call('GET', 'a'), redis.call('GET', 'a')]);
+    expect(answers).toMatchObject([{ reason: { code: 'unreachable' } }, { reason: { code: 'unreachable' } }]);
+    for (const lane of [other, redis]) expect(String(await lane.call('GET', 'a'))).toBe('new');
+  });
+
+  it('fails a scan whose cursor would go to another server', async () => {
+    const lab = new RedisLab('redis-server');
+    const [old, next] = await Promise.all([lab.server(), lab.server()]);
+    await command(old, 'MSET', ...Array.from({ length: 3_000 }, (_, n) => [`k${n}`, '']).flat());
+    const address = await addressOf(old);
+    const redis = await RedisConnection.open({ url: address.url }, { kind: 'test', report: () => {} });
+    onTestFinished(() => redis.close());
+    const pages = redis.scan('k');
+    await pages.next();
+    address.leadTo(next);
+    await old.kill();
+    await expect.poll(() => redis.call('EXISTS', 'k1')).toBe(0);
+    await expect(pages.next()).rejects.toMatchObject({ code: 'unreachable' });
+  });
+
+  it('fails the requests that wait for their turn together with their silent socket', async () => {
+    const address = await addressOf(await new RedisLab('redis-server').server());
+    const redis = await RedisConnection.open({ url: address.url, timeout: 1_000 }, { kind: 'test', report: () => {} });
+    onTestFinished(() => redis.close());
+    const bounded = redis.bounded(1);
+    address.silence();
+    const answers = await Promise.allSettled(Array.from({ length: 100 }, () => bounded.call('GET', 'a')));
+    for (const answer of answers) expect(answer).toMatchObject({ reason: { code: 'timeout' } });
+    expect(await bounded.call('GET', 'a')).toBeNull();
   });
 
   it('keeps a channel for a listener that comes while another one leaves', async () => {

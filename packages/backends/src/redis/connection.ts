@@ -1,4 +1,4 @@
-import { backoffDelay, pause, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
+import { backoffDelay, pause, Slots, systemClock, systemEntropy, type Clock, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
@@ -39,6 +39,14 @@ interface Shared {
   readonly user: RedisUser;
 }
 
+/** How many requests may be under way on each socket. Those that wait end with their socket, and hold up no other server's. */
+interface Bound {
+  readonly count: number;
+  readonly slots: WeakMap<RedisSocket, Slots>;
+}
+
+const never = new AbortController().signal;
+
 /** How often one request follows a cluster's members to another. */
 const maxRedirections = 5;
 /** Maximum time between two requests of a connection that only listens, in ms. */
@@ -58,6 +66,7 @@ export class RedisConnection {
   readonly #lane: Lane;
   readonly #replicas: number;
   readonly #listeners = new Set<Listener>();
+  #bound: Bound | undefined;
   #beat: Timer | undefined;
   #isClosed = false;
 
@@ -109,6 +118,13 @@ export class RedisConnection {
     return new RedisConnection(this.#shared, new Lane(blocks), 0);
   }
 
+  /** The same sockets, with only so many requests under way on each: Redis keeps all answers in its memory until they have left. */
+  bounded(count: number): RedisConnection {
+    const connection = new RedisConnection(this.#shared, this.#lane, 0);
+    connection.#bound = { count, slots: new WeakMap() };
+    return connection;
+  }
+
   /** A command whose first argument is its key. Texts in the answer are buffers, and maps are lists of names and values. */
   call<T>(command: string, key: Argument, ...args: readonly Argument[]): Promise<T> {
     return this.send(key, [command, key, ...args]);
@@ -142,10 +158,14 @@ export class RedisConnection {
     const [before, pattern] = [await owners(), `${prefix.replaceAll(/[\\*?[\]]/g, '\\$&')}*`];
     for (const address of new Set(before)) {
       if (address === undefined) throw new BackendError('unreachable', 'some slots of the cluster have no server');
+      const socket = this.#socket(address);
       let cursor = '0';
       do {
         const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000'];
         const [next, keys] = await this.#attempt<[Buffer, Buffer[]]>('', args, address, 0);
+        // A cursor means something else to another process.
+        if (this.#lane.sockets.get(address) !== socket)
+          throw new BackendError('unreachable', 'the connection to Redis was replaced while keys were listed');
         cursor = String(next);
         yield keys;
       } while (cursor !== '0');
@@ -190,8 +210,15 @@ export class RedisConnection {
 
   async #attempt<T>(key: Argument, args: readonly Argument[], address: string, hops: number, asks = false): Promise<T> {
     const { servers, timeout, outage } = this.#shared;
+    let slots: Slots | undefined;
     try {
       const socket = this.#socket(address);
+      slots = this.#slotsOf(socket);
+      if (slots?.tryTake() === false) {
+        await slots.take(never);
+        const reason = socket.inspect();
+        if (reason) throw reason;
+      }
       if (asks) socket.send(['ASKING']).catch(() => {}); // Without it, the command is refused.
       // A write may wait behind one WAIT, and then for its own.
       const reply = await (this.#replicas > 0
@@ -206,7 +233,15 @@ export class RedisConnection {
       if (next === undefined) throw notCluster(error);
       if (isForGood) servers.topology.doubt(address);
       return this.#attempt(key, args, next, hops + 1, !isForGood);
+    } finally {
+      slots?.give();
     }
+  }
+
+  #slotsOf(socket: RedisSocket): Slots | undefined {
+    const bound = this.#bound;
+    if (bound?.slots.has(socket) === false) bound.slots.set(socket, new Slots(bound.count));
+    return bound?.slots.get(socket);
   }
 
   /** Draws the consequences of a failure. */

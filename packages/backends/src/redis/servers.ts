@@ -125,6 +125,7 @@ export class RedisServers {
         timeout: timeout + lane.blocks,
         linger: lane === this.#questions ? 0 : linger,
         check: (facts) => this.#check(facts, address, isSentinel),
+        leave: (reason) => this.leave(address, reason),
       });
     } catch (error) {
       // Not as a cause, which may hold the address.

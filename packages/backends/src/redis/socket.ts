@@ -33,6 +33,8 @@ export interface SocketOptions {
   readonly follows: BackendError | undefined;
   /** Gets what the server says about itself, when it opens and now and then. @throws if it is of no use */
   readonly check: (facts: ReadonlyMap<string, string>) => void;
+  /** The server is no longer the right one, which holds for the other sockets to it too. */
+  readonly leave: (reason: BackendError) => void;
 }
 
 /** Milliseconds after which the next request also asks for the server's role: only writes would notice a change. */
@@ -62,6 +64,8 @@ export class RedisSocket {
   /** When the server last answered, or the first unanswered request left. */
   #heard = 0;
   #checked = 0;
+  /** The question about the server's role that is under way. Answers behind it count only if the role is right. */
+  #probing: Promise<void> | undefined;
   #waiting: { readonly after: number; readonly reply: Promise<number> } | undefined;
 
   constructor(options: SocketOptions) {
@@ -97,7 +101,8 @@ export class RedisSocket {
     const { clock, timeout, linger } = this.#options;
     if (clock.now() - this.#checked >= roleMs) this.probe();
     const isTimed = linger > 0 && args.some(({ length }) => length >= heavy);
-    return this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
+    const reply = this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
+    return this.#probing ? Promise.all([reply, this.#probing]).then(([answer]) => answer) : reply;
   }
 
   /**
@@ -150,7 +155,14 @@ export class RedisSocket {
 
   /** Asks whether the server is still there, and still the right one. */
   probe(): void {
-    if (!this.#opening) this.#greet().catch((error: unknown) => this.retire(this.#translated(error)));
+    if (this.#opening) return;
+    const probing = (this.#probing = this.#greet());
+    probing.then(
+      () => this.#probing === probing && (this.#probing = undefined),
+      (error: BackendError) => {
+        if (this.#reason === undefined) this.#options.leave(error);
+      },
+    );
   }
 
   /** Sets whether it keeps the process alive. */
