@@ -1,8 +1,9 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
+import { LmdbConnection } from '@muster/backends/lmdb';
 import type { Log } from '../log.ts';
 import { bundledSuite } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
@@ -187,5 +188,28 @@ it('reads only a few MiB of a log ahead of its reader', async () => {
   await store.remove('large');
   for (const position of [2, 3, 4, 5]) expect((await reading.next()).value?.position).toBe(position);
   await expect(reading.next()).rejects.toMatchObject({ code: 'conflict' });
+  await store.close();
+});
+
+it('An LMDB log is removed although a writer overtakes each listing of its records', async () => {
+  const store = await lmdbLogs({ directory: place(), fsync: false });
+  const log = store.open('busy');
+  await log.append([Buffer.from('old')]);
+  // As another process would, it appends between the listing and the commit.
+  const { prototype } = LmdbConnection;
+  const commit = Reflect.get(prototype, 'commit');
+  let [isAppending, appends] = [false, 0];
+  const spy = vi.spyOn(prototype, 'commit').mockImplementation(async function (this: LmdbConnection, ...args) {
+    if (!isAppending && appends < 20) {
+      [isAppending, appends] = [true, appends + 1];
+      await log.append([Buffer.from('late')]);
+      isAppending = false;
+    }
+    return commit.apply(this, args);
+  });
+  await store.remove('busy').finally(() => spy.mockRestore());
+  expect(appends).toBe(2);
+  await log.append([Buffer.from('new')], { after: 0 });
+  expect(await textsIn(log)).toEqual(['new']);
   await store.close();
 });

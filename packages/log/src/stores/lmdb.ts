@@ -249,18 +249,26 @@ class LmdbBackend implements LateBackend {
   async #removeIf(log: string, fits: (end: number) => boolean): Promise<void> {
     const database = this.#database;
     const key = keyOf(log);
-    for (let isRemoved = false; !isRemoved;) {
-      database.resetReadTxn();
-      const end = this.endOf(log);
-      if (!fits(end)) return;
-      const keys = [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)];
-      const write = (): void => {
-        for (const each of keys) void database.remove(each);
-      };
-      isRemoved = await this.#connection.commit({ entries: keys.length }, () =>
-        end === 0 ? database.ifNoExists(['end', key], write) : database.ifVersion(['end', key], end, write),
+    const keysOfLog = (): Key[] => [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)];
+    database.resetReadTxn();
+    const end = this.endOf(log);
+    if (!fits(end)) return;
+    const keys = keysOfLog();
+    const write = (): void => {
+      for (const each of keys) void database.remove(each);
+    };
+    const isRemoved = await this.#connection.commit({ entries: keys.length }, () =>
+      end === 0 ? database.ifNoExists(['end', key], write) : database.ifVersion(['end', key], end, write),
+    );
+    database.resetReadTxn();
+    // A busy writer would overtake every further listing. This holds the lock meanwhile, and blocks this thread.
+    if (!isRemoved && fits(this.endOf(log)))
+      await this.#connection.commit({ entries: keys.length }, async () =>
+        database.transactionSync(() => {
+          if (fits(this.endOf(log))) for (const each of keysOfLog()) database.removeSync(each);
+          return true;
+        }),
       );
-    }
     database.resetReadTxn();
     this.#watchers.wake(log);
   }
