@@ -32,12 +32,16 @@ const never = new AbortController().signal;
 
 /** Reads the messages of one stream. What is under way is bounded by bytes, however many callers read. */
 export class Messages {
+  /** Counts the answers, by which callers tell a long line from a silent server. */
+  readonly answers: { count: number } = { count: 0 };
   readonly #nats: NatsConnection;
   readonly #stream: string;
   /** With several replicas, any of them may answer a direct request, also with what is outdated. */
   readonly #isDirect: boolean;
   readonly #singles = new Slots(singlesUnderWay);
   readonly #pages = new Slots(pagesUnderWay);
+  /** Ends the wait of those in line who have no signal of their own. */
+  #line = new AbortController();
   #checking: Promise<unknown> | undefined;
   /** Until when no consumer is asked for, because the last one did not come. */
   #withoutConsumers = -Infinity;
@@ -51,20 +55,39 @@ export class Messages {
   }
 
   /** For messages that never change. That one is missing, only the leader can say: the stream may have got replicas. */
-  async get(query: Query, signal?: AbortSignal): Promise<StoredMessage | undefined> {
-    if (!this.#singles.tryTake()) await this.#singles.take(signal ?? never);
-    try {
-      return (this.#isDirect ? await this.#direct(query, signal) : undefined) ?? (await this.#fromLeader(query));
-    } finally {
-      this.#singles.give();
-    }
+  get(query: Query, signal?: AbortSignal): Promise<StoredMessage | undefined> {
+    return this.#inTurn(
+      async () => (this.#isDirect ? await this.#direct(query, signal) : undefined) ?? this.#fromLeader(query),
+      signal,
+    );
   }
 
-  async newest(subject: string): Promise<Newest | undefined> {
-    if (!this.#singles.tryTake()) await this.#singles.take(never);
-    try {
+  newest(subject: string): Promise<Newest | undefined> {
+    return this.#inTurn(async () => {
       const last = await this.#fromLeader({ last_by_subj: subject });
-      return last ? { ...last, expected: last.sequence } : await this.#hiddenNewest(subject);
+      return last ? { ...last, expected: last.sequence } : this.#hiddenNewest(subject);
+    });
+  }
+
+  /** Whether the subject has a message from this sequence on. */
+  async hasFrom(subject: string, seq: number): Promise<boolean> {
+    return (await this.#inTurn(() => this.#fromLeader({ next_by_subj: subject, seq }))) !== undefined;
+  }
+
+  /** Silence fails the whole line: its callers have given up by then, and would be served before their own next attempts. */
+  async #inTurn<T>(request: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    if (!this.#singles.tryTake()) await this.#singles.take(signal ?? this.#line.signal);
+    const { count } = this.answers;
+    try {
+      const answer = await request();
+      this.answers.count += 1;
+      return answer;
+    } catch (error) {
+      if (error instanceof BackendError && error.code === 'timeout' && count === this.answers.count) {
+        this.#line.abort(error);
+        this.#line = new AbortController();
+      }
+      throw error;
     } finally {
       this.#singles.give();
     }
@@ -84,7 +107,7 @@ export class Messages {
         // A cluster can drop messages on their way.
         if (page.length === 0 || page.some((message, at) => factsOf(message).count !== count + at + 1)) return;
         count += page.length;
-        yield page.map((message) => ({ data: message.data, sequence: factsOf(message).sequence, headers: undefined }));
+        yield page.map((message) => new PulledMessage(message));
       }
     } finally {
       nats.ask(({ consumers }) => consumers.delete(stream, consumer.name)).catch(() => {}); // It also expires.
@@ -211,6 +234,19 @@ class DirectMessage implements StoredMessage {
 
   get sequence(): number {
     return Number(this.headers?.get('Nats-Sequence'));
+  }
+}
+
+class PulledMessage extends DirectMessage {
+  readonly #sequence: number;
+
+  constructor(message: Msg) {
+    super(message);
+    this.#sequence = factsOf(message).sequence;
+  }
+
+  override get sequence(): number {
+    return this.#sequence;
   }
 }
 

@@ -21,8 +21,6 @@ interface Place {
   after: number | undefined;
   /** The record that ends there, if the reader has seen it. */
   seen?: Uint8Array | undefined;
-  /** The log may be another one by now. */
-  isInDoubt?: boolean;
 }
 
 /** A log over a backend. */
@@ -100,9 +98,9 @@ export class BackedLog implements Log {
     const bell = new Bell();
     const refusal = new AbortController();
     const place: Place = { after: options.after };
-    const stop = this.#watch(place, bell, refusal);
+    const stop = this.#watch(bell, refusal);
     const signals = [this.#closing.signal, options.signal, refusal.signal];
-    let isChecked = false;
+    let isChecked = (options.after ?? 0) === 0;
     let attempt = 0;
     try {
       for (;;) {
@@ -141,15 +139,12 @@ export class BackedLog implements Log {
     return this.#closed;
   }
 
-  #watch(place: Place, bell: Bell, refusal: AbortController): () => void {
+  #watch(bell: Bell, refusal: AbortController): () => void {
     const { backend, errorOf } = this.#options;
     try {
       return backend.watch(
         this.name,
-        (isAnew) => {
-          if (isAnew === true) place.isInDoubt = true;
-          bell.ring();
-        },
+        () => bell.ring(),
         (error) => refusal.abort(errorOf(error)),
       );
     } catch (error) {
@@ -174,7 +169,6 @@ export class BackedLog implements Log {
     try {
       for (;;) {
         const page = await this.#call(() => pages.next(place), signal);
-        if (place.isInDoubt === true) await this.#checkSeen(place, signal);
         if (page === undefined) return;
         for (const bytes of page) {
           if (signal?.aborted) throw abortedBy(signal);
@@ -192,18 +186,6 @@ export class BackedLog implements Log {
     } finally {
       pages.close();
     }
-  }
-
-  /** After a removal, a record that is gone was replaced, even if it seems trimmed. */
-  async #checkSeen(place: Place, signal: AbortSignal | undefined): Promise<void> {
-    const { seen, after = 0 } = place;
-    if (seen !== undefined) {
-      const pages = new Pages(this.#options.backend, this.name);
-      const page = await this.#call(() => pages.next({ after: after - 1 }), signal).finally(() => pages.close());
-      if (page?.[0] === undefined || Buffer.compare(page[0], seen) !== 0)
-        throw new LogError('conflict', { log: this.name, detail: `the entries up to ${after} were removed` });
-    }
-    place.isInDoubt = false;
   }
 
   async #call<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {

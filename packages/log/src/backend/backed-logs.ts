@@ -42,7 +42,7 @@ export class BackedLogs implements LogStore {
   readonly #timeout: number | undefined;
   readonly #figures: LogFigures;
   readonly #open: Set<Log> = new Set();
-  readonly #reads: { count: number } = { count: 0 };
+  readonly #reads: { count: number };
   #running = 0;
   #release: (() => void) | undefined;
   #closed: Promise<void> | undefined;
@@ -53,6 +53,7 @@ export class BackedLogs implements LogStore {
     this.reach = reach;
     this.maxBytes = maxBytes;
     this.#backend = backend;
+    this.#reads = backend.answers ?? { count: 0 };
     this.#clock = clock ?? systemClock;
     this.#entropy = entropy ?? systemEntropy;
     this.#timeout = timeout;
@@ -96,7 +97,7 @@ export class BackedLogs implements LogStore {
     const names = new Set<string>();
     try {
       for (const pages = list()[Symbol.asyncIterator](); ;) {
-        const page = await within(pages.next(), { clock: this.#clock, timeout: this.#timeout });
+        const page = await within(pages.next(), { clock: this.#clock, timeout: this.#timeout, answers: this.#reads });
         if (page.done === true) return [...names];
         for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
       }

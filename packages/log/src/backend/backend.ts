@@ -34,10 +34,11 @@ export interface LogBackend {
   list?(): AsyncIterable<readonly string[]>;
   /**
    * Calls `wake` once it listens, after each append from then on, and whenever it may have missed one. Returns a function that ends
-   * that. `isAnew`: the log was removed, or has begun; for stores whose `read` cannot tell that from a trim. `refused`: the server does
-   * not let it listen, so the follower fails.
+   * that. A removal wakes too. `refused`: the server does not let it listen, so the follower fails.
    */
-  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void;
+  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
+  /** Counts the server's answers, if one call can need several. While it grows, calls that wait in line do not time out. */
+  readonly answers?: { count: number };
   /** Calls or followers are under way: only then should a connection keep the process alive. */
   busy?(is: boolean): void;
   close(): Promise<void>;

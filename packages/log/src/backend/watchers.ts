@@ -18,6 +18,10 @@ export class Watchers {
     return this.#all.size;
   }
 
+  get logs(): string[] {
+    return [...this.#all.keys()];
+  }
+
   wake(log: string): void {
     for (const wake of this.#all.get(log) ?? []) wake();
   }

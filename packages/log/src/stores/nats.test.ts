@@ -1,12 +1,15 @@
+import { createHash, randomBytes } from 'node:crypto';
 import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { manage } from '../../../backends/src/testing/nats-servers.ts';
 import { lacks, openSockets, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
-import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
+import { bundledSuite, readsManyOverSlowLink, sharesSlowLink } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';
+import { packRecord } from '../backend/record.ts';
 import { natsLogs } from './nats.ts';
 
 describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
@@ -31,6 +34,75 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
       ),
     ).toBe('xxxx');
   }, 60_000);
+
+  it('reads many logs at once over a slow link, although they wait in line for longer than the timeout', async () => {
+    expect(
+      await readsManyOverSlowLink(server.port, (port) =>
+        natsLogs({
+          servers: [`nats://127.0.0.1:${port}`],
+          stream: 'MANY',
+          timeout: port === server.port ? 10_000 : 1_000,
+        }),
+      ),
+    ).toBe(3_000_000);
+  }, 60_000);
+
+  it('fetches nothing for the follower of a quiet log while other logs change', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'QUIET', timeout: 1_000 });
+    const spy = await connect({ servers: server.url });
+    onTestFinished(async () => void (await Promise.all([store.close(), spy.close()])));
+    const [quiet, live] = [store.open('quiet'), store.open('live')];
+    await quiet.append([Buffer.alloc(200_000)]);
+    const follower = quiet.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    follower.next().catch(() => {});
+    let [looks, fetched] = [0, 0];
+    spy.subscribe('$JS.API.STREAM.INFO.QUIET', { callback: () => void (looks += 1) });
+    spy.subscribe('_INBOX.>', { callback: (_, { data }) => void (fetched += data.length > 200_000 ? 1 : 0) });
+    const changeUntil = async (count: number): Promise<void> => {
+      const change = async (): Promise<number> => (await live.trim(await live.append([Buffer.from('x')])), looks);
+      await expect.poll(change, { timeout: 20_000 }).toBeGreaterThanOrEqual(count);
+    };
+    await changeUntil(3);
+    const before = fetched;
+    await changeUntil(looks + 6);
+    expect(fetched).toBe(before);
+  }, 60_000);
+
+  it('fails a follower that waits when an operator deletes the stream', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'DELETED', timeout: 2_000 });
+    onTestFinished(() => store.close());
+    const log = store.open('a');
+    await log.append([Buffer.from('x')]);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    const waits = follower.next().catch((error: unknown) => error);
+    for (let n = 0; n < 10; n += 1) await log.end();
+    await manage([server], ({ streams }) => streams.delete('DELETED'));
+    expect(await waits).toMatchObject({ code: 'conflict' });
+  });
+
+  it('follows the records of an earlier build through a trim, and fails when they are replaced', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'EARLIER' });
+    const earlier = await connect({ servers: server.url });
+    onTestFinished(async () => void (await Promise.all([store.close(), earlier.close()])));
+    const subject = `EARLIER.${createHash('sha256').update('a').digest('base64url')}`;
+    const write = async (...positions: number[]): Promise<void> => {
+      for (const at of positions) await earlier.request(subject, packRecord(randomBytes(12), at, [Buffer.from('x')]));
+    };
+    const log = store.open('a');
+    await write(1);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    await write(2);
+    await log.trim(1);
+    expect(await follower.next()).toMatchObject({ value: { position: 2 } });
+    await store.remove('a');
+    await write(1, 2);
+    for await (const _ of log.read());
+    await write(3, 4);
+    await expect(follower.next()).rejects.toMatchObject({ code: 'conflict' });
+  });
 
   it('gives a follower an entry of which no message has told it', async () => {
     const connection = await connect({ servers: server.url });

@@ -52,13 +52,20 @@ const maxLogs = 10_000;
 
 /** Subjects are hashes, so each record says the name of its log in this header: as JSON, in base64url. */
 const nameHeader = 'Muster-Log';
+/**
+ * Has the id of the record before, in base64url, by which a reader tells a trimmed log from one that was written anew. Earlier builds
+ * neither write nor read it.
+ */
+const behindHeader = 'Muster-Behind';
+/** Followed logs that are checked at a time. Readers wait behind no more than these. */
+const checksUnderWay = 8;
 /** Logs whose names are asked for at a time. */
 const namesPerPage = 32;
 
 interface Mark {
   readonly position: number;
   readonly sequence: number;
-  /** That of the record, if it is known. */
+  /** That of the record. Undefined: the log is empty. */
   readonly id: Uint8Array | undefined;
 }
 
@@ -66,16 +73,16 @@ interface Mark {
 class Marks {
   readonly #all: Map<string, Mark> = new Map();
 
-  get(log: string, position: number, id?: Uint8Array): number | undefined {
+  get(log: string, position: number, id?: Uint8Array): Mark | undefined {
     const known = this.#all.get(log);
     if (id !== undefined && (known?.id === undefined || Buffer.compare(known.id, id) !== 0)) return undefined;
-    return known?.position === position ? known.sequence : undefined;
+    return known?.position === position ? known : undefined;
   }
 
-  set(log: string, position: number, sequence: number, id?: Uint8Array): void {
+  set(log: string, record: Uint8Array, position: number, sequence: number): void {
     this.#all.delete(log);
     if (this.#all.size >= maxLogs) this.#all.delete(this.#all.keys().next().value as string);
-    this.#all.set(log, { position, sequence, id });
+    this.#all.set(log, { position, sequence, id: Uint8Array.from(idOf(record)) });
   }
 
   delete(log: string): void {
@@ -128,6 +135,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
  * backend remembers beside the position.
  */
 class NatsBackend implements LogBackend {
+  readonly answers: { count: number };
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
@@ -145,6 +153,7 @@ class NatsBackend implements LogBackend {
   constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream) {
     this.#nats = nats;
     this.#messages = new Messages(nats, stream);
+    this.answers = this.#messages.answers;
     this.#mayHaveReplicas = nats.isInCluster || stream.config.num_replicas > 1;
     this.#wanted = wanted;
     nats.hold(false);
@@ -157,26 +166,27 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
-    let sequence = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
-    while (sequence !== undefined) {
+    let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
+    while (end !== undefined) {
       this.#ends.delete(log);
-      const stored = await this.#store(this.#subject(log), record, sequence, log);
+      const stored = await this.#store(this.#subject(log), record, end.sequence, log, end.id);
       if (stored !== undefined) {
-        this.#ends.set(log, last, stored, Uint8Array.from(idOf(record)));
+        this.#ends.set(log, record, last, stored);
         return true;
       }
       // The server may expect another sequence although the log still ends there: see `Newest`.
       const now = await this.#endAt(log, first - 1, behind);
-      sequence = now === sequence ? undefined : now;
+      end = now?.sequence === end.sequence ? undefined : now;
     }
     return false;
   }
 
-  /** The sequence to expect if the log ends there; undefined if it does not. */
-  async #endAt(log: string, position: number, id: Uint8Array | undefined): Promise<number | undefined> {
+  /** With the sequence to expect if the log ends there; undefined if it does not. */
+  async #endAt(log: string, position: number, id: Uint8Array | undefined): Promise<Mark | undefined> {
     const newest = await this.#newest(log);
     const end = newest === undefined ? 0 : readRecord(newest.data).last;
-    return end === position && hasId(newest?.data, id) ? (newest?.expected ?? 0) : undefined;
+    if (end !== position || !hasId(newest?.data, id)) return undefined;
+    return { position, sequence: newest?.expected ?? 0, id: newest && idOf(newest.data) };
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
@@ -185,40 +195,57 @@ class NatsBackend implements LogBackend {
 
   async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const newest = await this.#newest(log);
-    const end = newest === undefined ? 0 : readRecord(newest.data).last;
-    const marked = end > after ? await this.#behindMark(log, after) : undefined;
-    if (seen !== undefined && marked === undefined && !(await this.#goesOnFrom(log, seen, newest)))
-      throw new LogError('conflict', { log, detail: `the entries up to ${after} were lost or removed` });
-    if (newest === undefined || end <= after) return;
-    let next = marked?.sequence ?? (await this.#find(log, after, newest.sequence));
-    for (let n = 1; next <= newest.sequence; n += 1) {
-      const message = marked?.sequence === next ? marked : await this.#next(log, next);
-      if (message === undefined) return;
-      this.#read.set(log, readRecord(message.data).last, message.sequence);
-      yield [message.data];
-      next = message.sequence + 1;
-      if (n % singleReads !== 0 || next > newest.sequence) continue;
-      for await (const page of this.#messages.pages(this.#subject(log), next)) {
-        yield page.map(({ data }) => data);
-        next = (page.at(-1)?.sequence ?? newest.sequence) + 1;
-        if (next > newest.sequence) return;
-      }
+    const oldest = newest && (await this.#firstBehind(log, after, newest));
+    if (seen !== undefined && !(isBehind(oldest, seen) ?? (await this.#goesOnFrom(log, seen, newest))))
+      throw lostUpTo(log, after);
+    if (newest === undefined || oldest === undefined) return;
+    let before: Uint8Array | undefined;
+    for await (const page of this.#pagesFrom(log, oldest, newest)) {
+      if (before && isBehind(page[0], before) === false) throw lostUpTo(log, readRecord(before).last);
+      const { data, sequence } = page.at(-1) as StoredMessage;
+      this.#read.set(log, data, readRecord(data).last, sequence);
+      before = data;
+      yield page.map((message) => message.data);
     }
+  }
+
+  /** No page is empty. */
+  async *#pagesFrom(log: string, oldest: StoredMessage, newest: Newest): AsyncGenerator<readonly StoredMessage[]> {
+    for (let n = 1, message: StoredMessage | undefined = oldest; message !== undefined; n += 1) {
+      yield [message];
+      let next: number = message.sequence + 1;
+      if (n % singleReads === 0 && next <= newest.sequence)
+        for await (const page of this.#messages.pages(this.#subject(log), next)) {
+          yield page;
+          next = (page.at(-1) as StoredMessage).sequence + 1;
+          if (next > newest.sequence) return;
+        }
+      message = next > newest.sequence ? undefined : await this.#next(log, next);
+    }
+  }
+
+  /** The first record that ends behind the position. */
+  async #firstBehind(log: string, after: number, newest: Newest): Promise<StoredMessage | undefined> {
+    const { first, last } = readRecord(newest.data);
+    if (last <= after) return undefined;
+    if (first <= after + 1) return newest;
+    return (await this.#behindMark(log, after)) ?? this.#next(log, await this.#find(log, after, newest.sequence));
   }
 
   /** Whether the log still has this record, or has trimmed it. */
   async #goesOnFrom(log: string, seen: Uint8Array, newest: Newest | undefined): Promise<boolean> {
-    const { last } = readRecord(seen);
+    const { last, id } = readRecord(seen);
     if (newest === undefined || readRecord(newest.data).last < last) return false;
     if (Buffer.compare(newest.data, seen) === 0) return true;
-    const there = await this.#next(log, await this.#find(log, last - 1, newest.sequence));
+    const from = this.#read.get(log, last, id)?.sequence ?? (await this.#find(log, last - 1, newest.sequence));
+    const there = await this.#next(log, from);
     return there === undefined || readRecord(there.data).first > last || Buffer.compare(there.data, seen) === 0;
   }
 
   /** The record behind the one that was read last, if it continues at the position. The stream may have been made anew. */
   async #behindMark(log: string, after: number): Promise<StoredMessage | undefined> {
     const known = this.#read.get(log, after);
-    const message = known === undefined ? undefined : await this.#next(log, known + 1);
+    const message = known && (await this.#next(log, known.sequence + 1));
     return message && readRecord(message.data).first === after + 1 ? message : undefined;
   }
 
@@ -280,17 +307,15 @@ class NatsBackend implements LogBackend {
     throw new LogError('unavailable', { detail });
   }
 
-  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void {
+  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const tokens = isAmbiguous(log) ? [tokenOf(log), ownTokenOf(log)] : [tokenOf(log)];
     const subjects = tokens.map((token) => `${this.#wanted.config.name}_STORED.${token}`);
     const undo = [
       this.#watchers.add(log, wake),
       this.#nats.observe({ denied: (error, subject) => void (subjects.includes(subject) && refused(error)) }),
-      ...subjects.map((subject) =>
-        this.#nats.listen(subject, ({ headers }) => wake(headers?.get('Nats-Last-Sequence') === '0')),
-      ),
+      ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
     ];
-    this.#looking ??= this.#lookLater();
+    this.#looking ??= this.#nats.clock.after(0, () => void this.#look(undefined));
     // The server has the subscription when it has answered.
     this.#nats.flush().then(
       () => wake(),
@@ -303,20 +328,40 @@ class NatsBackend implements LogBackend {
    * What tells of an append is lost while the route between two servers is broken, and no client notices. Nothing tells of a
    * removal. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
-  #lookLater(known?: string): Timer {
-    return this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));
+  async #look(known: Stream | undefined): Promise<void> {
+    if (this.#watchers.size === 0) return void (this.#looking = undefined);
+    const now = await this.#wakeChanged(known).catch((error: unknown) => {
+      if (isAnswer(error, 'noStream')) this.#watchers.wakeAll();
+      return known;
+    });
+    if (this.#looking !== undefined)
+      this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(now));
   }
 
-  async #look(known: string | undefined): Promise<void> {
-    if (this.#watchers.size === 0) return void (this.#looking = undefined);
-    const now = await this.#nats
-      .ask(({ streams }) => streams.info(this.#wanted.config.name))
-      .then(
-        ({ created, state }) => `${created} ${state.last_seq} ${state.messages}`,
-        () => undefined,
-      );
-    if (now !== undefined && now !== known) this.#watchers.wakeAll();
-    if (this.#looking !== undefined) this.#looking = this.#lookLater(now);
+  /** A follower that wakes fetches a whole record, so only those wake whose log has grown or is empty. */
+  async #wakeChanged(known: Stream | undefined): Promise<Stream> {
+    const { name } = this.#wanted.config;
+    const now = await this.#nats.ask(({ streams }) => streams.info(name));
+    if (known?.created !== now.created || now.state.last_seq < known.state.last_seq) {
+      this.#watchers.wakeAll();
+      return now;
+    }
+    const added = now.state.last_seq - known.state.last_seq;
+    const hasShrunk = now.state.messages !== known.state.messages + added;
+    const isEmpty = async (subject: string): Promise<boolean> => {
+      const { state } = await this.#nats.ask(({ streams }) => streams.info(name, { subjects_filter: subject }));
+      return !state.subjects?.[subject];
+    };
+    const check = async (log: string): Promise<void> => {
+      const subject = this.#subject(log);
+      const isGone = hasShrunk && (await isEmpty(subject));
+      if (isGone || (added > 0 && (await this.#messages.hasFrom(subject, known.state.last_seq + 1))))
+        this.#watchers.wake(log);
+    };
+    const { logs } = this.#watchers;
+    for (let at = 0; at < logs.length; at += checksUnderWay)
+      await Promise.all(logs.slice(at, at + checksUnderWay).map(check));
+    return now;
   }
 
   busy(is: boolean): void {
@@ -348,10 +393,17 @@ class NatsBackend implements LogBackend {
   }
 
   /** Returns the sequence of the message. Undefined: the newest one of the subject has another than `behind`. */
-  #store(subject: string, data: Uint8Array, behind: number, log?: string): Promise<number | undefined> {
+  #store(
+    subject: string,
+    data: Uint8Array,
+    behind: number,
+    log?: string,
+    id?: Uint8Array,
+  ): Promise<number | undefined> {
     const headers = this.#nats.newHeaders();
     headers.set('Nats-Expected-Last-Subject-Sequence', String(behind));
     if (log !== undefined) headers.set(nameHeader, Buffer.from(JSON.stringify(log)).toString('base64url'));
+    if (id !== undefined) headers.set(behindHeader, Buffer.from(id).toString('base64url'));
     // With replicas, a server of 2.9 checks that before it orders the messages, so two can pass. It checks ids afterwards.
     if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
       headers.set('Nats-Msg-Id', `behind-${behind}`);
@@ -387,6 +439,17 @@ class NatsBackend implements LogBackend {
   #subject(log: string): string {
     return `${this.#wanted.config.name}.${this.#isOwner.get(log) === false ? ownTokenOf(log) : tokenOf(log)}`;
   }
+}
+
+/** Whether the message was stored right behind this record. Undefined: it does not say so, or lies at another position. */
+function isBehind(message: StoredMessage | undefined, record: Uint8Array): boolean | undefined {
+  const named = message?.headers?.get(behindHeader);
+  if (!message || !named || readRecord(message.data).first !== readRecord(record).last + 1) return undefined;
+  return hasId(record, Buffer.from(named, 'base64url'));
+}
+
+function lostUpTo(log: string, position: number): LogError {
+  return new LogError('conflict', { log, detail: `the entries up to ${position} were lost or removed` });
 }
 
 function warn(text: string): void {

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '@muster/base';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
 import { lacks, openSockets, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
@@ -6,13 +7,23 @@ import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { survivesCuts } from '../testing/survives-cuts.ts';
-import type { LogStore } from '../log.ts';
+import type { Log, LogStore } from '../log.ts';
 import { redisLogs, type RedisLogsOptions } from './redis.ts';
 
 async function opened(options: RedisLogsOptions): Promise<LogStore> {
   const store = await redisLogs({ report: () => {}, ...options });
   onTestFinished(() => store.close());
   return store;
+}
+
+async function countOf(log: Log): Promise<number> {
+  let count = 0;
+  for await (const _ of log.read()) count += 1;
+  return count;
+}
+
+async function fill(log: Log, records: number, bytes: number): Promise<void> {
+  for (let n = 0; n < records; n += 1) await log.append([Buffer.alloc(bytes)]);
 }
 
 describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
@@ -123,6 +134,69 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     const anew = (await opened({ url, prefix: `muster:lost${count}:` })).open('a');
     for (let n = 0; n < count; n += 1) await anew.append([Buffer.from('x')]);
     await expect(follower.next()).rejects.toMatchObject({ code: 'conflict' });
+  });
+
+  it('reads all entries from the new primary while the old one waits for its copy', async () => {
+    const [old, next] = await Promise.all([lab.server(), lab.server('repl-diskless-sync-delay 600')]);
+    await fill((await opened({ url: old.url })).open('a'), 3, 100_000);
+    await fill((await opened({ url: next.url })).open('a'), 6, 100_000);
+    const address = await addressOf(old);
+    let skipped = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + skipped };
+    const log = (await opened({ url: address.url, clock })).open('a');
+    expect(await countOf(log)).toBe(3);
+    address.leadTo(next);
+    await command(old, 'REPLICAOF', '127.0.0.1', next.port);
+    skipped = 1_000;
+    expect(await countOf(log)).toBe(6);
+  });
+
+  it('takes little of the memory of Redis for many readers, and no further socket that could fall silent', async () => {
+    const own = await lab.server('appendonly no');
+    const log = (await opened({ url: own.url })).open('a');
+    await fill(log, 100, 20_000);
+    expect(new Set(await Promise.all(Array.from({ length: 60 }, () => countOf(log))))).toEqual(new Set([100]));
+    const [, peak] = /used_memory_peak:(\d+)/.exec(await command(own, 'INFO', 'memory')) ?? [];
+    expect(Number(peak)).toBeLessThan(16_000_000);
+    // The other one asks.
+    await untilSays(own, /connected_clients:2\b/, 'INFO', 'clients');
+  });
+
+  it('fails a follower that waits when an operator deletes its log', async () => {
+    const log = (await opened({ url, timeout: 1_000 })).open('deleted');
+    await fill(log, 1, 1);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    const waits = follower.next().catch((error: unknown) => error);
+    await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:log:deleted');
+    for (let n = 0; n < 10; n += 1) await log.end();
+    await command(server, 'DEL', 'muster:log:deleted');
+    expect(await waits).toMatchObject({ code: 'conflict' });
+  });
+
+  it('lets a follower go on when a log of the same name is removed in another database', async () => {
+    const log = (await opened({ url })).open('jobs');
+    await fill(log, 1, 1);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    await untilSays(server, /\b1\b/, 'PUBSUB', 'NUMSUB', 'muster:log:jobs');
+    await (await opened({ url: server.url, database: 1 })).remove('jobs');
+    await fill(log, 1, 1);
+    await log.trim(1);
+    expect(await follower.next()).toMatchObject({ value: { position: 2 } });
+  });
+
+  it('lets a follower go on behind a trim with a record of an earlier build', async () => {
+    const log = (await opened({ url })).open('mixed');
+    await fill(log, 1, 1);
+    const follower = log.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    await fill(log, 1, 1);
+    const withoutField = `local record = redis.call('XRANGE', KEYS[1], '2', '2')[1][2][2]
+      redis.call('DEL', KEYS[1])
+      redis.call('XADD', KEYS[1], '2-0', 'r', record)`;
+    await command(server, 'EVAL', withoutField, 1, 'muster:log:mixed');
+    expect(await follower.next()).toMatchObject({ value: { position: 2 } });
   });
 
   it('keeps no process alive while nothing is under way', async () => {

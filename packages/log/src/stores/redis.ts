@@ -1,9 +1,10 @@
 import { BackendError } from '@muster/backends';
 import { RedisConnection, redisRules, redisScript } from '@muster/backends/redis';
 import type { Argument, RedisOptions } from '@muster/backends/redis';
-import { aFunction, encodeName, type Rules } from '@muster/base';
+import { aFunction, encodeName, systemClock, type Clock, type Rules, type Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
 import { BackedLogs, logErrorOf, type LogSeams } from '../backend/backed-logs.ts';
+import { idOf } from '../backend/record.ts';
 import { LogError } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import { checkStore } from './options.ts';
@@ -23,12 +24,13 @@ const rules: Rules<Omit<RedisLogsOptions, 'name' | keyof LogSeams>> = {
   report: aFunction,
 };
 
-type Entry = readonly [id: Buffer, fields: readonly [name: Buffer, record: Buffer]];
+type Entry = readonly [id: Buffer, fields: readonly [name: Buffer, record: Buffer, ...others: Buffer[]]];
 
 /**
  * Records are entries of a stream whose id is their last position. Takes the position before the record, its last one, the record, the
  * channel, the number of replicas, and the id of the record before, if that matters. An earlier attempt may have written the record, and WAIT covers only what this connection has
- * written: XSETID is a write that changes nothing. PUBLISH comes first, so that nothing is stored if it is refused.
+ * written: XSETID is a write that changes nothing. PUBLISH comes first, so that nothing is stored if it is refused. The field `b` has
+ * the position and the id of the record before; earlier builds neither write nor read it.
  */
 const append = redisScript(`
 local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
@@ -38,25 +40,31 @@ if last ~= ARGV[1] or (ARGV[6] ~= '' and not (newest and newest[2][2]:sub(2, 13)
   return 0
 end
 call('PUBLISH', ARGV[4], ARGV[2])
-call('XADD', KEYS[1], ARGV[2] .. '-0', 'r', ARGV[3])
+call('XADD', KEYS[1], ARGV[2] .. '-0', 'r', ARGV[3], 'b', last .. ':' .. (newest and newest[2][2]:sub(2, 13) or ''))
 return 1`);
 
-/** Bytes of the first page of a reading, which appends may have to wait for, and of the later ones, which have their own socket. */
-const [firstPageBytes, pageBytes] = [64 * 1024, 2 * 1024 * 1024];
-
-/** Bytes at the start of a record that include its id. */
-const headBytes = 16;
+/**
+ * Bytes at which a page ends, and how many such answers may be under way: they take the memory of Redis, and appends wait behind them.
+ * A page is large if the one before has filled a small one.
+ */
+const small = { bytes: 64 * 1024, underWay: 32 };
+const large = { bytes: 512 * 1024, underWay: 4 };
 
 /**
  * Reads behind a position, up to 256 records or so many bytes: XRANGE knows no bytes. Answers with them, and with where to go on, if at all.
- * Given the head of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
+ * Given the id of the record that ended at the position, it answers with nothing if that was lost or replaced, rather than trimmed.
  */
 const page = redisScript(`
 if ARGV[2] ~= '' then
-  local id = ARGV[1] .. '-0'
+  local id, at = ARGV[1] .. '-0', ARGV[1] .. ':'
   local seen = call('XREVRANGE', KEYS[1], id, '-', 'COUNT', 1)[1]
-  if seen and (seen[1] ~= id or seen[2][2]:sub(1, #ARGV[2]) ~= ARGV[2]) then return {} end
-  if not seen and not call('XRANGE', KEYS[1], id, '+', 'COUNT', 1)[1] then return {} end
+  if seen and (seen[1] ~= id or seen[2][2]:sub(2, 13) ~= ARGV[2]) then return {} end
+  if not seen then
+    local oldest = call('XRANGE', KEYS[1], id, '+', 'COUNT', 1)[1]
+    if not oldest then return {} end
+    local before = oldest[2][4] or ''
+    if before:sub(1, #at) == at and before ~= at .. ARGV[2] then return {} end
+  end
 end
 local records, bytes, from = {}, 0, '(' .. ARGV[1] .. '-0'
 while #records < 256 and bytes < tonumber(ARGV[3]) do
@@ -67,17 +75,14 @@ while #records < 256 and bytes < tonumber(ARGV[3]) do
 end
 return { records, from:match('%d+') }`);
 
-/** Takes the channel, and tells followers the position 0. It always writes, for WAIT. A full Redis allows that after UNLINK. */
+/**
+ * Takes the channel, and perhaps the position and the id that the newest record must have. It wakes the followers, and writes also if
+ * there is no log, for WAIT. A full Redis allows that after UNLINK.
+ */
 const remove = redisScript(`
+local newest = ARGV[2] and call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
+if newest and (newest[1] ~= ARGV[2] .. '-0' or (ARGV[3] ~= '' and newest[2][2]:sub(2, 13) ~= ARGV[3])) then return end
 call('PUBLISH', ARGV[1], '0')
-call('UNLINK', KEYS[1])
-call('SET', KEYS[1], '')
-call('UNLINK', KEYS[1])`);
-
-/** The same, if the newest record has this position and, unless that is empty, this id. */
-const removeAt = redisScript(`
-local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
-if newest and (newest[1] ~= ARGV[1] .. '-0' or (ARGV[2] ~= '' and newest[2][2]:sub(2, 13) ~= ARGV[2])) then return end
 call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
@@ -95,30 +100,52 @@ return owner`);
  */
 export async function redisLogs(options: RedisLogsOptions = {}): Promise<LogStore> {
   checkStore('redis', options, rules);
-  const { name = 'redis', prefix = 'muster:log:', timeout = 10_000, replicas = 0, clock, report } = options;
+  const {
+    name = 'redis',
+    prefix = 'muster:log:',
+    timeout = 10_000,
+    replicas = 0,
+    clock = systemClock,
+    report,
+  } = options;
   const kind = `log store "${name}"`;
   const connection = await RedisConnection.open(options, { kind, clock, report }).catch((error: unknown) => {
     throw error instanceof BackendError ? logErrorOf(error, name) : error;
   });
   await connection.warnIfUnsafe(false);
   connection.hold(false);
-  const backend = new RedisBackend(connection, prefix, replicas);
+  const backend = new RedisBackend(connection, { prefix, replicas, clock, timeout });
   return new BackedLogs({ ...options, name, reach: 'network', timeout, backend });
+}
+
+interface Settings {
+  readonly prefix: string;
+  readonly replicas: number;
+  readonly clock: Clock;
+  readonly timeout: number;
 }
 
 class RedisBackend implements LogBackend {
   readonly #connection: RedisConnection;
   readonly #listener: RedisConnection;
-  readonly #bulk: RedisConnection;
+  readonly #small: RedisConnection;
+  readonly #large: RedisConnection;
   readonly #prefix: string;
   readonly #replicas: number;
+  readonly #clock: Clock;
+  readonly #timeout: number;
+  /** The timer of each follower. */
+  readonly #looks: Map<object, Timer> = new Map();
 
-  constructor(connection: RedisConnection, prefix: string, replicas: number) {
+  constructor(connection: RedisConnection, { prefix, replicas, clock, timeout }: Settings) {
     this.#connection = connection;
     this.#listener = connection.another();
-    this.#bulk = connection.another();
+    this.#small = connection.bounded(small.underWay);
+    this.#large = connection.bounded(large.underWay);
     this.#prefix = prefix;
     this.#replicas = replicas;
+    this.#clock = clock;
+    this.#timeout = timeout;
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
@@ -133,14 +160,16 @@ class RedisBackend implements LogBackend {
 
   async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const keys = [await this.#key(log)];
-    let [lane, bytes] = [this.#connection, firstPageBytes];
+    let isLarge = false;
     for (let from: Argument | undefined = `${after}`, last = seen; from !== undefined;) {
-      const head = Buffer.from(last?.subarray(0, headBytes) ?? []);
-      const [records, next]: [Buffer[]?, Buffer?] = await lane.run(page, keys, from, head, `${bytes}`);
-      [lane, bytes] = [this.#bulk, pageBytes];
+      const id = Buffer.from(last ? idOf(last) : []);
+      const lane: RedisConnection = isLarge ? this.#large : this.#small;
+      const bytes: number = isLarge ? large.bytes : small.bytes;
+      const [records, next]: [Buffer[]?, Buffer?] = await lane.run(page, keys, from, id, `${bytes}`);
       if (records === undefined)
         throw new LogError('conflict', { log, detail: `the entries up to ${String(from)} were lost or removed` });
       last = records.at(-1);
+      isLarge = records.reduce((sum, { length }) => sum + length, 0) >= small.bytes;
       if (records.length > 0) yield records;
       from = next;
     }
@@ -158,12 +187,13 @@ class RedisBackend implements LogBackend {
   }
 
   async removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
-    await this.#connection.confirmed.run(removeAt, [await this.#key(log)], `${last}`, Buffer.from(id ?? []));
+    const args = [this.#prefix + log, `${last}`, Buffer.from(id ?? [])];
+    await this.#connection.confirmed.run(remove, [await this.#key(log)], ...args);
   }
 
   async *list(): AsyncGenerator<readonly string[]> {
     const skipped = Buffer.byteLength(this.#prefix);
-    for await (const keys of this.#bulk.scan(this.#prefix)) {
+    for await (const keys of this.#connection.scan(this.#prefix)) {
       const rests = keys.map((key) => key.subarray(skipped)).filter(([mark]) => mark !== 0xff);
       yield await Promise.all(rests.map((rest) => this.#nameOf(rest)));
     }
@@ -179,10 +209,22 @@ class RedisBackend implements LogBackend {
     return decodeName(owner.toString());
   }
 
-  watch(log: string, wake: (isAnew?: boolean) => void, refused: (error: unknown) => void): () => void {
+  /** Nothing tells of a key that was flushed or evicted, so each follower also looks once per timeout. */
+  watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const failed = (error: BackendError): void => (error.retryable ? undefined : refused(error));
-    const hear = (position: Buffer): void => wake(position.toString() === '0');
-    return this.#listener.listen(this.#prefix + log, { hear, listening: () => wake(), failed });
+    const listener = { hear: wake, listening: wake, failed };
+    const stop = this.#listener.listen(this.#prefix + log, listener);
+    const lookIn = (ms: number): void => {
+      const look = (): void => (lookIn(this.#timeout), wake());
+      this.#looks.set(listener, this.#clock.after(ms, look));
+    };
+    // Followers that begin together look at different times.
+    lookIn(Math.ceil(this.#timeout * (1 - (this.#looks.size % 100) / 100)));
+    return () => {
+      this.#looks.get(listener)?.cancel();
+      this.#looks.delete(listener);
+      stop();
+    };
   }
 
   busy(is: boolean): void {
@@ -190,11 +232,12 @@ class RedisBackend implements LogBackend {
   }
 
   async close(): Promise<void> {
+    for (const timer of this.#looks.values()) timer.cancel();
     this.#connection.close();
   }
 
   async #newest(key: Argument): Promise<Entry | undefined> {
-    return (await this.#connection.call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1'))[0];
+    return (await this.#small.call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1'))[0];
   }
 
   /**

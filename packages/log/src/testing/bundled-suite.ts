@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { systemClock } from '@muster/base';
-import type { Log, LogStore } from '../log.ts';
+import type { LogError } from '../errors.ts';
+import type { Log, LogEntry, LogStore } from '../log.ts';
 import type { LogSuiteOptions, TestTools } from './log-suite.ts';
 
 /** What the bundled stores promise beyond `logSuite`, which stays as it is for the stores of users that have passed it. */
@@ -41,9 +42,7 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
         await assert.rejects(follower.next(), { code: 'conflict' });
       });
     check('fails a follower whose log was written anew and trimmed up to its position', async (log, store) => {
-      const follower = await followerBehind(log, 'ab');
-      // Only a follower that listens gets this entry.
-      await Promise.all([follower.next(), roundTrips(log).then(() => write(log, 'c'))]);
+      const follower = await followerBehind(log, 'abc');
       await store.remove(log.name);
       await write(log, 'vwxyz');
       await log.trim(3);
@@ -56,6 +55,38 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
       await store.remove(log.name);
       await waits;
     });
+    check('fails a follower that waits when its log is removed at a position', async (log, store) => {
+      const follower = await followerBehind(log, 'abc');
+      const waits = assert.rejects(follower.next(), { code: 'conflict' });
+      await roundTrips(log);
+      await store.open(log.name).fence?.()?.removeAt(3);
+      await waits;
+    });
+    check('gives a reader nothing of a log that was written anew and trimmed meanwhile', async (log, store) => {
+      for (let n = 0; n < 3; n += 1) await log.append([Buffer.alloc(100_000, 'a')]);
+      const reader = log.read()[Symbol.asyncIterator]();
+      await reader.next();
+      await store.remove(log.name);
+      await write(log, 'xyz');
+      await log.trim(1);
+      // A store may have fetched the old entry already.
+      const next = await reader.next().then(
+        ({ value }) => String((value as LogEntry).value.subarray(0, 1)),
+        ({ code }: LogError) => code,
+      );
+      assert.match(next, /^(a|conflict)$/);
+    });
+    check(
+      'fails a follower although another reader has come as far in the log that replaces its own',
+      async (log, store) => {
+        const follower = await followerBehind(log, 'ab');
+        await store.remove(log.name);
+        await write(log, 'wx');
+        await textOf(log);
+        await write(log, 'yz');
+        await assert.rejects(follower.next(), { code: 'conflict' });
+      },
+    );
     check('lets a follower go on when what it has read is trimmed', async (log) => {
       const follower = await followerBehind(log, 'abc');
       await write(log, 'de');
@@ -106,11 +137,41 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
   });
 }
 
+type Open = (port: number) => Promise<LogStore>;
+
 /**
- * Four followers need several timeouts together for a log, over a link of 2 MB/s to the server at `port`.
+ * Four followers need several timeouts together for a log, over a slow link.
  * Each appends an `x` to another log meanwhile. Returns that log.
  */
-export async function sharesSlowLink(port: number, open: (port: number) => Promise<LogStore>): Promise<string> {
+export function sharesSlowLink(port: number, open: Open): Promise<string> {
+  return withSlowLink(port, open, async (fast, slow) => {
+    for (let n = 0; n < 25; n += 1) await fast.open('a').append([Buffer.alloc(100_000)]);
+    const follow = async (): Promise<void> => {
+      for await (const { position } of slow.open('a').follow()) {
+        if (position === 2) await write(slow.open('b'), 'x');
+        if (position === 25) return;
+      }
+    };
+    await Promise.all([follow(), follow(), follow(), follow()]);
+    return textOf(fast.open('b'));
+  });
+}
+
+/** Reads 300 logs of 10,000 bytes at once over a slow link, which takes several seconds. Returns the bytes that it got. */
+export function readsManyOverSlowLink(port: number, open: Open): Promise<number> {
+  return withSlowLink(port, open, async (fast, slow) => {
+    const names = Array.from({ length: 300 }, (_, n) => `${n}`);
+    await Promise.all(names.map((name) => fast.open(name).append([Buffer.alloc(10_000)])));
+    return (await Promise.all(names.map((name) => textOf(slow.open(name))))).join('').length;
+  });
+}
+
+/** Gives two stores on the server at `port`. The second gets its answers at 2 MB/s. */
+async function withSlowLink<T>(
+  port: number,
+  open: Open,
+  work: (fast: LogStore, slow: LogStore) => Promise<T>,
+): Promise<T> {
   const sockets: Socket[] = [];
   let free = 0;
   const link = createServer((near) => {
@@ -125,15 +186,7 @@ export async function sharesSlowLink(port: number, open: (port: number) => Promi
   await once(link.listen(0, '127.0.0.1'), 'listening');
   const [fast, slow] = [await open(port), await open((link.address() as AddressInfo).port)];
   try {
-    for (let n = 0; n < 25; n += 1) await fast.open('a').append([Buffer.alloc(100_000)]);
-    const follow = async (): Promise<void> => {
-      for await (const { position } of slow.open('a').follow()) {
-        if (position === 2) await write(slow.open('b'), 'x');
-        if (position === 25) return;
-      }
-    };
-    await Promise.all([follow(), follow(), follow(), follow()]);
-    return await textOf(fast.open('b'));
+    return await work(fast, slow);
   } finally {
     await Promise.all([fast.close(), slow.close()]);
     link.close();
