@@ -1,20 +1,21 @@
 import type { MemoryNode } from '@muster/worker/testing';
-import { FragileLogs } from '@muster/worker/testing';
+import { FragileLogs, memorySnapshots } from '@muster/worker/testing';
 import { onTestFinished } from 'vitest';
 import type { PlainActor } from '../src/actor/typed-actor.ts';
 import type { Cluster } from '../src/api/cluster.ts';
 import { InProcess } from './in-process.ts';
 
-/** Nodes on virtual time that run real actors, and share their logs. */
+/** Nodes on virtual time that run real actors, and share their logs and snapshots. */
 export class DurableScene {
   readonly world: InProcess = new InProcess({ latency: 1 });
   readonly logs: FragileLogs = new FragileLogs();
+  snapshots: ReturnType<typeof memorySnapshots> = memorySnapshots();
   #nodes = 0;
 
   /** Starts a node, and a service that knows no other node. */
   async start(module: object): Promise<{ cluster: Cluster; ada: PlainActor; node: MemoryNode }> {
-    const { world } = this;
-    const node = await world.node(`w${(this.#nodes += 1)}`, {}, { module, logs: this.logs.store });
+    const { world, snapshots } = this;
+    const node = await world.node(`w${(this.#nodes += 1)}`, {}, { module, logs: this.logs.store, snapshots });
     const cluster = await this.connect(node);
     return { cluster, ada: cluster.actor('account', 'ada'), node };
   }
@@ -28,6 +29,10 @@ export class DurableScene {
   /** The value of a call, or the code and message of its error. */
   outcome(call: Promise<unknown>): Promise<unknown> {
     return this.world.run(call.catch(told));
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.world.clock.after(ms, resolve));
   }
 }
 

@@ -11,7 +11,10 @@ import { SimulatedGuardians } from '../src/testing/simulated-guardians.ts';
 export const secret = 'a secret of some length';
 type Lossy = Link & { lose(ms: number): void; die(): void };
 type NodeSettings = Partial<
-  Pick<MemoryNodeOptions, 'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret' | 'logs' | 'memory'>
+  Pick<
+    MemoryNodeOptions,
+    'executors' | 'lanes' | 'constants' | 'listen' | 'module' | 'secret' | 'logs' | 'memory' | 'snapshots'
+  >
 >;
 
 /** Who has dialled a link. */

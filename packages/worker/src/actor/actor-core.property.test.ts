@@ -25,6 +25,7 @@ const step = fc.oneof(
   { arbitrary: fc.record({ do: fc.constantFrom('over' as const, 'give up' as const) }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constantFrom('end' as const), why: fc.constantFrom('moved', 'linked') }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constant('hold' as const), held: fc.boolean() }), weight: 1 },
+  { arbitrary: fc.record({ do: fc.constant('checked' as const), fails: fc.boolean() }), weight: 1 },
   { arbitrary: fc.record({ do: fc.constant('pass' as const), ms: fc.constantFrom(1, 50, 100) }), weight: 2 },
 );
 type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
@@ -42,6 +43,7 @@ class World {
   stopping = false;
   forgotten = false;
   held = false;
+  checking = false;
   readonly running: Message[] = [];
   readonly waiting: Message[] = [];
   readonly fates: Map<number, string[]> = new Map();
@@ -69,10 +71,14 @@ class World {
       case 'up':
         if (!this.supervised || this.up || this.stopping) return;
         this.up = true;
-        return this.perform(this.core.up(this.now));
+        return this.perform(this.core.up(this.now, this.ids % 2 === 0));
+      case 'checked':
+        if (!this.checking) return;
+        this.checking = false;
+        return this.perform(this.core.checked(next.fails ? 'it fails' : undefined, this.now));
       case 'crash':
         if (!this.up || this.stopping) return;
-        this.up = false;
+        this.up = this.checking = false;
         this.perform(this.core.crashed('it crashed'));
         // As an executor tells it: each message that ran there has ended.
         for (const message of [...this.running]) this.leave(message);
@@ -96,7 +102,7 @@ class World {
     if (!this.supervised || (failed ? this.up || this.stopping : !this.stopping)) return;
     this.supervised = false;
     this.up = false;
-    this.stopping = false;
+    this.stopping = this.checking = false;
     this.perform(this.core.over(failed ? 'it gave up' : undefined, this.now));
   }
 
@@ -112,7 +118,7 @@ class World {
     if (this.overflow !== 'wait') assert.ok(this.waiting.length <= this.size);
     assert.deepEqual([this.core.running, this.core.waiting], [this.running.length, this.waiting.length]);
     // Nothing waits that could run.
-    if (this.core.phase === 'ready') assert.deepEqual(this.waiting, []);
+    if (this.core.phase === 'ready' && !this.checking) assert.deepEqual(this.waiting, []);
   }
 
   do(effect: ActorEffect<Message>): void {
@@ -125,6 +131,9 @@ class World {
     } else if (effect.do === 'forget') {
       assert.deepEqual([this.supervised, this.running, this.waiting], [false, [], []]);
       this.forgotten = true;
+    } else if (effect.do === 'check') {
+      assert.deepEqual([this.up, this.checking, this.running], [true, false, []]);
+      this.checking = true;
     } else if (effect.do === 'prepare') assert.fail('nobody has asked it to move');
     else this.settle(effect);
   }
@@ -136,7 +145,7 @@ class World {
     // Once, and of something that was waiting: what has run is not run again, nor refused.
     assert.deepEqual([fates, this.waiting.includes(message)], [[], true]);
     if (effect.do === 'run') {
-      assert.deepEqual([this.up, this.stopping], [true, false]);
+      assert.deepEqual([this.up, this.stopping, this.checking], [true, false, false]);
       const first = this.waiting.find(({ concurrent }) => concurrent === message.concurrent);
       assert.equal(first, message);
       this.running.push(message);
@@ -155,6 +164,7 @@ it('whatever happens to an actor, each message runs once in its order or is refu
       for (let turn = 0; turn < 200 && !world.forgotten; turn += 1) {
         world.take({ do: 'up' });
         for (const message of [...world.running]) world.leave(message);
+        world.take({ do: 'checked', fails: false });
         world.take({ do: 'over' });
         world.take({ do: 'pass', ms: 100 });
       }

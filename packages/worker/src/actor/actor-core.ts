@@ -10,8 +10,11 @@ export type ActorPhase = 'starting' | 'ready' | 'busy' | 'restarting' | 'passiva
 
 /** Why a message is not handled. */
 export interface Refusal {
-  readonly code: Extract<ErrorCode, 'overloaded' | 'unavailable' | 'maintenance' | 'executor_lost'>;
-  /** The reason as one word: `mailbox`, `dropped`, `executors`, `crashed`, `gave up`, `moved`, `closing`. */
+  readonly code: Extract<
+    ErrorCode,
+    'overloaded' | 'unavailable' | 'maintenance' | 'executor_lost' | 'not_serializable'
+  >;
+  /** The reason as one word: `mailbox`, `dropped`, `executors`, `crashed`, `gave up`, `moved`, `closing`, `snapshot`. */
   readonly detail: string;
   /** The error of the actor, if it failed. */
   readonly cause?: string | undefined;
@@ -25,6 +28,8 @@ export type ActorEffect<M> =
   | { readonly do: 'refuse'; readonly message: M; readonly refusal: Refusal }
   /** Let the actor secure its state for a move. */
   | { readonly do: 'prepare' }
+  /** Let the actor try a snapshot, then call `checked`. */
+  | { readonly do: 'check' }
   /** Stop the actor and its supervisor. */
   | { readonly do: 'stop'; readonly why: ActorEnd }
   /** Nothing is left of the actor, so it can be forgotten. */
@@ -57,6 +62,10 @@ export class ActorCore<M extends Letter> {
   #held = false;
   /** Its way into another process. From `preparing` on, no message starts. */
   #move: 'none' | 'wanted' | 'preparing' | 'ready' = 'none';
+  /** Whether a snapshot must succeed before it ends because it is idle. No message starts while that is `running`. */
+  #check: 'none' | 'needed' | 'running' = 'none';
+  /** Its snapshot fails, so only its memory has its state. `cause`: until a caller was told. */
+  #unsaved: { readonly cause?: string } | undefined;
 
   constructor(rules: ActorRules) {
     this.#rules = rules;
@@ -76,6 +85,11 @@ export class ActorCore<M extends Letter> {
   /** Whether no message is running or waiting, and nothing else needs it. */
   get isIdle(): boolean {
     return this.#phase === 'ready' && this.#idleSince !== undefined && this.#ending === undefined;
+  }
+
+  /** Whether it would lose state if it ended. */
+  get isUnsaved(): boolean {
+    return this.#unsaved !== undefined;
   }
 
   /** Whether its state is secured, and it is about to start in another process. */
@@ -107,6 +121,11 @@ export class ActorCore<M extends Letter> {
     if (this.#failed !== undefined) return [refuse(message, this.#failed.refusal)];
     if (this.#ending !== undefined && !restartsHere.has(this.#ending))
       return [refuse(message, { code: 'maintenance', detail: this.#ending })];
+    const cause = this.#unsaved?.cause;
+    if (cause !== undefined) {
+      this.#unsaved = {};
+      return [refuse(message, { code: 'not_serializable', detail: 'snapshot', cause })];
+    }
     this.#idleSince = undefined;
     // A message that can start at once needs no room in the mailbox.
     if (this.#mayRun(message)) return [this.#run(message)];
@@ -122,17 +141,35 @@ export class ActorCore<M extends Letter> {
     return this.#next(now);
   }
 
-  /** The actor has its state. */
-  up(now: number): ActorEffect<M>[] {
+  /** The actor has its state. `checks`: it can try a snapshot. */
+  up(now: number, checks: boolean = false): ActorEffect<M>[] {
     if (this.#phase !== 'starting' && this.#phase !== 'restarting') return [];
     this.#phase = 'ready';
+    this.#check = checks ? 'needed' : 'none';
+    this.#unsaved = undefined;
     return this.#next(now);
+  }
+
+  /** `cause`: why its snapshot has failed. Then it stays, and the next caller is told, once. */
+  checked(cause: string | undefined, now: number): ActorEffect<M>[] {
+    if (this.#phase !== 'ready' || this.#check !== 'running') return [];
+    this.#check = 'needed';
+    if (cause === undefined && !this.#held) return this.#stop();
+    this.#unsaved = cause === undefined ? undefined : (this.#unsaved ?? { cause });
+    if (this.#ending === 'idle') this.#ending = undefined;
+    return this.#next(now);
+  }
+
+  /** A snapshot has succeeded. */
+  saved(): void {
+    this.#unsaved = undefined;
   }
 
   /** The actor has crashed and is being restarted. Running messages report this themselves. */
   crashed(cause: string): ActorEffect<M>[] {
     if (this.#phase !== 'ready') return [];
     this.#phase = 'restarting';
+    if (this.#check === 'running' && this.#ending === 'idle') this.#ending = undefined;
     this.#move = 'none';
     this.#idleSince = undefined;
     if (this.#rules.waiting === 'keep') return [];
@@ -221,8 +258,16 @@ export class ActorCore<M extends Letter> {
     const isIdle = this.#phase === 'ready' && this.running === 0 && this.waiting === 0 && !this.#held;
     this.#idleSince = isIdle ? now : undefined;
     if (this.#ending === undefined || this.running > 0 || !mayStop.has(this.#phase)) return effects;
+    if (this.#ending !== 'idle' || this.#phase !== 'ready' || this.#check === 'none')
+      return [...effects, ...this.#stop()];
+    if (this.#check === 'running') return effects;
+    this.#check = 'running';
+    return [...effects, { do: 'check' }];
+  }
+
+  #stop(): ActorEffect<M>[] {
     this.#phase = 'passivating';
-    return [...effects, { do: 'stop', why: this.#ending }];
+    return [{ do: 'stop', why: this.#ending ?? 'idle' }];
   }
 
   *#turns(): Generator<ActorEffect<M>> {
@@ -243,7 +288,7 @@ export class ActorCore<M extends Letter> {
 
   /** One non-concurrent message at a time, and as many concurrent ones as the mailbox can hold. */
   #mayRun({ concurrent }: Letter): boolean {
-    if (this.#move === 'preparing' || this.#move === 'ready') return false;
+    if (this.#move === 'preparing' || this.#move === 'ready' || this.#check === 'running') return false;
     // No message starts in an actor that should end.
     if (this.#phase !== 'ready' || (this.#ending !== undefined && this.#ending !== 'idle')) return false;
     return concurrent ? this.#concurrent.size < this.#rules.size : this.#exclusive === undefined;
@@ -268,6 +313,7 @@ export function errorFor(name: string, { size }: ActorRules, { code, detail, cau
     executors: `The actor ${name} cannot start now: ${cause}`,
     crashed: `The actor ${name} crashed while the message was waiting: ${cause}`,
     'gave up': `The actor ${name} cannot run: ${cause}`,
+    snapshot: `The actor ${name} has refused this one message to report a problem. It stays in memory, and a crash or a restart would lose its changes, because its snapshot fails: ${cause}`,
     moved: `The actor ${name} is moving to another node.`,
     closing: `The node of actor ${name} is closing.`,
   };

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
 import type { Executor, ExecutorEvents, Executors, Failure, Task } from '../executor/executor.ts';
-import { packRefusal } from '../wire/refusal.ts';
+import { jobOver, packRefusal } from '../wire/refusal.ts';
 import { lineCodec } from '../log/line-codec.ts';
 import type { Running } from '../supervisor/spec.ts';
 import type { ActorEnd } from './actor.ts';
@@ -36,6 +36,8 @@ export interface InstanceOptions {
   readonly movable: (instance: Instance) => void;
   /** The answer to `prepareMove`: whether its state is safe. Returns whether it moves. */
   readonly prepared: (instance: Instance, isSafe: boolean) => boolean;
+  /** The answer to `check`: why its snapshot has failed, if it has. */
+  readonly checked: (instance: Instance, cause: string | undefined) => void;
   /** Called when its own work exceeds the time limit. */
   readonly hung: (instance: Instance, cause: string) => void;
 }
@@ -75,6 +77,10 @@ export class Instance implements Running {
   #isOver = false;
   /** The request with which it has offered to move. */
   #offer = 0;
+  /** The request whose answer lets it try a snapshot. */
+  #checkRequest: number | undefined;
+  /** Exists during a check. */
+  #checkLimit: Timer | undefined;
   #packsSince: number | undefined;
   /** Whether it was asked to end. */
   #isAsked = false;
@@ -117,6 +123,8 @@ export class Instance implements Running {
         if (this.#isOver) return;
         this.#isOver = true;
         this.#wall?.cancel();
+        this.#checkLimit?.cancel();
+        if (this.#checkRequest !== undefined && !executor.ending) executor.answer(this.#checkRequest, false, jobOver);
         const failed = this.#crash ?? error;
         options.down(failed?.text);
         executors.release(executor);
@@ -151,6 +159,30 @@ export class Instance implements Running {
   /** No message is running or will start. The actor finishes its own work, and secures its state. */
   prepareMove(): void {
     this.executor.answer(this.#offer, true, empty);
+  }
+
+  /** Whether it can `check`. */
+  get checks(): boolean {
+    return this.#checkRequest !== undefined;
+  }
+
+  /** No message is running or will start. The actor tries whether it could take its last snapshot. */
+  check(): void {
+    const { clock, rules, hung } = this.#options;
+    this.executor.answer(this.#checkRequest ?? 0, true, empty);
+    // The executor gives up after `stopMs`, unless it is blocked.
+    this.#checkLimit = clock.after(rules.stopMs + maxPackingMs, () => hung(this, 'its snapshot blocks its process'));
+  }
+
+  #checked(request: number, payload: Uint8Array): void {
+    this.#checkRequest = request;
+    if (this.#checkLimit === undefined) return;
+    this.#checkLimit.cancel();
+    this.#checkLimit = undefined;
+    this.#options.checked(
+      this,
+      payload.length === 0 ? undefined : Buffer.from(payload).toString('utf8', 0, maxLineLength),
+    );
   }
 
   #prepared(request: number, isSafe: boolean): void {
@@ -283,6 +315,7 @@ export class Instance implements Running {
         else if (operation === 'packing') this.#packed();
         else if (operation === 'move') this.#offered(request);
         else if (operation === 'prepared') this.#prepared(request, payload.length > 0);
+        else if (operation === 'check') this.#checked(request, payload);
         else if (operation === 'own') this.#limitOwnWork(payload.length > 0);
         else if (logOperations.has(operation)) this.#operate(request, operation, payload);
         else this.executor.answer(request, false, noObjects);

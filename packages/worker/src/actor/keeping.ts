@@ -50,11 +50,17 @@ export class SnapshotWriter {
     if (!keeps) return codec.pack({ key });
     await this.#writing;
     if (this.#failedSnapshot !== undefined && this.#failedSnapshot.length > 0)
-      return codec.pack({ key, snapshot: this.#failedSnapshot });
+      return codec.pack({ key, snapshot: this.#failedSnapshot, checks: true });
     const snapshot = await this.#snapshot.read().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${textOf(cause)}`, { cause });
     });
-    return codec.pack({ key, snapshot });
+    return codec.pack({ key, snapshot, checks: true });
+  }
+
+  /** @throws errors of the store */
+  async exists(): Promise<boolean> {
+    await this.#writing;
+    return (this.#failedSnapshot?.length ?? 0) > 0 || (await this.#snapshot.read()) !== undefined;
   }
 
   /**

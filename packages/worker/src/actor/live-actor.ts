@@ -11,6 +11,7 @@ import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import type { Reminder } from './agenda.ts';
 import type { MessageLife } from './held-events.ts';
+import { FormerState } from './former-state.ts';
 import { HeldEvents } from './held-events.ts';
 import { Instance, maxPackingMs } from './instance.ts';
 import type { JournalLoss } from './journal.ts';
@@ -72,6 +73,7 @@ export class LiveActor {
   /** Requests that wait for the end of the current run. */
   readonly #watchers: Watchers = new Watchers();
   readonly #snapshots: SnapshotWriter;
+  readonly #former: FormerState;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
   /** The rules of the jobs module with which the current run started. */
@@ -99,6 +101,7 @@ export class LiveActor {
     this.#rules = options.rules;
     this.#core = new ActorCore(options.rules);
     this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
+    this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
     this.#perform(this.#core.begin());
   }
 
@@ -232,7 +235,7 @@ export class LiveActor {
 
   /** While it is idle and its state is stored, it offers its executor to others. */
   #offer(): void {
-    const isOffered = this.keeps && this.#core.isIdle;
+    const isOffered = this.keeps && this.#core.isIdle && !this.#core.isUnsaved;
     if (isOffered === (this.#withdraw !== undefined)) return;
     this.#withdraw?.();
     const executor = isOffered ? this.#instance?.executor : undefined;
@@ -254,6 +257,8 @@ export class LiveActor {
         return void this.#supervisor?.close();
       case 'prepare':
         return this.#instance?.prepareMove();
+      case 'check':
+        return this.#instance?.check();
       case 'forget':
         return this.#options.forget();
     }
@@ -291,9 +296,9 @@ export class LiveActor {
     const rules = (this.#rules = this.#nextRules);
     this.#core.useRules(rules);
     const task = nextTask();
-    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#snapshots.args(this.keeps));
+    const args = (): Promise<Uint8Array> => (rules.durable ? this.#beginJournal() : this.#beginPlain());
     const operate: InstanceOptions['operate'] = (operation, payload) => this.#operate(operation, payload);
-    const keep = (snapshot: Uint8Array): void => this.#snapshots.store(snapshot);
+    const keep = (snapshot: Uint8Array): void => (this.#core.saved(), this.#snapshots.store(snapshot));
     const said = (line: unknown): void => this.#options.note('actor-said', { actor: this.name, line });
     const up = (instance: Instance): void => this.#up(instance);
     const down = (cause: string | undefined): void => this.#down(task, cause);
@@ -311,10 +316,18 @@ export class LiveActor {
       hung,
       movable: (instance) => this.#move(instance),
       prepared: (instance, isSafe) => this.#prepared(instance, isSafe),
+      checked: (instance, cause) => this.#checked(instance, cause),
       storeSnapshot: keep,
       operate,
       said,
     };
+  }
+
+  /** The kind may have been durable in the run before. @throws ClusterError `unavailable` */
+  #beginPlain(): Promise<Uint8Array> {
+    void this.#journal?.close().catch(() => undefined);
+    this.#journal = undefined;
+    return this.#snapshots.args(this.keeps);
   }
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
@@ -337,7 +350,8 @@ export class LiveActor {
 
   async #operate(operation: string, payload: Uint8Array): Promise<Uint8Array> {
     const journal = this.#journal as Journal;
-    if (operation === 'replay') return journal.page();
+    if (operation === 'replay' && this.#rules.isOwn === true) return journal.page();
+    if (operation === 'replay') return this.#former.replayed(await journal.page());
     if (operation === 'saved') return journal.saved().then(() => payload);
     if (operation === 'append') return journal.append(payload);
     journal.record(payload, () => undefined);
@@ -422,7 +436,7 @@ export class LiveActor {
     this.#life?.schedule?.begin();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);
-    this.#perform(this.#core.up(this.#now));
+    this.#perform(this.#core.up(this.#now, instance.checks));
   }
 
   /** It continues in another process, from its snapshot or its log, if there is room for one. */
@@ -438,6 +452,13 @@ export class LiveActor {
     if (instance !== this.#instance) return false;
     this.#perform(this.#core.prepared(isSafe, this.#now));
     return this.#core.isMoving;
+  }
+
+  #checked(instance: Instance, cause: string | undefined): void {
+    if (instance !== this.#instance) return;
+    if (cause !== undefined && !this.#core.isUnsaved) this.#options.note('actor-stays', { actor: this.name, cause });
+    this.#perform(this.#core.checked(cause, this.#now));
+    if (this.#core.phase !== 'passivating') this.#options.executors.keep?.(instance.executor);
   }
 
   #run(message: Message): void {

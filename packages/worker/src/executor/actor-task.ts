@@ -6,7 +6,7 @@ import type { LoadedJob } from '../job/load.ts';
 import { DurableState, unpackState } from './durable-state.ts';
 import { asError, described, failure, thrown } from './failure.ts';
 import { Gate } from './gate.ts';
-import { maxObjectBytes } from '../wire/inbox.ts';
+import { answerChecks, packSnapshot } from './last-snapshot.ts';
 import { packLine } from '../wire/notice.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
@@ -21,6 +21,8 @@ interface ActorArgs {
   readonly confirms?: boolean;
   /** Whether the agent knows the requests `remind` and `delete`. */
   readonly plans?: boolean;
+  /** Whether it knows the request `check`. */
+  readonly checks?: boolean;
 }
 
 const empty = new Uint8Array(0);
@@ -245,6 +247,8 @@ export class ActorTask extends RunningTask {
     this.#state = state;
     this.#made = true;
     if (this.state === 'open') {
+      const { snapshot } = this.#options;
+      if ((this.args as ActorArgs).checks === true) void answerChecks(this, this.#gate, () => snapshot?.(state));
       this.host.send({ type: 'taken', task: this.id });
       this.#planSnapshot(this.#durable?.isOverdue);
       if (this.host.isSpoiled) this.offerMove();
@@ -350,8 +354,7 @@ export class ActorTask extends RunningTask {
       this.#sentSnapshot = number;
       isAnnounced = this.state === 'aborting' || this.#isOffered;
       if (isAnnounced) this.#reportPacking(true);
-      const payload = value === undefined ? empty : this.host.snapshotCodec.pack(value, 'snapshot');
-      if (payload.length > maxObjectBytes) throw tooLarge(payload.length);
+      const payload = packSnapshot(this.host, value);
       this.host.send({ type: 'request', task: this.id, request: 0, operation: 'snapshot', payload });
       return true;
     } catch (error) {
@@ -445,9 +448,4 @@ export class ActorTask extends RunningTask {
     }
     if (this.state === 'open') this.#reportOwnWork(false);
   }
-}
-
-function tooLarge(bytes: number): ClusterError {
-  const text = `The snapshot has ${bytes} bytes, more than ${maxObjectBytes}. Make the actor durable, or divide its state among several keys.`;
-  return new ClusterError('not_serializable', text);
 }

@@ -261,9 +261,11 @@ export interface Executors {
   suspend?(executor: Executor): Suspension | undefined;
   /**
    * A task is idle and can end if another job needs its executor. Then `give` is called once, and the task must end
-   * soon. The returned function withdraws the offer. Absent: offers are ignored.
+   * soon or call `keep`. The returned function withdraws the offer. Absent: offers are ignored.
    */
   offer?(executor: Executor, give: () => void): () => void;
+  /** A task that was asked to give its executor back cannot end after all. */
+  keep?(executor: Executor): void;
   /**
    * A task can continue in another executor. `move` is called once if this one is being replaced, and the task should then end. The
    * returned function withdraws that. Absent: none is replaced while it has tasks.

@@ -54,6 +54,10 @@ export class WithInline implements Executors {
     return this.#others.offer?.(executor, give) ?? (() => undefined);
   }
 
+  keep(executor: Executor): void {
+    this.#others.keep?.(executor);
+  }
+
   whenReplaced(executor: Executor, move: () => void): () => void {
     return this.#others.whenReplaced?.(executor, move) ?? (() => undefined);
   }

@@ -20,6 +20,8 @@ const logged: ReadonlyMap<string, readonly [Level, string]> = new Map([
   ['actor-up', ['debug', 'an actor has started']],
   ['actor-crashed', ['warn', 'an actor has crashed']],
   ['actor-over', ['debug', 'an actor has ended']],
+  ['actor-unchecked', ['warn', 'an actor begins anew, although a store cannot say whether it has earlier state']],
+  ['actor-stays', ['error', 'an idle actor stays in memory, because its snapshot fails']],
   ['snapshot-lost', ['warn', 'a snapshot of an actor could not be stored; the previous one is kept']],
   ['actor-said', ['warn', 'an actor reported a problem']],
   ['poisoned', ['warn', 'a job repeatedly killed its executors, and is refused with these arguments for a while']],

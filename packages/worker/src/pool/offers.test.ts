@@ -44,6 +44,18 @@ describe('An idle user of an executor', () => {
     expect(asked).toEqual([]);
   });
 
+  it('may stay after all, and the job that waits is refused', async () => {
+    const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
+    const idle = await b.run('shared', 1, 'actor 1');
+    const withdraw = b.pool.offer(idle, () => {
+      withdraw();
+      b.clock.after(10, () => b.pool.keep(idle));
+    });
+    const refused = Promise.resolve(b.pool.acquire('exclusive', 'a')).catch((error: unknown) => error);
+    await b.clock.pass(1_000);
+    expect(await refused).toMatchObject({ code: 'overloaded' });
+  });
+
   it('is not asked if it is busy again', async () => {
     const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
     const busy = await b.run('shared', 1, 'actor 1');

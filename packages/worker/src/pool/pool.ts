@@ -223,6 +223,13 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return () => void slot?.offers.delete(give);
   }
 
+  keep(executor: Executor): void {
+    const slot = this.#bySlot.get(executor);
+    if (slot?.returning !== true) return;
+    slot.returning = false;
+    this.#serve();
+  }
+
   whenReplaced(executor: Executor, move: () => void): () => void {
     const slot = this.#bySlot.get(executor);
     slot?.moves.add(move);

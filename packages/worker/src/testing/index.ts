@@ -14,6 +14,7 @@ export type { MemoryNodeOptions } from './memory-node.ts';
 export { laneIntensity, laneRules, LaneWatch } from '../node/lanes/lane-watch.ts';
 export { ActorLogs } from '../actor/actor-logs.ts';
 export { entryKinds, readEntry } from '../actor/journal-entry.ts';
+export { memorySnapshots } from '../actor/snapshots.ts';
 export { rulesOf } from '../actor/rules.ts';
 
 // The decisions of a reaper, for simulations.

@@ -3,6 +3,7 @@ import type { Clock, Constants, Entropy, Identity, Link, Listener, Transport } f
 import { constants as tableOf, newIdentity } from '@muster/rexi';
 import { ActorLogs } from '../actor/actor-logs.ts';
 import type { StoreMemory } from '../actor/store-memory.ts';
+import type { Snapshots } from '../actor/snapshots.ts';
 import { Agent } from '../node/agent.ts';
 import type { Log } from '../log/log.ts';
 import { noLog } from '../log/log.ts';
@@ -38,6 +39,8 @@ export interface MemoryNodeOptions {
   readonly logs?: LogStore;
   /** Where it remembers that store. Default: nowhere, and it takes no part in the roster. */
   readonly memory?: StoreMemory;
+  /** Where other actors keep their snapshots. Default: in the memory of this node. */
+  readonly snapshots?: Snapshots;
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -113,6 +116,7 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     shell,
     log,
     ...(options.logs && { logs: new ActorLogs(id, options.logs, { memory: options.memory, entropy }) }),
+    ...(options.snapshots && { snapshots: options.snapshots }),
     ...(labels && { labels }),
     ...(handOvers && { handOvers }),
   };

@@ -1,0 +1,116 @@
+import type { ActorContext, MessageContext } from '@muster/worker/jobs';
+import { actor } from '@muster/worker/jobs';
+import { describe, expect, it } from 'vitest';
+import { DurableScene, told } from '../../test/durable-scene.ts';
+
+interface Account {
+  balance: number;
+  extra?: unknown;
+}
+
+const kept = {
+  init: (): Account => ({ balance: 0 }),
+  snapshot: (state: Account): unknown => state,
+  restore: (_key: string, state: Account) => state,
+};
+const handlers = {
+  deposit: async (state: Account, amount: number) => (state.balance += amount),
+  spoil: async (state: Account) => void (state.extra = () => undefined),
+  mend: async (state: Account) => void delete state.extra,
+};
+const plain = (options: object = {}) => ({ account: actor({ ...kept, handlers, ...options }) });
+const durable = {
+  account: actor({
+    ...kept,
+    durable: true,
+    apply: (state, amount: number) => void (state.balance += amount),
+    handlers: {
+      deposit: async (state: Account, amount: number, ctx: MessageContext<number>) => (
+        ctx.record(amount),
+        state.balance
+      ),
+    },
+  }),
+};
+
+/** One message on a node of its own. */
+async function deposit(scene: DurableScene, jobs: object, amount: number): Promise<unknown> {
+  const { ada, node } = await scene.start(jobs);
+  const balance = await scene.outcome(ada.call('deposit', amount));
+  await scene.world.run(node.agent.jobs.actors.close());
+  return balance;
+}
+
+describe('An actor with snapshots whose kind is made durable', () => {
+  it('refuses to start, however often that is tried, and keeps its snapshot', async () => {
+    const scene = new DurableScene();
+    const seen = [];
+    for (const jobs of [plain(), durable, plain(), durable, plain()]) seen.push(await deposit(scene, jobs, 1));
+    const refused = expect.stringMatching(/^unavailable.*snapshot from before its kind was durable/);
+    expect(seen).toEqual([1, refused, 2, refused, 3]);
+  });
+
+  it('continues from its log if that has events already', async () => {
+    const scene = new DurableScene();
+    await deposit(scene, durable, 5);
+    await scene.snapshots.of('account/ada').write(Uint8Array.of(1));
+    expect(await deposit(scene, durable, 5)).toBe(10);
+  });
+
+  it.each([
+    ['fails', () => Promise.reject(new Error('nobody listens'))],
+    ['hangs', () => new Promise<never>(() => undefined)],
+  ])('starts if the store of snapshots %s', async (_, read) => {
+    const scene = new DurableScene();
+    scene.snapshots = { ...scene.snapshots, of: () => ({ read, write: read }) };
+    expect(await deposit(scene, durable, 5)).toBe(5);
+  });
+});
+
+describe('An idle actor', () => {
+  async function start(options: object = {}) {
+    const scene = new DurableScene();
+    const { ada, node } = await scene.start(plain({ idleMs: 100, ...options }));
+    const call = (handler: string, amount?: number) => scene.outcome(ada.call(handler, amount));
+    await call('deposit', 5);
+    return { scene, ada, call, actors: () => node.agent.jobs.actors.all.length };
+  }
+
+  it('stays while its snapshot fails, tells the next caller why, and ends when it is mended', async () => {
+    const { scene, call, actors } = await start();
+    await call('spoil');
+    await scene.world.clock.pass(1_000);
+    expect(await call('deposit', 5)).toMatch(/^not_serializable.*its snapshot fails: .*extra/);
+    await scene.world.clock.pass(1_000);
+    expect(await call('deposit', 5)).toBe(10);
+    await call('mend');
+    await scene.world.clock.pass(1_000);
+    expect([actors(), await call('deposit', 5)]).toEqual([0, 15]);
+  });
+
+  it('stays if its snapshot takes longer than stopMs', async () => {
+    const { scene, call } = await start({ snapshot: () => new Promise(() => undefined) });
+    await scene.world.clock.pass(20_000);
+    expect([await call('deposit', 5), await call('deposit', 5)]).toEqual([expect.stringMatching(/stopMs/), 10]);
+  });
+
+  it('takes a message that comes during the test of its snapshot to its next life', async () => {
+    const { scene, call } = await start({ snapshot: (state: Account) => scene.sleep(1_000).then(() => state) });
+    await scene.world.clock.pass(500);
+    expect(await call('deposit', 5)).toBe(10);
+  });
+});
+
+it('A cancelled message that waits behind a timer ends at once, and never runs', async () => {
+  const scene = new DurableScene();
+  const init = (_key: string, ctx: ActorContext): Account => (
+    ctx.after(100, () => scene.sleep(60_000)),
+    { balance: 0 }
+  );
+  const { ada, node } = await scene.start(plain({ init }));
+  await scene.outcome(ada.call('deposit', 1));
+  await scene.world.clock.pass(100);
+  void ada.call('deposit', 1, { timeout: 50 }).catch(told);
+  await scene.world.clock.pass(100);
+  expect([node.jobs, await scene.outcome(ada.call('deposit', 1))]).toEqual([[], 2]);
+});
