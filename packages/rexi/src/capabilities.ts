@@ -18,6 +18,7 @@ export const capabilities: Readonly<
     | 'interleaving'
     | 'late-arguments'
     | 'escaped-keys'
+    | 'idempotency-keys'
     | 'actor-homes',
     string
   >
@@ -31,6 +32,7 @@ export const capabilities: Readonly<
   'late-arguments': 'Takes large arguments behind their cast (`cast-args`), so that later casts can overtake them.',
   'escaped-keys':
     'Reads values with the header `13`: keys that begin with U+FEFF, and `__proto__` in a Map (section 5).',
+  'idempotency-keys': 'Reads `idempotencyKey` in the part of a message to an actor (section 4.5).',
   'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
 };
 

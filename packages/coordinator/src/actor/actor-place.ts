@@ -2,6 +2,7 @@ import { anything, checkOptions, ClusterError, shown } from '@muster/base';
 import type { Capability, ValueCodec } from '@muster/rexi';
 import { rendezvous } from '@muster/rexi';
 import type { PartSpec } from '../placement/placement.ts';
+import type { RequestTarget } from '../request/request-spec.ts';
 
 /** A node, as far as it matters for the placement of actors. */
 export interface ActorHost {
@@ -99,6 +100,17 @@ export function kindsOf(jobs: ReadonlyMap<string, unknown>): ReadonlySet<string>
   const found = new Set(Array.from(jobs.keys(), (job) => job.slice(0, Math.max(0, job.lastIndexOf('.')))));
   kinds.set(jobs, found);
   return found;
+}
+
+/** The same target for a message with an idempotency key, which travels in its address. */
+export function withKey(
+  target: RequestTarget,
+  { key }: ActorName,
+  idempotencyKey: string,
+  codec: ValueCodec,
+): RequestTarget {
+  const value = codec.pack({ actor: key, idempotencyKey });
+  return { ...target, parts: target.parts.map((part) => ({ ...part, value })) };
 }
 
 /** The part of a request to an actor. It has a single node, because another node would start a second actor. */

@@ -6,7 +6,7 @@ import type { RequestTarget } from '../request/request-spec.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { keysOf } from './actor-keys.ts';
-import { actorPart, checkActorName, hasKind, homeOf } from './actor-place.ts';
+import { actorPart, checkActorName, hasKind, homeOf, withKey } from './actor-place.ts';
 import { Holders } from './holders.ts';
 import { Homes } from './homes.ts';
 import type { ActorLink, LinkedActor } from './link.ts';
@@ -108,7 +108,9 @@ export class ClusterActors {
         checkRequest('actor call', job, options);
         // A life on an older node would not notice that its log was removed and written anew.
         if (handler === '$delete') for (const node of this.#options.nodes().all) expectLives(node, kind, 'delete');
-        return value(job, args, options, this.#followingTarget(name));
+        const [target, { idempotencyKey }] = [this.#followingTarget(name), options];
+        if (idempotencyKey === undefined) return value(job, args, options, target);
+        return value(job, args, options, withKey(target, name, idempotencyKey, this.#options.codec()));
       },
       stream: (handler, args, options = {}) => {
         const job = `${kind}.${handler}`;

@@ -67,6 +67,13 @@ describe('An actor with snapshots whose kind is made durable', () => {
   });
 });
 
+it('A durable actor whose kind goes back to snapshots refuses to start, and loses nothing', async () => {
+  const scene = new DurableScene();
+  const seen = [];
+  for (const jobs of [durable, plain(), durable]) seen.push(await deposit(scene, jobs, 1));
+  expect(seen).toEqual([1, expect.stringMatching(/^unavailable.*Its state is in a log/), 2]);
+});
+
 describe('An idle actor', () => {
   async function start(options: object = {}) {
     const scene = new DurableScene();

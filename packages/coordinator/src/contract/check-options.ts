@@ -112,8 +112,12 @@ const startAfter: Rule = {
   is: 'the bookmark of an earlier stream with version 1; this version of Muster cannot read others',
 };
 const stream: Rules<StreamOptions> = { ...target, limit, startAfter };
+const idempotencyKey: Rule = {
+  holds: (value) => typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= 256,
+  is: 'a string of 1 to 256 bytes',
+};
 /** Messages to an actor have no target options. */
-const actorCall: Rules<ActorCallOptions> = { ...request, result };
+const actorCall: Rules<ActorCallOptions> = { ...request, result, idempotencyKey };
 const actorStream: Rules<ActorStreamOptions> = { ...request, limit };
 const parts: Rules<Omit<ScatterOptions<unknown>, 'merge' | 'limit' | 'skip' | 'startAfter'>> = {
   ...request,

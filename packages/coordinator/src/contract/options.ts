@@ -206,7 +206,14 @@ export type StreamOptions = RequestOptions &
   };
 
 /** Options of a call to an actor: those of any call, except the target. */
-export type ActorCallOptions = RequestOptions & Pick<CallOptions, 'result'>;
+export type ActorCallOptions = RequestOptions &
+  Pick<CallOptions, 'result'> & {
+    /**
+     * A name for this message to a durable actor, of 1 to 256 bytes. A later call of the same handler with the same key is not handled
+     * again, and gets the same reply. An actor remembers its latest 10,000 keys for 24 hours. Default: none.
+     */
+    readonly idempotencyKey?: string | undefined;
+  };
 
 /** Options of a stream from an actor. */
 export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;

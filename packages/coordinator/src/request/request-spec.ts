@@ -64,6 +64,8 @@ export interface RequestSpec<T> {
   readonly isFirstTry?: boolean | undefined;
   /** Nobody in this process waits for it, so it does not keep the process alive. */
   readonly isBackground?: boolean | undefined;
+  /** It is a message with an idempotency key, which earlier nodes would ignore. */
+  readonly isKeyed?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
@@ -189,6 +191,7 @@ export function specOf<T>(
       isOrder: overrides.isOrder,
       isFirstTry: overrides.isFirstTry,
       isBackground: overrides.isBackground,
+      isKeyed: overrides.isKeyed,
       inlineUpTo: overrides.inlineUpTo,
       merge: overrides.merge,
       replyFormat: overrides.replyFormat,

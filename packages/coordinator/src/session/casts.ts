@@ -6,6 +6,8 @@ export interface CastSpec {
   readonly job: string;
   readonly args: Uint8Array;
   readonly inlineUpTo?: number | undefined;
+  /** It is a message with an idempotency key. */
+  readonly isKeyed?: boolean | undefined;
   readonly trace?: CastTrace | undefined;
   readonly priority: number;
   /** On the coordinator's clock. Infinity: none. */
@@ -140,6 +142,12 @@ export class Casts {
     for (const resolve of this.#watchers.get(counter) ?? []) resolve();
     this.#watchers.delete(counter);
   }
+}
+
+/** @throws ClusterError `version_mismatch` if the node would handle each repetition of the message */
+export function checkIdempotency(peer: Peer | undefined, { isKeyed }: CastSpec): void {
+  if (isKeyed === true && peer?.supports('idempotency-keys') === false)
+    throw tooOld(peer, 'does not know the option idempotencyKey');
 }
 
 /** @throws ClusterError `version_mismatch` if the node could not read the arguments or the value of a part */

@@ -81,6 +81,12 @@ export class ActorLogs {
     return store.open(actor);
   }
 
+  /** The log for reading, unless no durable actor has used this node. Then its store is left alone. @throws like `of` */
+  async ifUsed(actor: string): Promise<Log | undefined> {
+    const isNew = this.isShared && this.#memory !== undefined && (await this.#memory.read()) === undefined;
+    return isNew || this.isUnused ? undefined : (await this.#open()).open(actor);
+  }
+
   /** @throws like `of` */
   async given(): Promise<GivenLogs> {
     return (await this.#check()).given;

@@ -64,7 +64,7 @@ export interface Recorder<Event> {
   /**
    * Records events of a durable actor. `apply` is called with each of them at once, and they are in the log before the
    * reply is sent. The events of one call are stored together or not at all.
-   * @throws ClusterError `not_serializable`, without any change; errors of `apply`, which crash the actor
+   * @throws ClusterError `not_serializable`, without any change; `bad_options` if `apply` returns a new state; errors of `apply`, which crash the actor
    */
   record(...events: readonly Event[]): void;
   /**

@@ -4,6 +4,7 @@ import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../executor/executor.ts';
 import type { HandOver } from '../node/hand-over.ts';
 import type { Job } from '../node/jobs/job.ts';
+import { withKey } from './keyed-turn.ts';
 import { LiveActor } from './live-actor.ts';
 import type { MessageListener } from './live-actor.ts';
 import { Lives, notDurable, wakes } from './lives.ts';
@@ -62,11 +63,12 @@ export class Actors implements HandOver {
    * @throws ClusterError `bad_options` for a cast without an actor; `overloaded`, `maintenance`
    */
   enter(job: Job, told: MessageListener): void {
-    const { key } = readAddress(job.task.shard, job.entry.name);
+    const { key, isKeyed } = readAddress(job.task.shard, job.entry.name);
     if (job.entry.actor?.order !== undefined) return this.#order(job, job.entry.actor, key, told);
     if (this.#closing) throw new ClusterError('maintenance', 'The node is closing.');
     const role = roleOf(job);
-    this.#withLog(job, role, key, { run: () => this.#enter(job, told, role, key), refuse: told.refuse });
+    const listener = isKeyed ? withKey(job, told) : told;
+    this.#withLog(job, role, key, { run: () => this.#enter(job, listener, role, key), refuse: told.refuse });
   }
 
   #enter(job: Job, told: MessageListener, role: ActorRole, key: string): void {

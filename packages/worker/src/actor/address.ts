@@ -3,22 +3,25 @@ import { ClusterError, valueLimits, ValueCodec } from '@muster/rexi';
 /** The actor that a message is for, from the part of the cast. */
 export interface ActorAddress {
   readonly key: string;
+  /** Whether the message has an idempotency key. */
+  readonly isKeyed?: true;
 }
 
 /** Maximum length of a key in bytes. */
 export const longestActorKey = 512;
 
-/** Maximum size of a packed address in bytes. The longest key takes 1,024 as UTF-16. */
+/** Maximum size of a packed address in bytes. The longest key takes 1,024 as UTF-16, the longest idempotency key 512. */
 const maxBytes = 2_048;
 
 /** A key that UTF-8 would change travels as a marked map, which weighs 18 items. */
-const codec = new ValueCodec({ limits: { ...valueLimits, items: 32 } });
+const codec = new ValueCodec({ limits: { ...valueLimits, items: 64 } });
 
 /** @throws ClusterError `bad_options` if the cast contains no actor. */
 export function readAddress(part: Uint8Array, job: string): ActorAddress {
   const value = part.length === 0 || part.length > maxBytes ? undefined : codec.unpack(part);
-  const key = (value as { readonly actor?: unknown } | undefined)?.actor;
-  if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey) return { key };
+  const { actor: key, idempotencyKey } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= longestActorKey)
+    return typeof idempotencyKey === 'string' ? { key, isKeyed: true } : { key };
   const [kind, handler] = [job.slice(0, job.indexOf('.')), job.slice(job.indexOf('.') + 1)];
   throw new ClusterError(
     'bad_options',

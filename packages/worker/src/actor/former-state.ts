@@ -3,7 +3,7 @@ import type { ActorsOptions } from './actors-options.ts';
 import { entryKinds, readPage } from './journal-entry.ts';
 import type { SnapshotWriter } from './keeping.ts';
 
-export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'> {
+export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note' | 'logs'> {
   /** The actor as `index/shard-7`. */
   readonly name: string;
   readonly snapshots: Pick<SnapshotWriter, 'exists'>;
@@ -11,6 +11,8 @@ export interface FormerStateOptions extends Pick<ActorsOptions, 'clock' | 'note'
 
 /** How long a start waits for a store that its kind does not use, in ms. */
 const patienceMs = 2_000;
+
+const stateKinds: ReadonlySet<unknown> = new Set([entryKinds.events, entryKinds.keyed, entryKinds.snapshotEnd]);
 
 /**
  * Keeps an actor from beginning with `init` because its kind has changed where it stores its state. It refuses only if it finds
@@ -37,6 +39,25 @@ export class FormerState {
         'It has a snapshot from before its kind was durable, which a durable actor cannot read. Export the earlier kind under this name again, and the durable one under a new name, and copy the state with messages. To begin with `init` instead, remove the snapshot.',
       );
     return page;
+  }
+
+  /** An actor with snapshots has none yet. @throws ClusterError `unavailable` if it has a log with state */
+  async expectNoLog(): Promise<void> {
+    if (await this.#finds(this.#hasLog(), 'logs'))
+      throw new ClusterError(
+        'unavailable',
+        'Its state is in a log, but its kind is not durable any more. Make the kind durable again, or give the kind another name to begin with `init`.',
+      );
+  }
+
+  async #hasLog(): Promise<boolean> {
+    const log = await this.#options.logs.ifUsed(this.#options.name);
+    try {
+      for await (const { value } of log?.read() ?? []) if (stateKinds.has(value[0])) return true;
+      return false;
+    } finally {
+      await log?.close();
+    }
   }
 
   #finds(search: Promise<boolean>, store: string): Promise<boolean> {

@@ -35,6 +35,8 @@ export class HeldEvents implements ExecutorEvents {
   readonly #options: HeldEventsOptions;
   /** Whether its remaining events are dropped. */
   #isGone = false;
+  /** Whether its answer is that of an earlier message with the same idempotency key. */
+  #isRepetition = false;
   /** Whether any of its events is durable, or it has acted outside the actor. Then it must not be repeated. */
   hasEffects = false;
 
@@ -81,7 +83,7 @@ export class HeldEvents implements ExecutorEvents {
 
   failed(task: number, failure: Failure): void {
     // This comes first, because no message may start in a crashed actor.
-    this.#options.failed(failure);
+    if (!this.#isRepetition) this.#options.failed(failure);
     this.#hold((events) => events.failed(task, failure));
     this.#handlerEnded();
   }
@@ -103,6 +105,7 @@ export class HeldEvents implements ExecutorEvents {
     const { journal, executor, life } = this.#options;
     if (operation === 'record') return (life ?? journal).record(payload, () => (this.hasEffects = true));
     if (operation === 'remind' || operation === 'delete') return this.#change(operation, payload);
+    if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
     const leaves = operation === 'ask';
     // The bytes belong to the socket's buffer.

@@ -17,6 +17,8 @@ export const entryKinds = {
   life: 6,
   /** The log came from another node, where what was before had been trimmed. */
   trimmed: 7,
+  /** Like `events`, for a message with an idempotency key: its lists of events with its reply. See keyed-messages.ts. */
+  keyed: 16,
   /** The actor was deleted: nothing before this entry counts. */
   deleted: 20,
   /** A change of its reminders, or of the time of its last use: see `packChange`. */
@@ -57,6 +59,20 @@ export function packEntry(kind: EntryKind, bytes: Uint8Array = new Uint8Array(0)
 /** The first entry of each run. */
 export function lifeEntry(node: string): Uint8Array {
   return packEntry(entryKinds.life, Buffer.from(JSON.stringify({ node, version: journalVersion })));
+}
+
+/** No packed value begins with this byte. */
+const keyedMark = 0xc1;
+
+/** Marks what an executor records as the content of a `keyed` entry. */
+export function keyedRecord(packed: Uint8Array): Uint8Array {
+  return Buffer.concat([Uint8Array.of(keyedMark), packed]);
+}
+
+/** The entries for what an executor has recorded. */
+export function entriesOf(record: Uint8Array): Uint8Array[] {
+  const { events, eventsPiece, keyed } = entryKinds;
+  return record[0] === keyedMark ? cut(record.subarray(1), eventsPiece, keyed) : cut(record, eventsPiece, events);
 }
 
 /** Splits bytes into entries: pieces, and one of kind `last` at the end. */

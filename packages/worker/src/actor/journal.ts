@@ -5,7 +5,7 @@ import { InvalidMessage } from '../wire/inbox.ts';
 import type { AgendaChange } from './agenda.ts';
 import { Agenda, entryOf, readChange } from './agenda.ts';
 import type { EntryKind } from './journal-entry.ts';
-import { cut, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
+import { entriesOf, entryKinds, lifeEntry, maxListBytes, packPage, pieceBytes, readEntry } from './journal-entry.ts';
 import type { TakeOptions } from './take-log.ts';
 import { eraseLog, takeLog } from './take-log.ts';
 
@@ -160,7 +160,7 @@ export class Journal {
     this.#waitingBytes += events.length;
     if (this.#waitingBytes > maxWaiting)
       return this.#lose({ cause: `more than ${maxWaiting} bytes of events wait for its log`, isTaken: false });
-    const entries = cut(events, entryKinds.eventsPiece, entryKinds.events);
+    const entries = entriesOf(events);
     const done = (): void => {
       this.#waitingBytes -= events.length;
       saved();

@@ -42,10 +42,10 @@ export class SnapshotWriter {
   }
 
   /**
-   * The arguments of `init`, or of `restore` if the kind has snapshots.
+   * The arguments of `init`, or of `restore` if the kind has snapshots. `beginsAnew` is called if there is none, and may refuse.
    * @throws ClusterError `unavailable` if the snapshot cannot be read, because a start without it would lose the state
    */
-  async args(keeps: boolean): Promise<Uint8Array> {
+  async args(keeps: boolean, beginsAnew?: () => Promise<void>): Promise<Uint8Array> {
     const { key } = this.#options;
     if (!keeps) return codec.pack({ key });
     await this.#writing;
@@ -54,6 +54,7 @@ export class SnapshotWriter {
     const snapshot = await this.#snapshot.read().catch((cause: unknown) => {
       throw new ClusterError('unavailable', `its snapshot cannot be read: ${textOf(cause)}`, { cause });
     });
+    if (snapshot === undefined) await beginsAnew?.();
     return codec.pack({ key, snapshot, checks: true });
   }
 

@@ -2,7 +2,7 @@ import type { ActorFacts, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { Executor, ExecutorEvents, Failure } from '../executor/executor.ts';
 import type { Job } from '../node/jobs/job.ts';
-import type { ChildSpec, SupervisorEnd, SupervisorRules } from '../supervisor/spec.ts';
+import type { SupervisorEnd } from '../supervisor/spec.ts';
 import { errorOf, Supervisor } from '../supervisor/supervisor.ts';
 import type { ActorEnd } from './actor.ts';
 import type { ActorEffect, Refusal } from './actor-core.ts';
@@ -11,6 +11,7 @@ import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { InstanceOptions } from './instance.ts';
 import type { Reminder } from './agenda.ts';
 import type { MessageLife } from './held-events.ts';
+import { intensityOf, specOf } from './child-spec.ts';
 import { FormerState } from './former-state.ts';
 import { HeldEvents } from './held-events.ts';
 import { Instance, maxPackingMs } from './instance.ts';
@@ -42,6 +43,8 @@ export interface Turn {
   readonly actor: number;
   /** The packed arguments of the handler. Absent: those of the message. */
   readonly args?: Uint8Array;
+  /** The packed address, if the executor needs the idempotency key in it. */
+  readonly address?: Uint8Array;
   /** Called when the handler has failed. */
   readonly failed: (failure: Failure) => void;
   /** Delays the output of the message until the actor's log is durable. Absent: no delay. */
@@ -327,7 +330,7 @@ export class LiveActor {
   #beginPlain(): Promise<Uint8Array> {
     void this.#journal?.close().catch(() => undefined);
     this.#journal = undefined;
-    return this.#snapshots.args(this.keeps);
+    return this.#snapshots.args(this.keeps, () => this.#former.expectNoLog());
   }
 
   /** Takes over the log, even from another node that still runs the actor. @throws ClusterError `unavailable` */
@@ -573,42 +576,6 @@ const codec = new ValueCodec();
 /** Tells callers the actor's current node: `home b`. */
 function homeOf(node: string | undefined): string {
   return node === undefined ? 'moved' : `home ${node}`;
-}
-
-interface Spec extends Pick<ChildSpec, 'id' | 'start'> {
-  readonly rules: () => ActorRules;
-  readonly nextRules: () => ActorRules;
-}
-
-/** The actor as a child of its supervisor. Its rules are read when needed, because they can change with each run. */
-function specOf({ id, start, rules, nextRules }: Spec): ChildSpec {
-  return {
-    id,
-    start,
-    get restart() {
-      return rules().policy;
-    },
-    get significant() {
-      return rules().policy !== 'permanent';
-    },
-    get startMs() {
-      return nextRules().startMs;
-    },
-    get shutdown() {
-      return rules().stopMs;
-    },
-  };
-}
-
-function intensityOf(rules: () => ActorRules): NonNullable<SupervisorRules['intensity']> {
-  return {
-    get maxRestarts() {
-      return rules().maxRestarts;
-    },
-    get withinMs() {
-      return rules().withinMs;
-    },
-  };
 }
 
 function nameOf({ kind, key }: Pick<ActorExit, 'kind' | 'key'>): string {

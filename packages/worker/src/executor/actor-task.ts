@@ -68,7 +68,11 @@ export class ActorTask extends RunningTask {
     super(order);
     this.#options = options;
     this.concurrent = [...(options.concurrent ?? [])];
-    if (options.durable === true) this.#durable = new DurableState(this, options);
+    if (options.durable === true) this.#durable = new DurableState(this, options, (text) => this.#log(text, {}));
+  }
+
+  get durable(): DurableState | undefined {
+    return this.#durable;
   }
 
   begin(): void {
@@ -234,6 +238,7 @@ export class ActorTask extends RunningTask {
 
   protected override finish(word: FromExecutor): void {
     if (this.state === 'ended') return;
+    this.#durable?.keyed.drop();
     for (const timer of this.#timers) timer.cancel();
     const lost = failure(
       'executor_lost',

@@ -2,7 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClusterError, type ValueCodec } from '@muster/rexi';
 import type { ActorContext, ActorOptions } from '../actor/actor.ts';
 import { entryKinds, maxListBytes, packEntry, pieceBytes, readPage } from '../actor/journal-entry.ts';
+import { ActorOutput } from './actor-output.ts';
+import { ApplyCheck, NextStateError } from './apply-check.ts';
 import type { HostedActor, HostedTask } from './host.ts';
+import { KeyedMessages } from './keyed-messages.ts';
 import { Replay } from './replay.ts';
 
 const newKey = 'Use another key for the actor, or remove its log so that it begins with `init`.';
@@ -49,11 +52,16 @@ const overdueEntries = 32;
  *        │                     reply leaves │
  */
 export class DurableState {
+  readonly output: ActorOutput;
+  readonly keyed: KeyedMessages;
+  readonly #check: ApplyCheck;
   readonly #actor: HostedActor;
   readonly #options: ActorOptions<unknown, unknown>;
   #state: unknown;
   /** Number of event lists since the last snapshot. */
   #recorded = 0;
+  /** The same for replies. They make the log longer, but do not change the state. */
+  #replies = 0;
   /** Whether the log was too long at the start of this run, and no snapshot was taken since. */
   isOverdue = false;
   #writing: 'no' | 'yes' | 'never again' = 'no';
@@ -61,7 +69,11 @@ export class DurableState {
   /** Makes a state from a snapshot, without any effect on this actor. */
   #rehearse: ((snapshot: unknown) => unknown) | undefined;
 
-  constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>) {
+  constructor(actor: HostedActor, options: ActorOptions<unknown, unknown>, warn: (text: string) => void) {
+    const { apply = () => undefined } = options;
+    this.output = new ActorOutput(actor);
+    this.keyed = new KeyedMessages(actor, this.output);
+    this.#check = new ApplyCheck({ apply, clock: actor.host.clock, warn });
     this.#actor = actor;
     this.#options = options;
   }
@@ -69,7 +81,7 @@ export class DurableState {
   /** Restores the state from the log. */
   async make(key: string, ctx: ActorContext): Promise<unknown> {
     const { host } = this.#actor;
-    const { init, restore } = this.#options;
+    const { init, restore, apply } = this.#options;
     this.#rehearse = (snapshot) => restore?.(key, snapshot as never, { ...ctx, after: refuse, record: refuse });
     const replay = new Replay({
       init: () => init(key, ctx),
@@ -83,7 +95,13 @@ export class DurableState {
       },
       apply: (state, events) => {
         this.#recorded += 1;
-        this.#apply(state, events);
+        for (const event of this.#unpack(events)) apply?.(state, event as never);
+      },
+      deleted: () => this.keyed.clear(),
+      keyed: (entry, isMade) => {
+        const lists = this.keyed.replay(entry, isMade);
+        if (lists?.length === 0) this.replied();
+        return lists ?? [];
       },
     });
     for (;;) {
@@ -92,13 +110,22 @@ export class DurableState {
       const { first, values } = readPage(page);
       await replay.take(first, values);
     }
+    this.keyed.replayed();
     this.isOverdue = replay.sinceSnapshot >= overdueEntries;
     return (this.#state = replay.state);
   }
 
   /** Whether a snapshot would shorten the log, or one is half written. */
   get needsSnapshot(): boolean {
-    return this.#options.snapshot !== undefined && (this.#recorded > 0 || this.isOverdue || this.#writing === 'yes');
+    return (
+      this.#options.snapshot !== undefined &&
+      (this.#recorded + this.#replies > 0 || this.isOverdue || this.#writing === 'yes')
+    );
+  }
+
+  /** The log has got the reply to a message with an idempotency key. */
+  replied(): void {
+    this.#replies += 1;
   }
 
   /** The actor's `terminate` may change the state, so no snapshot begins or continues after this. */
@@ -112,21 +139,15 @@ export class DurableState {
 
   /**
    * Changes the state now. All events are in the log before the reply of `by` is sent, or none of them.
-   * @throws ClusterError `not_serializable`; errors of `apply`, which crash the actor
+   * @throws ClusterError `not_serializable`, `bad_options`; errors of `apply`, which crash the actor
    */
   record(by: HostedTask, events: readonly unknown[]): void {
     this.#expectOpen(by, 'record more events');
     const { host } = this.#actor;
     const packed = this.#pack(events);
-    try {
-      // Applies the decoded events, like a later replay, and not the handler's objects, so that differences show at
-      // once.
-      this.#apply(this.#state, packed);
-    } catch (error) {
-      this.#actor.blame(error);
-      throw error;
-    }
+    this.#apply(packed);
     this.#recorded += 1;
+    if (this.keyed.record(by, packed)) return;
     host.send({ type: 'request', task: by.id, request: 0, operation: 'record', payload: packed });
   }
 
@@ -138,6 +159,7 @@ export class DurableState {
     this.#isDeleted = operation === 'delete';
     if (this.#isDeleted) this.stopWriting();
     this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
+    if (this.#isDeleted) this.keyed.drop();
   }
 
   #expectOpen(by: HostedTask, what: string): void {
@@ -163,9 +185,10 @@ export class DurableState {
    */
   async snapshot(): Promise<(() => Promise<void>) | undefined> {
     const { snapshot } = this.#options;
-    if ((this.#recorded === 0 && !this.isOverdue) || snapshot === undefined || !this.#mayWrite) return undefined;
+    if ((this.#recorded + this.#replies === 0 && !this.isOverdue) || snapshot === undefined || !this.#mayWrite)
+      return undefined;
     const { host } = this.#actor;
-    this.#recorded = 0;
+    this.#recorded = this.#replies = 0;
     this.isOverdue = false;
     this.#tell(packEntry(entryKinds.snapshotBegin));
     const value = await host.inside(this.#actor, () => snapshot(this.#state));
@@ -193,8 +216,15 @@ export class DurableState {
     if (this.#mayWrite) this.#writing = 'yes';
     for (let at = 0; at < bytes.length && this.#mayWrite; at += pieceBytes)
       await this.#ask(packEntry(entryKinds.snapshotPiece, bytes.subarray(at, at + pieceBytes)));
+    for (const record of this.keyed.records()) if (this.#mayWrite) await this.#save(record);
     if (this.#mayWrite) await this.#ask(packEntry(entryKinds.snapshotEnd));
     if (this.#mayWrite) this.#writing = 'no';
+  }
+
+  async #save(record: Uint8Array): Promise<void> {
+    const { host, id } = this.#actor;
+    host.send({ type: 'request', task: id, request: 0, operation: 'record', payload: record });
+    await host.ask(this.#actor, 'saved', empty);
   }
 
   #tell(entry: Uint8Array): void {
@@ -206,13 +236,26 @@ export class DurableState {
     return this.#actor.host.ask(this.#actor, 'append', entry);
   }
 
-  #apply(state: unknown, packed: Uint8Array): void {
-    const { apply } = this.#options;
-    const events = unpackState(
-      this.#actor.host.snapshotCodec,
-      packed,
-      'list of events in the log',
-    ) as readonly unknown[];
-    for (const event of events) apply?.(state, event as never);
+  /** Applies the decoded events, like a later replay, and not the handler's objects, so that differences show at once. */
+  #apply(packed: Uint8Array): void {
+    const verdicts: Promise<void>[] = [];
+    let isUntouched = true;
+    this.#check.pay();
+    try {
+      for (const event of this.#unpack(packed)) {
+        const verdict = this.#check.apply(this.#state, event);
+        if (verdict !== undefined) verdicts.push(verdict);
+        isUntouched = false;
+      }
+    } catch (error) {
+      if (!isUntouched || !(error instanceof NextStateError)) this.#actor.blame(error);
+      throw error;
+    } finally {
+      if (verdicts.length > 0) this.output.waitFor(Promise.all(verdicts));
+    }
+  }
+
+  #unpack(packed: Uint8Array): readonly unknown[] {
+    return unpackState(this.#actor.host.snapshotCodec, packed, 'list of events in the log') as readonly unknown[];
   }
 }

@@ -8,6 +8,7 @@ import type { ActorOrder } from '../actor/actor-order.ts';
 import type { ActorRules } from '../actor/rules.ts';
 import type { Breach, JobLimits } from '../job/limits.ts';
 import type { Isolation } from './isolation.ts';
+import type { Capability } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
 
 export type { Isolation } from './isolation.ts';
@@ -169,6 +170,8 @@ export interface Executor {
   readonly steps?: number;
   /** The same for the jobs that were not aborted. */
   readonly progress?: number;
+  /** Absent: it is of the agent's own build. */
+  understands?(capability: Capability): boolean;
   run(task: Task, events: ExecutorEvents): void;
   /**
    * Starts a stream. At most `window` may be unacknowledged, except for a single larger row. A second call enlarges the

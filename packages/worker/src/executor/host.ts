@@ -56,6 +56,8 @@ export interface Host {
   readonly locals: Locals;
   /** The batch of `rows` may be overwritten after the call. */
   send(word: FromExecutor): void;
+  /** The same, past the `ActorOutput` of a durable actor. */
+  transmit(word: FromExecutor): void;
   /** Sends a request to the agent for the job. @throws the agent's error */
   ask(task: HostedTask, operation: string, payload: Uint8Array): Promise<Uint8Array>;
   /** Sends pending messages now, because this turn may never end. */

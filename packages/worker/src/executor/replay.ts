@@ -8,6 +8,10 @@ export interface StateFactory {
   /** @throws ClusterError if the kind cannot */
   restore(snapshot: Uint8Array): unknown;
   apply(state: unknown, events: Uint8Array): void;
+  /** The lists of events in an entry of the kind `keyed`. `isMade`: the replay has its state already. */
+  keyed?(entry: Uint8Array, isMade: boolean): readonly Uint8Array[];
+  /** Nothing that was replayed so far counts. */
+  deleted?(): void;
 }
 
 interface FoundSnapshot {
@@ -70,6 +74,11 @@ export class Replay {
     // A previous owner that ended within a list has left incomplete pieces.
     else if (kind === entryKinds.life) this.#pieces = [];
     else if (kind === entryKinds.events) this.#events(concat(this.#pieces.splice(0), bytes));
+    else if (kind === entryKinds.keyed) this.#keyed(concat(this.#pieces.splice(0), bytes));
+  }
+
+  #keyed(entry: Uint8Array): void {
+    for (const events of this.#factory.keyed?.(entry, this.#isMade) ?? []) this.#events(events);
   }
 
   #events(events: Uint8Array): void {
@@ -79,6 +88,7 @@ export class Replay {
 
   async #beginAnew(): Promise<void> {
     [this.#pieces, this.#snapshot] = [[], undefined];
+    this.#factory.deleted?.();
     await this.#setState(this.#factory.init());
   }
 

@@ -20,6 +20,7 @@ import { HeldObjects } from './held-objects.ts';
 import type { Host, HostedTask } from './host.ts';
 import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
+import { KeyedTask } from './keyed-task.ts';
 import { Locals } from './locals.ts';
 import { AgentRequests } from './agent-requests.ts';
 import { Counts } from './counts.ts';
@@ -87,7 +88,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly turn: Turn;
   readonly store: Store;
   readonly locals: Locals;
-  readonly send: (message: FromExecutor) => void;
+  readonly transmit: (message: FromExecutor) => void;
   readonly flush: () => void;
   readonly congested: (again: () => void) => boolean;
   /** Set before the store is created, which needs the codec for references. */
@@ -136,7 +137,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.dataDir = dataDir;
     this.clock = clock;
     this.turn = turn;
-    this.send = send;
+    this.transmit = send;
     this.flush = flush;
     this.congested = congested;
     this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
@@ -163,6 +164,13 @@ export class Runtime implements Host, Tenants, Crowd {
         return storeCodec(refs, objectLimits);
       },
     });
+  }
+
+  send(message: FromExecutor): void {
+    const task = this.#actors > 0 && 'task' in message ? this.#tasks.get(message.task) : undefined;
+    const actor = task?.actor ?? task;
+    if (actor instanceof ActorTask && actor.durable !== undefined) actor.durable.output.send(message);
+    else this.transmit(message);
   }
 
   handle(message: Exclude<ToExecutor, { readonly type: 'init' }>): void {
@@ -369,9 +377,22 @@ export class Runtime implements Host, Tenants, Crowd {
     if (!(actor instanceof ActorTask) || !actor.isUp)
       return this.#refuse(order.message, failure('executor_lost', 'The actor ended before its message started.'));
     const said = { ...order, job: actor.bound(order.job), actor };
-    const task = order.job.stream ? new StreamTask(said) : new FunctionTask(said);
+    const task = this.#messageOf(said);
+    if (task === undefined)
+      return this.#refuse(
+        order.message,
+        failure('unknown_job', 'The actor was reloaded, and takes no idempotency keys now.'),
+      );
     this.#tasks.set(task.id, task);
     actor.admit(task, order.job.actor?.concurrent === true, () => this.#begin(task));
+  }
+
+  /** Only a message with an idempotency key brings its address. Undefined: it cannot have one. */
+  #messageOf(order: RunOptions & { readonly actor: ActorTask }): RunningTask | undefined {
+    const { message, job, actor } = order;
+    if (message.shard.length === 0) return job.stream ? new StreamTask(order) : new FunctionTask(order);
+    const { idempotencyKey } = this.plainCodec.unpack(message.shard) as { readonly idempotencyKey: string };
+    return actor.durable === undefined || job.stream ? undefined : new KeyedTask(order, actor.durable, idempotencyKey);
   }
 
   #refuse({ task, alone }: RunMessage, failed: Failure): void {

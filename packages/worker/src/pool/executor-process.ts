@@ -19,7 +19,7 @@ import { announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
 import { UsageMeter } from './usage-meter.ts';
 import { readEntries } from '../executor/job-entries.ts';
-import type { Broken, FromExecutor, Init, Loaded, ToExecutor, Verdict } from '../wire/messages.ts';
+import type { Broken, Capability, FromExecutor, Init, Loaded, ToExecutor, Verdict } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
 import { codecsFor, rowsType } from '../wire/message-codec.ts';
 
@@ -120,6 +120,10 @@ export class ExecutorProcess implements PooledExecutor {
 
   init(message: Omit<Init, 'type' | 'understands'>): void {
     this.#send({ type: 'init', ...message, understands: announced });
+  }
+
+  understands(capability: Capability): boolean {
+    return this.#codecs.understands(capability);
   }
 
   run(task: Task, events: ExecutorEvents): void {

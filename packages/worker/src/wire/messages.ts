@@ -16,13 +16,17 @@ import type { Notice } from './notice.ts';
  * Each side lists its capabilities in its first message. Both then use the common ones. A capability is never removed,
  * and never changes its meaning.
  */
-const capabilities: Readonly<Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish', string>> = {
+const capabilities: Readonly<
+  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys', string>
+> = {
   heard: 'The executor answers an abort with `heard` if the task has not ended at once.',
   counts:
     'The agent asks with `count` what libraries have counted in the executor, which answers with `counted` when it likes.',
   busy: 'An executor with several jobs says `busy` from time to time while their code takes steps, even within one turn.',
   'escaped-keys': 'The agent accepts packed values with escaped keys. An earlier one would kill the executor for them.',
   finish: 'The agent honours `finishMs` in the rules of actors. An earlier one would ignore it.',
+  'idempotency-keys':
+    'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -225,7 +225,7 @@ export class Jobs {
     const events = turn.hold?.(new JobEvents(this, job)) ?? new JobEvents(this, job, turn);
     // The part's value was only needed to find the actor.
     executor.run(
-      { ...taskAt(job, job.began), actor: turn.actor, shard: nothing, args: turn.args ?? task.args },
+      { ...taskAt(job, job.began), actor: turn.actor, shard: turn.address ?? nothing, args: turn.args ?? task.args },
       events,
     );
   }
