@@ -10,7 +10,11 @@ export * from './jobs.ts';
 // For other commands that read a secret from a file.
 export { readSecret } from './bin/secret.ts';
 
+// For `muster actors`.
+export { moveLogs } from './actor/move-logs.ts';
+
 // For processes that start nodes as their children.
+export { ownerOf } from './pool/life.ts';
 export { ignoreSignals } from './executor/ignore-signals.ts';
 export { initOfChildren } from './init/init.ts';
 

@@ -9,6 +9,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { keptDirectory } from './kept-directory.ts';
 import { NodeProcess } from './node-process.ts';
 
 /** Options of `Cluster.local`. */
@@ -44,7 +45,14 @@ export interface LocalOptions {
   /** Bytes for stored objects on each node. Default 1 GiB. */
   readonly objectBudget?: number;
   /**
-   * The log store of durable actors, as plain data. Default: each node's own, which is removed with the cluster.
+   * A directory in which the nodes keep their data for the next time: logs and snapshots of actors, runs, and what jobs write to
+   * `ctx.dataDir`. One cluster can use it at a time. Default: a temporary one, which is removed with the cluster.
+   * @example
+   * dataDir: new URL('data', import.meta.url)
+   */
+  readonly dataDir?: string | URL;
+  /**
+   * The log store of durable actors, as plain data. Default: each node's own, in its data directory.
    * @example
    * logs: { kind: 'redis', url: 'redis://127.0.0.1:6379' }
    */
@@ -69,6 +77,7 @@ const names: ReadonlySet<string> = new Set<keyof LocalOptions>([
   'env',
   'execArgv',
   'objectBudget',
+  'dataDir',
   'logs',
   'snapshots',
   'output',
@@ -110,7 +119,7 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
   }
 }
 
-/** Nodes that were started together, and the directory that all of them are in. */
+/** Nodes that were started together, and their temporary directory. */
 class LocalNodes {
   readonly secret: string = randomBytes(32).toString('hex');
   readonly #dir: string;
@@ -132,10 +141,13 @@ class LocalNodes {
       await writeFile(file, JSON.stringify(options[name]), { mode: 0o600 });
       args.push(`--${name}`, file);
     }
+    const kept = options.dataDir === undefined ? undefined : await keptDirectory(options.dataDir, count);
+    // With another number of nodes, actors live on other ones.
+    if (kept !== undefined && options.snapshots === undefined) args.push('--snapshots', join(kept, 'snapshots'));
     for (let i = 1; i <= count; i += 1) {
       const id = `n${i}`;
-      const dataDir = join(this.#dir, id);
-      this.#nodes.push(new NodeProcess({ id, dataDir, secretFile, jobs: module, args }));
+      const dataDir = join(kept ?? this.#dir, id);
+      this.#nodes.push(new NodeProcess({ id, dataDir, temporary: this.#dir, secretFile, jobs: module, args }));
     }
   }
 
@@ -208,11 +220,13 @@ function checked(options: LocalOptions): LocalOptions {
     if (!names.has(name))
       throw bad(`There is no option "${name}" for Cluster.local; there are ${[...names].join(', ')}.`);
   }
-  const { jobs, nodes = 2, output } = options;
+  const { jobs, nodes = 2, output, dataDir } = options;
   if (!(jobs instanceof URL) && (typeof jobs !== 'string' || jobs === ''))
     throw bad("jobs is the module that exports the jobs, like new URL('jobs.js', import.meta.url).");
   if (!isInteger(nodes, 1, mostNodes))
     throw bad(`nodes is how many worker nodes there are to be, 1 to ${mostNodes}, not ${String(nodes)}.`);
+  const isPath = dataDir instanceof URL ? dataDir.protocol === 'file:' : typeof dataDir === 'string' && dataDir !== '';
+  if (dataDir !== undefined && !isPath) throw bad(`dataDir must be the path or file URL of a directory; got ${shown(dataDir)}.`);
   if (output !== undefined && typeof output !== 'boolean')
     throw bad(`output must be true or false; got ${String(output)}.`);
   for (const name of ['env', 'execArgv'] as const) {

@@ -1,14 +1,13 @@
 /**
  * A `muster-worker` that ends when the process that has started it says so, or has ended: a process that was killed can end nobody, and
- * cannot tidy up. The last of its nodes to go removes the directory that all of them are in.
+ * cannot tidy up. The last of its nodes to go removes their temporary directory.
  *
- *     node node-main.js --data-dir DIR/NAME …
+ *     node node-main.js TEMPORARY --data-dir DIR …
  */
 import { ignoreSignals } from '@muster/worker';
 import { rmSync } from 'node:fs';
-import { dirname } from 'node:path';
 
-const dataDir = process.argv[process.argv.indexOf('--data-dir') + 1] ?? '';
+const [temporary = ''] = process.argv.splice(2, 1);
 
 /** As SIGTERM does; before the node listens for that, nothing runs that could finish. */
 function drain(): void {
@@ -18,7 +17,7 @@ function drain(): void {
 
 function end(): void {
   // The last node to go finds nobody in the directory who would still write there.
-  process.on('exit', () => rmSync(dirname(dataDir), { recursive: true, force: true, maxRetries: 3 }));
+  process.on('exit', () => rmSync(temporary, { recursive: true, force: true, maxRetries: 3 }));
   drain();
   drain(); // ends at once
 }

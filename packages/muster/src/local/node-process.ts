@@ -3,6 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import { dirname } from 'node:path';
 import { initOfChildren } from '@muster/worker';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -23,8 +24,9 @@ export interface HistoryLine {
 
 export interface NodeProcessOptions {
   readonly id: string;
-  /** Below a directory that has nothing but what is of such nodes: the last of them removes it when their parent has died. */
   readonly dataDir: string;
+  /** A directory that has nothing but what is of such nodes: they remove it when their parent has died. Default: the one above `dataDir`. */
+  readonly temporary?: string;
   readonly secretFile: string;
   /** The module that exports the jobs. */
   readonly jobs: string;
@@ -62,13 +64,13 @@ export class NodeProcess {
   #told: (() => void)[] = [];
   #show: ((text: string) => void) | undefined;
 
-  constructor({ id, dataDir, secretFile, jobs, args = [] }: NodeProcessOptions) {
+  constructor({ id, dataDir, temporary = dirname(dataDir), secretFile, jobs, args = [] }: NodeProcessOptions) {
     this.id = id;
     this.dataDir = dataDir;
     const own = ['--id', id, '--data-dir', dataDir, '--jobs', jobs, '--secret', secretFile, '--json-fd', `${jsonFd}`];
     // In a process group of its own: Ctrl-C is for us, who end our nodes in order. Nor is a debugger of ours for them.
     const init = initOfChildren();
-    this.#child = fork(ownFile(command), [...own, ...args], {
+    this.#child = fork(ownFile(command), [temporary, ...own, ...args], {
       detached: true,
       ...(init && { execPath: init.path }),
       execArgv: init === undefined ? [] : [init.node],

@@ -6,7 +6,7 @@ import type { Holding } from './given-logs.ts';
 import { GivenLogs } from './given-logs.ts';
 import { KeptRoster } from './kept-roster.ts';
 import { Recent } from './recent.ts';
-import { hasLogsOf, identify } from './store-identity.ts';
+import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Turns } from './turns.ts';
 
@@ -136,7 +136,8 @@ export class ActorLogs {
   /** An operator says that the present store is the right one, whatever the earlier one had. False: it was that anyway. */
   async accept(): Promise<boolean> {
     const [store, used] = [await this.#open(), await this.#memory?.read()];
-    if (used === undefined || (await hasLogsOf(store, used))) return false;
+    if ((await sealOf(store)) !== undefined) await unseal(store);
+    else if (used === undefined || (await hasLogsOf(store, used))) return false;
     await (this.#checked = this.#identify(true).catch((error: unknown) => this.#uncheck(error)));
     return true;
   }
@@ -180,6 +181,8 @@ export class ActorLogs {
     const { roster } = this;
     const store = await this.#open();
     const used = (this.#remembered = await this.#memory?.read());
+    const target = this.lasts ? await sealOf(store) : undefined;
+    if (target !== undefined) throw moved(this.node, target);
     if (used !== undefined && !isAccepted && !(await hasLogsOf(store, used))) throw anotherStore(this.node, store);
     const given = new GivenLogs(store, this.node);
     const id = this.lasts ? await identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex')) : undefined;
@@ -217,7 +220,14 @@ function anotherStore(node: string, { name }: LogStore): ClusterError {
   return new ClusterError(
     'unavailable',
     `Node ${node} has kept durable actors in a log store, but its store "${name}" does not have their logs: --logs has changed, or the store ` +
-      `has lost its data. Bring the earlier store back, or copy its logs with "muster actors copy". To let the actors begin anew, run: muster actors accept ${node}`,
+      `has lost its data. Bring the earlier store back, or move its logs with "muster actors move". To let the actors begin anew, run: muster actors accept ${node}`,
     { detail: 'log' },
   );
+}
+
+function moved(node: string, target: string): ClusterError {
+  const text =
+    `The logs of node ${node} were moved to ${target}. Start the node with that store as --logs. ` +
+    `To go on with the old logs, and lose what was recorded since, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
 }

@@ -69,6 +69,11 @@ export class GivenLogs {
   /** Entries behind a position, and the position of the last of them. The log is given from now on. */
   async give(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
     if ((await this.holding(actor)) === 'here') await this.#append(leaving(actor), [Buffer.from('leaving')]);
+    return this.part(actor, after);
+  }
+
+  /** Like `give`, but it changes nothing. */
+  async part(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
     const log = this.#store.open(actor);
     try {
       const end = await log.end();

@@ -9,6 +9,9 @@ const identityLog = '/store';
 /** A store has this log if it has the logs of the store with that identity: because it is that one, or they were copied to it. */
 const markOf = (id: string): string => `${identityLog}/${id}`;
 
+/** A store has this log if its logs were moved to another one. The newest entry says where. */
+const sealLog = '/moved';
+
 /** Undefined: no node has given it one yet. */
 async function identityOf(store: LogStore): Promise<string | undefined> {
   const entry = await withLog(store, identityLog, newestOf);
@@ -26,7 +29,28 @@ export async function hasLogsOf(store: LogStore, id: string): Promise<boolean> {
   return (await withLog(store, markOf(id), (log) => log.end())) > 0;
 }
 
-async function mark(store: LogStore, id: string): Promise<void> {
+/** Where the logs of the store have gone. Undefined: they count where they are. */
+export async function sealOf(store: LogStore): Promise<string | undefined> {
+  const entry = await withLog(store, sealLog, newestOf);
+  return entry && Buffer.from(entry.value).toString();
+}
+
+/** No node uses the store from now on. Returns the identities of the stores whose logs it has. */
+export async function seal(store: LogStore, target: string): Promise<string[]> {
+  await withLog(store, sealLog, (log) => log.append([Buffer.from(target)]));
+  const id = await identityOf(store);
+  // Nodes that run look for this before each life.
+  if (id !== undefined) await store.remove(markOf(id));
+  const others = (await store.list?.(markOf(''))) ?? [];
+  return [...others.map((name) => name.slice(markOf('').length)), ...(id === undefined ? [] : [id])];
+}
+
+/** Nodes may use the store again. Another store has its logs too, so it must not pass for the one that it was. */
+export async function unseal(store: LogStore): Promise<void> {
+  for (const name of [identityLog, sealLog]) await store.remove(name);
+}
+
+export async function mark(store: LogStore, id: string): Promise<void> {
   if (!(await hasLogsOf(store, id))) await writeOnce(store, markOf(id), id);
 }
 

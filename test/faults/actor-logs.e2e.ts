@@ -1,0 +1,91 @@
+import { execFile } from 'node:child_process';
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Cluster } from 'muster';
+import { afterAll, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/root.ts';
+import { failureOf } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/durable.mjs', import.meta.url));
+const lab = new Lab({ spares: 0 });
+afterAll(() => lab.close());
+
+/** The exit code of `muster actors`, and what it has printed. */
+function actors(words: readonly string[], node?: Worker): Promise<string> {
+  const reach = node === undefined ? [] : ['--nodes', node.address, '--secret', lab.secretFile];
+  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words, ...reach];
+  return new Promise((resolve) => {
+    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
+  });
+}
+
+async function kill(node: Worker): Promise<void> {
+  node.signal('SIGKILL');
+  await node.ended;
+}
+
+const add = (cluster: Cluster) => cluster.actor('quietAccount', 'ada').call('add', {});
+
+it('An operator moves the logs of a node whose --logs has changed, and the old store is refused from then on', async () => {
+  const [old, next] = [join(lab.dir, 'data-m/logs'), join(lab.dir, 'elsewhere')];
+  const start = async (logs?: string) => {
+    const node = await lab.node('m', { jobs, args: logs === undefined ? [] : ['--logs', logs] });
+    return { node, cluster: await lab.cluster([node.address]) };
+  };
+  const first = await start();
+  expect(await add(first.cluster)).toBe(1);
+  expect(await actors(['move', old, next])).toMatch(/^2 .*Stop it first/);
+  await kill(first.node);
+
+  const early = await start(next);
+  expect(await failureOf(add(early.cluster))).toMatchObject({ code: 'unavailable', message: expect.stringContaining('--logs has changed') as string });
+  await kill(early.node);
+  expect(await actors(['move', old, next])).toMatch(/^0 Moved the logs of 1 actor\./);
+  const moved = await start(next);
+  expect(await add(moved.cluster)).toBe(2);
+  await kill(moved.node);
+
+  const back = await start();
+  expect(await failureOf(add(back.cluster))).toMatchObject({ message: expect.stringContaining(`were moved to ${next}`) as string });
+  expect(await actors(['accept', 'm'], back.node)).toMatch(/^0 m goes on/);
+  expect(await add(back.cluster)).toBe(2);
+}, 120_000);
+
+it('An operator gives up a lost node, whose actors a new service has refused until then', async () => {
+  const [a, b] = (await lab.nodes(['a', 'b'], { jobs })) as [Worker, Worker];
+  const both = await lab.cluster([a.address, b.address]);
+  const keys = ['1', '2', '3', '4', '5', '6'];
+  const homes = await Promise.all(
+    keys.map(async (key) => {
+      await both.actor('quietAccount', key).call('add', {});
+      return ((await both.actor('quietAccount', key).call('read')) as { node: string }).node;
+    }),
+  );
+  await kill(b);
+  const nodes = (async function* () {
+    yield [a.address];
+  })();
+  const lost = (await lab.cluster([a.address], { nodes })).actor('quietAccount', keys[homes.indexOf('b')] as string);
+  expect(await failureOf(lost.call('add', {}))).toMatchObject({ message: expect.stringContaining('muster actors give-up b') as string });
+  expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
+  expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
+  expect(await lost.call('add', {})).toBe(1);
+}, 120_000);
+
+it('A local cluster with dataDir keeps its actors for the next one, which needs all nodes that hold logs', async () => {
+  const dataDir = join(lab.dir, 'local');
+  const keys = ['1', '2', '3', '4', '5', '6'];
+  const addAll = async (nodes: number) => {
+    await using cluster = await Cluster.local({ jobs, dataDir, nodes, spares: 0 });
+    return new Set(await Promise.all(keys.map((key) => cluster.actor('quietAccount', key).call('add', {}))));
+  };
+  expect(await addAll(2)).toEqual(new Set([1]));
+  expect(await failureOf(addAll(1))).toMatchObject({ code: 'bad_options', message: expect.stringContaining('at least 2') as string });
+  expect(await actors(['move', join(dataDir, 'n2/logs'), join(dataDir, 'n1/logs')])).toMatch(/^0 /);
+  rmSync(join(dataDir, 'n2'), { recursive: true });
+  expect(await addAll(2)).toEqual(new Set([2]));
+  expect(readdirSync(dataDir)).toEqual(['n1', 'n2']);
+}, 120_000);
