@@ -41,7 +41,10 @@ it('An operator moves the logs of a node whose --logs has changed, and the old s
   await kill(first.node);
 
   const early = await start(next);
-  expect(await failureOf(add(early.cluster))).toMatchObject({ code: 'unavailable', message: expect.stringContaining('--logs has changed') as string });
+  expect(await failureOf(add(early.cluster))).toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('--logs has changed') as string,
+  });
   await kill(early.node);
   expect(await actors(['move', old, next])).toMatch(/^0 Moved the logs of 1 actor\./);
   const moved = await start(next);
@@ -49,7 +52,9 @@ it('An operator moves the logs of a node whose --logs has changed, and the old s
   await kill(moved.node);
 
   const back = await start();
-  expect(await failureOf(add(back.cluster))).toMatchObject({ message: expect.stringContaining(`were moved to ${next}`) as string });
+  expect(await failureOf(add(back.cluster))).toMatchObject({
+    message: expect.stringContaining(`were moved to ${next}`) as string,
+  });
   expect(await actors(['accept', 'm'], back.node)).toMatch(/^0 m goes on/);
   expect(await add(back.cluster)).toBe(2);
 }, 120_000);
@@ -69,7 +74,9 @@ it('An operator gives up a lost node, whose actors a new service has refused unt
     yield [a.address];
   })();
   const lost = (await lab.cluster([a.address], { nodes })).actor('quietAccount', keys[homes.indexOf('b')] as string);
-  expect(await failureOf(lost.call('add', {}))).toMatchObject({ message: expect.stringContaining('muster actors give-up b') as string });
+  expect(await failureOf(lost.call('add', {}))).toMatchObject({
+    message: expect.stringContaining('muster actors give-up b') as string,
+  });
   expect(await actors(['nodes'], a)).toMatch(/^0 NODE.*\na +present +quietAccount\nb +missing +quietAccount\n$/);
   expect(await actors(['give-up', 'b'], a)).toMatch(/^0 /);
   expect(await lost.call('add', {})).toBe(1);
@@ -83,7 +90,10 @@ it('A local cluster with dataDir keeps its actors for the next one, which needs 
     return new Set(await Promise.all(keys.map((key) => cluster.actor('quietAccount', key).call('add', {}))));
   };
   expect(await addAll(2)).toEqual(new Set([1]));
-  expect(await failureOf(addAll(1))).toMatchObject({ code: 'bad_options', message: expect.stringContaining('at least 2') as string });
+  expect(await failureOf(addAll(1))).toMatchObject({
+    code: 'bad_options',
+    message: expect.stringContaining('at least 2') as string,
+  });
   expect(await actors(['move', join(dataDir, 'n2/logs'), join(dataDir, 'n1/logs')])).toMatch(/^0 /);
   rmSync(join(dataDir, 'n2'), { recursive: true });
   expect(await addAll(2)).toEqual(new Set([2]));

@@ -23,9 +23,20 @@ describe('A roster', () => {
   });
 
   it('forgets the oldest of very many nodes that have drained, but none that holds logs', () => {
-    const past = Array.from({ length: 1_200 }, (_, n) => ({ store: `${n}`, node: `${n}`, generation: n + 2, state: 'drained' as const, kinds: [] }));
+    const past = Array.from({ length: 1_200 }, (_, n) => ({
+      store: `${n}`,
+      node: `${n}`,
+      generation: n + 2,
+      state: 'drained' as const,
+      kinds: [],
+    }));
     const stores = mergeRosters(holds, past).map(({ store }) => store);
-    expect([stores.length, stores.includes('s'), stores.includes('199'), stores.includes('200')]).toEqual([1_001, true, false, true]);
+    expect([stores.length, stores.includes('s'), stores.includes('199'), stores.includes('200')]).toEqual([
+      1_001,
+      true,
+      false,
+      true,
+    ]);
   });
 
   it('is told from other values', () => {

@@ -19,7 +19,7 @@ export interface HoldersOptions extends RostersOptions {
 /** Logs that are moved at a time. */
 const maxMoves = 8;
 /** How often all nodes are asked for one log, while their answers are outdated by what others do. */
-const maxRounds = 6;
+const maxRounds = 8;
 
 /**
  * Finds the nodes of durable actors whose logs do not leave them. Such an actor lives where its log is, and nowhere else: so it begins
@@ -90,8 +90,14 @@ export class Holders {
   }
 
   async #search(name: ActorName): Promise<string> {
+    const journeys = new Set<string | undefined>([undefined]);
     for (let round = 0; round < maxRounds; round += 1) {
-      const home = await this.#settle(name, await this.#askAll(name), round);
+      const heard = await this.#askAll(name);
+      // The node where a journey leads may have answered before it began.
+      const isOutdated =
+        heard.some(({ journey }) => !journeys.has(journey)) && heard.every(({ reason }) => reason !== 'here');
+      for (const { journey } of heard) journeys.add(journey);
+      const home = isOutdated ? undefined : await this.#settle(name, heard, round);
       if (home === undefined) continue;
       this.#options.found(name, home);
       return home;
@@ -161,7 +167,7 @@ export class Holders {
     if (answer === undefined || (answer.store !== undefined && ticket === undefined)) return undefined;
     if (!(await this.#enrol(name, heard, answer, round))) return undefined;
     if (holder !== undefined && holder.node.name !== home)
-      return (await this.#move(name, holder.node.name, home, ticket)) ? home : undefined;
+      return (await this.#move(name, holder, home, ticket)) ? home : undefined;
     const { reason, cause = 'it does not answer' } = await this.#ask('begin', name, home, { ticket });
     if (reason === 'unknown')
       throw unavailable(`The log of actor ${name.kind}/${name.key} cannot begin on ${home}: ${cause}`);
@@ -189,11 +195,12 @@ export class Holders {
   }
 
   /** False: another search has moved it, or is moving it. */
-  async #move(name: ActorName, from: string, to: string, ticket: number | undefined): Promise<boolean> {
+  async #move(name: ActorName, holder: Heard, to: string, ticket: number | undefined): Promise<boolean> {
+    const [from, seen] = [holder.node.name, holder.journey ?? ''];
     const journey = this.#options.journey();
     let after = 0;
     for (let part = 0; ; part += 1) {
-      const given = await this.#ask('give', name, from, { after });
+      const given = await this.#ask('give', name, from, { after, journey, seen });
       const { values, last = after, isLast = false } = given;
       const { reason, cause } = values
         ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket })

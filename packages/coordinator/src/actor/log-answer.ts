@@ -15,6 +15,8 @@ export interface LogAnswer {
   /** Messages to durable actors wait until the node has heard what other nodes know. */
   readonly waits?: boolean;
   readonly ticket?: number;
+  /** The journey on which the log has begun to leave this node. */
+  readonly journey?: string;
   /** The log has left this node a moment ago. */
   readonly hasLeft?: boolean;
   readonly keys?: readonly string[];

@@ -114,6 +114,17 @@ describe('A node that has drained', () => {
     );
   });
 
+  it('gives each log to one node, although two services would carry it to different ones', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.start('bc');
+    await scene.expectBalances('abc', 2);
+    const services = [await scene.listing('ab'), await scene.listing('ac')];
+    await scene.drain('a');
+    for (const service of services) await scene.world.run(service.close());
+    const lists = await Promise.all(['b', 'c'].map(async (id) => scene.disk(id).logs.list?.('account/')));
+    expect(lists.flat()).toHaveLength(keys.length);
+  });
+
   it('is not forgotten if no service took its logs', async () => {
     const scene = await DiskScene.with('ab');
     await scene.drain('b');

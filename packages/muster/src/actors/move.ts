@@ -13,10 +13,12 @@ export const move: Action = {
   usage: ['move FROM... TO', 'moves the logs of stopped nodes to another store'],
   options: {},
   async run({ words }, terminal) {
-    if (words.length < 2) throw badUsage('Name the old stores and then the new one, as in muster actors move n1/logs redis.json.');
+    if (words.length < 2)
+      throw badUsage('Name the old stores and then the new one, as in muster actors move n1/logs redis.json.');
     const places: { store: LogStore; label: string }[] = [];
     try {
-      for (const [at, word] of words.entries()) places.push({ store: await open(word, at < words.length - 1), label: resolve(word) });
+      for (const [at, word] of words.entries())
+        places.push({ store: await open(word, at < words.length - 1), label: resolve(word) });
       const count = await moveLogs(places.slice(0, -1), places.at(-1) as (typeof places)[number]);
       terminal.out(`Moved the logs of ${many(count, 'actor')}. Start the nodes with --logs ${words.at(-1)}.\n`);
       return 0;

@@ -226,7 +226,8 @@ function checked(options: LocalOptions): LocalOptions {
   if (!isInteger(nodes, 1, mostNodes))
     throw bad(`nodes is how many worker nodes there are to be, 1 to ${mostNodes}, not ${String(nodes)}.`);
   const isPath = dataDir instanceof URL ? dataDir.protocol === 'file:' : typeof dataDir === 'string' && dataDir !== '';
-  if (dataDir !== undefined && !isPath) throw bad(`dataDir must be the path or file URL of a directory; got ${shown(dataDir)}.`);
+  if (dataDir !== undefined && !isPath)
+    throw bad(`dataDir must be the path or file URL of a directory; got ${shown(dataDir)}.`);
   if (output !== undefined && typeof output !== 'boolean')
     throw bad(`output must be true or false; got ${String(output)}.`);
   for (const name of ['env', 'execArgv'] as const) {

@@ -66,9 +66,19 @@ export class GivenLogs {
     await this.#append(actor, [lifeEntry(this.#node)]);
   }
 
+  /** The journey on which the log has begun to leave. Empty: it has not. */
+  async journeyOf(actor: string): Promise<string> {
+    return (await this.#newest(leaving(actor))) ?? '';
+  }
+
+  /** From now on it leaves on this journey. */
+  depart(actor: string, journey: string): Promise<void> {
+    return this.#append(leaving(actor), [Buffer.from(journey)]);
+  }
+
   /** Entries behind a position, and the position of the last of them. The log is given from now on. */
   async give(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
-    if ((await this.holding(actor)) === 'here') await this.#append(leaving(actor), [Buffer.from('leaving')]);
+    if ((await this.holding(actor)) === 'here') await this.depart(actor, 'leaving');
     return this.part(actor, after);
   }
 

@@ -24,6 +24,7 @@ export interface LogOrdersOptions {
 interface Args extends Partial<LogPart> {
   readonly isHome?: boolean;
   readonly ticket?: number;
+  readonly seen?: string;
   readonly digest?: string;
   readonly roster?: unknown;
   readonly introduces?: boolean;
@@ -103,10 +104,22 @@ export class LogOrders {
     const ticket = args.isHome === true ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
     this.#tickets.set(actor, ticket);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
-    return { reason, ...this.#facts(args), ...(ticket !== undefined && { ticket }), ...(hasLeft && { hasLeft }) };
+    const leaves = reason === 'given' && { journey: await (await logs.given()).journeyOf(actor) };
+    return {
+      reason,
+      ...leaves,
+      ...this.#facts(args),
+      ...(ticket !== undefined && { ticket }),
+      ...(hasLeft && { hasLeft }),
+    };
   }
 
-  async #part(order: 'give' | 'gone', actor: string, given: GivenLogs, { after = 0 }: Args): Promise<Answer> {
+  async #part(
+    order: 'give' | 'gone',
+    actor: string,
+    given: GivenLogs,
+    { after = 0, journey, seen }: Args,
+  ): Promise<Answer> {
     const { end, clock } = this.#options;
     if (order === 'gone') {
       await given.gone(actor);
@@ -115,6 +128,12 @@ export class LogOrders {
     }
     await end(actor);
     if ((await given.holding(actor)) === 'none') return { reason: 'none' };
+    const current = await given.journeyOf(actor);
+    // Of two coordinators that would carry it to different nodes, only one gets it.
+    if (journey !== undefined && journey !== current) {
+      if (after !== 0 || seen !== current) return { reason: 'none' };
+      await given.depart(actor, journey);
+    }
     return { reason: 'here', ...(await given.give(actor, Number(after))) };
   }
 
@@ -122,11 +141,11 @@ export class LogOrders {
     const { logs } = this.#options;
     const { roster } = logs;
     const isEnrolled = roster.id === '' || roster.own?.kinds.includes(kind) === true;
-    const isValid = isEnrolled && (args.ticket === this.#tickets.get(actor) || (args.part ?? 0) > 0);
+    const isValid = isEnrolled && args.ticket === this.#tickets.get(actor);
     if (this.#leaving > 0 || (args.ticket !== undefined && !isValid)) return { reason: 'none' };
     if (order !== 'take') await logs.begin(actor);
     else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart))) return { reason: 'none' };
-    this.#tickets.set(actor, undefined);
+    if (order !== 'take' || args.isLast === true) this.#tickets.set(actor, undefined);
     return { reason: 'here' };
   }
 

@@ -29,7 +29,8 @@ const maxAtOnce = 16;
  */
 export async function moveLogs(sources: readonly Place[], target: Place): Promise<number> {
   const gone = await sealOf(target.store);
-  if (gone !== undefined) throw bad(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
+  if (gone !== undefined)
+    throw bad(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
   await expectOthers(sources, target);
   // Nothing has changed yet if two logs of one actor differ.
   const found = await find(sources);
@@ -38,13 +39,13 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
     if (there !== undefined && there !== (await digestOf(from, actor))) throw differ(actor, from, target);
   });
   const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
-    await each(found, ({ from, actor }) => copy(actor, from, target));
-    const after = await find(sources);
-    await each(after, async ({ from, actor, isGiven }) => {
-      if (isGiven || (await digestOf(from, actor)) === (await digestOf(target, actor))) return;
-      const text = `The log of actor ${actor} has changed while it was moved. Stop all nodes, and move the logs to an empty store.`;
-      throw new ClusterError('unavailable', text);
-    });
+  await each(found, ({ from, actor }) => copy(actor, from, target));
+  const after = await find(sources);
+  await each(after, async ({ from, actor, isGiven }) => {
+    if (isGiven || (await digestOf(from, actor)) === (await digestOf(target, actor))) return;
+    const text = `The log of actor ${actor} has changed while it was moved. Stop all nodes, and move the logs to an empty store.`;
+    throw new ClusterError('unavailable', text);
+  });
   for (const id of ids.flat()) await mark(target.store, id);
   return found.length;
 }
