@@ -53,9 +53,9 @@ describe('A durable actor whose node is missing from a source of node lists', ()
 
   it('begins anew once the service has missed the node for giveUpActorsAfter', async () => {
     const scene = await DiskScene.with('ab');
-    const cluster = await scene.listing('a', { giveUpActorsAfter: 60_000 });
+    const cluster = await scene.listing('a', { giveUpActorsAfter: 3_000 });
     const first = await scene.deposit(cluster);
-    await scene.world.clock.pass(59_000);
+    await scene.world.clock.pass(2_000);
     expectSome(await scene.deposit(cluster), 3, /may be on b/);
     await scene.world.clock.pass(1_000);
     expect(await scene.deposit(cluster)).toEqual(first.map((each) => (each === 2 ? 4 : 1)));
@@ -106,7 +106,6 @@ describe('A node that has drained', () => {
     await scene.expectBalances('a', 2);
     await scene.start('bc');
     await scene.listing('ab');
-    await scene.world.clock.pass(10_000);
     await scene.drain('a');
     await scene.expectBalances('bc', 3);
     expect(await scene.deposit(await scene.listing('c'))).toEqual(
@@ -229,7 +228,7 @@ it('A shared store that has lost its data begins no actor anew until an operator
   const names = new Set<string>();
   const open = (name: string) => (names.add(name), store.open(name));
   scene.disk('a').logs = Object.create(store, { open: { value: open } }) as typeof store;
-  await scene.start('a', { account: kindWith({ idleMs: 100 }) });
+  await scene.start('a', { account: kindWith({ idleMs: 100, restart: { withinMs: 2_000 } }) });
   const cluster = await scene.listing('a');
   await scene.deposit(cluster);
   await scene.world.clock.pass(1_000);
@@ -238,8 +237,38 @@ it('A shared store that has lost its data begins no actor anew until an operator
     keys.map(() => expect.stringMatching(/^unavailable.*muster actors accept a/) as unknown),
   );
   await scene.operate('a', (keepers) => keepers.accept('a'));
-  await scene.world.clock.pass(60_000);
+  // An actor that could not start rests for a while.
+  await scene.world.clock.pass(2_000);
   expect(await scene.deposit(cluster)).toEqual(all(1));
+});
+
+describe('A running actor whose log has left a shared store', () => {
+  async function running() {
+    const scene = new DiskScene();
+    const { store } = new FragileLogs();
+    for (const id of 'ab') scene.disk(id).logs = store;
+    await scene.start('ab');
+    const ada = (await scene.array('a')).actor('account', 'ada');
+    const deposit = () => scene.world.run(ada.call('deposit', 1).catch(told));
+    await deposit();
+    return { scene, store, deposit };
+  }
+
+  it('does not begin anew until an operator accepts that', async () => {
+    const { scene, store, deposit } = await running();
+    await store.remove('account/ada');
+    expect(await deposit()).toMatch(/^maintenance.*its log has 0 of 2 entries/);
+    expect(await deposit()).toMatch(/^unavailable.*has vanished.*muster actors accept a/);
+    expect(await scene.operate('a', (keepers) => keepers.accept('a'))).toBe(true);
+    expect(await deposit()).toBe(1);
+  });
+
+  it('begins anew if it was deleted on another node', async () => {
+    const { scene, deposit } = await running();
+    await scene.world.run((await scene.array('b')).actor('account', 'ada').delete());
+    expect(await deposit()).toMatch(/^maintenance.*deleted on another node/);
+    expect(await deposit()).toBe(1);
+  });
 });
 
 it('A link begins no actor on a node that lacks its log', async () => {

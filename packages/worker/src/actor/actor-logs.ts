@@ -9,6 +9,7 @@ import { Recent } from './recent.ts';
 import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Turns } from './turns.ts';
+import { allowDeletions, VanishedLogs } from './vanished-logs.ts';
 
 export interface ActorLogsOptions {
   /** Default: the node does not remember its store, and no roster names it. */
@@ -40,6 +41,7 @@ export class ActorLogs {
   readonly isShared: boolean;
   /** Whether the logs outlive the node, and it remembers where they are. */
   readonly lasts: boolean;
+  readonly vanished: VanishedLogs;
   readonly #config: LogStoreConfig | LogStore;
   readonly #memory: StoreMemory | undefined;
   readonly #entropy: Entropy;
@@ -57,6 +59,7 @@ export class ActorLogs {
   ) {
     this.node = node;
     this.roster = new KeptRoster(node);
+    this.vanished = new VanishedLogs(node);
     this.isShared = 'kind' in config ? ['nats', 'redis'].includes(config.kind) : config.reach === 'network';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     this.#config = config;
@@ -77,6 +80,7 @@ export class ActorLogs {
   /** The log for a new life of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
   async of(actor: string): Promise<Log> {
     const { store, id } = await this.#checkAgain();
+    if (this.lasts && this.vanished.has(actor)) await this.vanished.check(store, actor);
     if (!this.isGivenUp) await this.#remember(id);
     return store.open(actor);
   }
@@ -108,7 +112,8 @@ export class ActorLogs {
    * of its own, no node creates one by itself, because that node may have it.
    */
   async has(actor: string): Promise<boolean> {
-    await this.#check();
+    const { store } = await this.#check();
+    if (this.lasts && this.vanished.has(actor)) await this.#checkAgain().then(() => this.vanished.check(store, actor));
     const kind = kindOf(actor);
     if (this.isShared && !this.roster.entries.some(({ kinds }) => kinds.includes(kind))) return true;
     return (await this.holding(actor)) === 'here';
@@ -128,18 +133,26 @@ export class ActorLogs {
     return given;
   }
 
+  /** The actor may be deleted when this resolves. Undefined: at once. */
+  willDelete(actor: string): Promise<void> | undefined {
+    if (!this.lasts || !this.isShared) return undefined;
+    return this.store().then((store) => allowDeletions(store, actor));
+  }
+
   /** The store has no logs that count. So the node may start with any other. */
   forget(): Promise<void> {
     return this.#remember(undefined);
   }
 
-  /** An operator says that the present store is the right one, whatever the earlier one had. False: it was that anyway. */
-  async accept(): Promise<boolean> {
+  /** An operator says that the store is right as it is. Returns what was missing: an earlier store, or single logs. */
+  async accept(): Promise<'store' | 'logs' | undefined> {
     const [store, used] = [await this.#open(), await this.#memory?.read()];
     if ((await sealOf(store)) !== undefined) await unseal(store);
-    else if (used === undefined || (await hasLogsOf(store, used))) return false;
+    else if (used === undefined || (await hasLogsOf(store, used)))
+      return this.vanished.clear(false) ? 'logs' : undefined;
+    this.vanished.clear(true);
     await (this.#checked = this.#identify(true).catch((error: unknown) => this.#uncheck(error)));
-    return true;
+    return 'store';
   }
 
   /** For what concerns many actors. @throws like `of` */

@@ -143,3 +143,8 @@ export class DueIndex {
     return until - pause;
   }
 }
+
+/** The name of the log with the index of a kind. No kind has such a name. */
+export function dueLog(kind: string): string {
+  return `/due/${kind}`;
+}

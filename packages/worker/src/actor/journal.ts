@@ -16,11 +16,15 @@ export interface JournalLoss {
   readonly isTaken: boolean;
   /** The node of the other run, if known. */
   readonly owner?: string | undefined;
+  /** Whether the store no longer has the log. */
+  readonly isVanished?: boolean;
 }
 
 export interface JournalOptions extends TakeOptions {
   /** Called once. Ends all running messages. */
   readonly lost: (loss: JournalLoss) => void;
+  /** Where the log ends, whoever has written it. */
+  readonly endOfLog?: () => Promise<number>;
 }
 
 /**
@@ -273,6 +277,11 @@ export class Journal {
     if (this.#isLost || this.#hasFailed) return;
     this.#hasFailed = true;
     const owner = isTaken ? await this.#findOwner().catch(() => undefined) : undefined;
+    const end = isTaken && owner === undefined ? await this.#options.endOfLog?.().catch(() => undefined) : undefined;
+    if (end !== undefined && end < this.#saved) {
+      const cause = `its log has ${end} of ${this.#saved} entries: the store has lost them, or the actor was deleted on another node`;
+      return this.#lose({ cause, isTaken, isVanished: end === 0 });
+    }
     const cause = isTaken ? `it was restarted on ${owner ?? 'another node'}` : `its log failed: ${String(error)}`;
     this.#lose({ cause, isTaken, owner });
   }

@@ -3,13 +3,14 @@ import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { ActorRole } from '../executor/executor.ts';
 import type { ActorLogs } from './actor-logs.ts';
 import { BlankLogs } from './blank-logs.ts';
-import { DueIndex } from './due-index.ts';
+import { DueIndex, dueLog } from './due-index.ts';
 import type { JournalLoss } from './journal.ts';
 import { Journal } from './journal.ts';
 import { KeyLists } from './key-lists.ts';
 import type { ActorDown } from './orders.ts';
 import type { ActorRules } from './rules.ts';
 import { Schedule } from './schedule.ts';
+import { withLog } from './whole-log.ts';
 
 export interface LivesOptions {
   readonly logs: ActorLogs;
@@ -59,13 +60,22 @@ export class Lives {
     const index = wakes(rules) ? await this.#index(kind) : undefined;
     const isOwn = !logs.isShared;
     if (isOwn) this.blank.used();
-    const journal = new Journal({ log: await logs.of(`${kind}/${key}`), node: logs.node, lost, keepsLog: isOwn });
+    const actor = `${kind}/${key}`;
+    const vanished = logs.vanished.watch(actor);
+    const noted = (loss: JournalLoss): void => {
+      if (loss.isVanished === true) vanished();
+      lost(loss);
+    };
+    const endOfLog = async (): Promise<number> => withLog(await logs.store(), actor, (log) => log.end());
+    const journal = new Journal({ log: await logs.of(actor), node: logs.node, lost: noted, endOfLog, keepsLog: isOwn });
     return { journal, schedule: index && new Schedule({ journal, index, key, expireMs: rules.expireMs, now }) };
   }
 
   /** Deletes the actor. Output waits for that. */
   erase(actor: string, { journal, schedule }: Life): void {
     if (journal.isErased) return;
+    const warning = journal.hasLog ? this.#options.logs.willDelete(actor) : undefined;
+    if (warning !== undefined) journal.waitFor(warning);
     journal.erase();
     schedule?.forget();
     this.blank.suspect(actor);
@@ -168,8 +178,7 @@ export class Lives {
     const { logs } = this.#options;
     if (!this.#indexes.has(kind)) {
       const store = await logs.store();
-      // No kind has such a name.
-      if (!this.#indexes.has(kind)) this.#indexes.set(kind, new DueIndex(store.open(`/due/${kind}`), logs.node));
+      if (!this.#indexes.has(kind)) this.#indexes.set(kind, new DueIndex(store.open(dueLog(kind)), logs.node));
     }
     return this.#indexes.get(kind) as DueIndex;
   }

@@ -151,7 +151,8 @@ export class LogOrders {
 
   async #roster(session: Session, args: Args): Promise<Answer> {
     const { logs, endAll, kinds } = this.#options;
-    const isAccepted = args.accept === true && !logs.isUnused && (await logs.accept());
+    const accepted = args.accept === true && !logs.isUnused ? await logs.accept() : undefined;
+    if (accepted === 'store') endAll();
     const keeps = !logs.isUnused || (kinds().size > 0 && args.roster !== undefined);
     try {
       if (keeps) await logs.own();
@@ -163,7 +164,7 @@ export class LogOrders {
     if (logs.isGivenUp && args.accept === true) throw givenUp(logs.node);
     if (args.leave === true) await this.#leave();
     const waits = !this.introductions.isOver(session);
-    return { reason: isAccepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
+    return { reason: accepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
   }
 
   /** If the node has no logs, its roster says so from now on. */

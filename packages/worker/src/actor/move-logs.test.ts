@@ -2,6 +2,7 @@ import type { LogStore } from '@muster/log';
 import { describe, expect, it } from 'vitest';
 import { NodeDisk } from '../testing/node-disk.ts';
 import { ActorLogs } from './actor-logs.ts';
+import { DueIndex, dueLog } from './due-index.ts';
 import { GivenLogs } from './given-logs.ts';
 import { moveLogs } from './move-logs.ts';
 import { withLog } from './whole-log.ts';
@@ -39,6 +40,19 @@ describe('Moving logs to another store', () => {
     await write(b, 'k/arrived', 'old', 'new');
     await moveLogs([a, b], to);
     expect([await read(to, 'k/arrived'), await read(to, 'k/under way')]).toEqual([['old', 'new'], ['old']]);
+  });
+
+  it('wakes those actors in the new store that had a reminder in the old one', async () => {
+    const [from, to] = [place('from'), place('to')];
+    for (const name of ['k/due', 'k/idle']) await write(from, name, 'one');
+    const [old, next] = [from, to].map(({ store }) => new DueIndex(store.open(dueLog('k')), 'a')) as [
+      DueIndex,
+      DueIndex,
+    ];
+    await old.mark('due', 1e12);
+    await moveLogs([from], to);
+    await next.refresh();
+    expect(next.take(1e6, 10)).toEqual(['due']);
   });
 
   it('changes nothing if two stores have different logs of one actor, or are the same store', async () => {

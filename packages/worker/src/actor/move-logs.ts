@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { ClusterError } from '@muster/base';
 import type { LogStore } from '@muster/log';
+import { DueIndex, dueLog } from './due-index.ts';
 import { GivenLogs } from './given-logs.ts';
 import { mark, seal, sealOf } from './store-identity.ts';
 import { withLog } from './whole-log.ts';
@@ -39,6 +40,7 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
     if (there !== undefined && there !== (await digestOf(from, actor))) throw differ(actor, from, target);
   });
   const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
+  for (const from of sources) await copyMarks(from, target);
   await each(found, ({ from, actor }) => copy(actor, from, target));
   const after = await find(sources);
   await each(after, async ({ from, actor, isGiven }) => {
@@ -80,6 +82,20 @@ async function find(sources: readonly Place[]): Promise<Found[]> {
     );
   }
   return [...found.values()];
+}
+
+/** Actors with reminders or expiry are woken at once in the target, and find their times in their logs. */
+async function copyMarks(from: Place, to: Place): Promise<void> {
+  for (const name of (await from.store.list?.(dueLog(''))) ?? []) {
+    const prefix = `${name.slice(dueLog('').length)}/`;
+    const keys = ((await from.store.list?.(prefix)) ?? []).map((actor) => actor.slice(prefix.length));
+    const index = await withLog(from.store, name, async (log) => {
+      const read = new DueIndex(log, '');
+      return read.refresh().then(() => read);
+    });
+    const due = keys.filter((key) => index.idsOf(key).length > 0);
+    await withLog(to.store, name, (log) => each(due, async (key) => void (await new DueIndex(log, '').mark(key, 0))));
+  }
 }
 
 /** A log that the target has stays as it is. */

@@ -55,7 +55,7 @@ export async function mark(store: LogStore, id: string): Promise<void> {
 }
 
 /** Returns the text that the log has afterwards. */
-function writeOnce(store: LogStore, name: string, text: string): Promise<string> {
+export function writeOnce(store: LogStore, name: string, text: string): Promise<string> {
   return withLog(store, name, async (log) => {
     try {
       await log.append([Buffer.from(text)], { after: 0 });
