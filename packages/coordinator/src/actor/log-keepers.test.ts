@@ -271,6 +271,33 @@ describe('A running actor whose log has left a shared store', () => {
   });
 });
 
+it('A service that stays connected tells a returning node at once that it was given up', async () => {
+  const scene = await DiskScene.with('ab');
+  const cluster = await scene.listing('ab');
+  await scene.deposit(cluster);
+  await scene.stop('b');
+  await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+  await scene.start('b');
+  await scene.world.run(cluster.whenUp(2));
+  const since = scene.world.clock.now();
+  expect(new Set(await scene.deposit(cluster))).toEqual(new Set([1, 3]));
+  expect(scene.world.clock.now() - since).toBeLessThan(1_000);
+});
+
+it('A node that runs on after it has left the list hands its logs over, and is forgotten', async () => {
+  const scene = await DiskScene.with('ab');
+  const nodes = (async function* () {
+    yield ['ws://a.test:7101', 'ws://b.test:7101'];
+    await new Promise<void>((resolve) => void scene.world.clock.after(1_000, resolve));
+    yield ['ws://a.test:7101'];
+  })();
+  await scene.array('ab', { nodes });
+  await scene.world.clock.pass(70_000);
+  const later = await scene.listing('a');
+  expect(await scene.deposit(later)).toEqual(all(2));
+  expect(await scene.world.run(later.actor('account', 'new').call('deposit', 1))).toBe(1);
+});
+
 it('A link begins no actor on a node that lacks its log', async () => {
   const scene = await DiskScene.with('a');
   await scene.start('b');
