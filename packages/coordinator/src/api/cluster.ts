@@ -45,7 +45,6 @@ import { whenUp } from '../hub/when-up.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
-import type { ClusterNode } from '../session/node.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
@@ -105,7 +104,8 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     rostersOf.set(this, this.#actors.rosters);
     const wakeUps = new WakeUps({
       clock: seams.clock,
-      ask: (node) => coordinator.nodeRequests.ask(node as ClusterNode, 'actors-due'),
+      ask: (node) =>
+        coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due'),
       revive: () => void coordinator.current(),
       send: (name, message) => this.#actors.wake(name, message),
     });
