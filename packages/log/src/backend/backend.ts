@@ -33,8 +33,8 @@ export interface LogBackend {
   /** The names of all logs, some at a time. Names may repeat. */
   list?(): AsyncIterable<readonly string[]>;
   /**
-   * Calls `wake` once it listens, after each append from then on, and whenever it may have missed one. Returns a function that ends
-   * that. A removal wakes too. `refused`: the server does not let it listen, so the follower fails.
+   * Calls `wake` after each append and removal, and whenever it may have missed one: also once it listens, if a read can come before
+   * that. Returns a function that ends it. `refused`: the server does not let it listen, so the follower fails.
    */
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void;
   /** Counts the server's answers, if one call can need several. While it grows, calls that wait in line do not time out. */

@@ -3,7 +3,8 @@ import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
-import { manage } from '../../../backends/src/testing/nats-servers.ts';
+import { Messages, NatsConnection } from '@muster/backends/nats';
+import { manage, natsServer } from '../../../backends/src/testing/nats-servers.ts';
 import { lacks, openSockets, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { bundledSuite, readsManyOverSlowLink, sharesSlowLink } from '../testing/bundled-suite.ts';
@@ -47,27 +48,34 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     ).toBe(3_000_000);
   }, 60_000);
 
-  it('fetches nothing for the follower of a quiet log while other logs change', async () => {
+  it('fetches the record of a quiet log once for its follower, while other logs change', async () => {
     const store = await natsLogs({ servers: [server.url], stream: 'QUIET', timeout: 1_000 });
     const spy = await connect({ servers: server.url });
     onTestFinished(async () => void (await Promise.all([store.close(), spy.close()])));
     const [quiet, live] = [store.open('quiet'), store.open('live')];
     await quiet.append([Buffer.alloc(200_000)]);
-    const follower = quiet.follow()[Symbol.asyncIterator]();
-    await follower.next();
-    follower.next().catch(() => {});
     let [looks, fetched] = [0, 0];
     spy.subscribe('$JS.API.STREAM.INFO.QUIET', { callback: () => void (looks += 1) });
     spy.subscribe('_INBOX.>', { callback: (_, { data }) => void (fetched += data.length > 200_000 ? 1 : 0) });
-    const changeUntil = async (count: number): Promise<void> => {
-      const change = async (): Promise<number> => (await live.trim(await live.append([Buffer.from('x')])), looks);
-      await expect.poll(change, { timeout: 20_000 }).toBeGreaterThanOrEqual(count);
-    };
-    await changeUntil(3);
-    const before = fetched;
-    await changeUntil(looks + 6);
-    expect(fetched).toBe(before);
+    await spy.flush();
+    const follower = quiet.follow()[Symbol.asyncIterator]();
+    await follower.next();
+    follower.next().catch(() => {});
+    const change = async (): Promise<number> => (await live.trim(await live.append([Buffer.from('x')])), looks);
+    await expect.poll(change, { timeout: 20_000 }).toBeGreaterThanOrEqual(8);
+    expect(fetched).toBe(1);
   }, 60_000);
+
+  it('fails all reads in line when the server falls silent, so that none is served before the next attempts', async () => {
+    const own = await natsServer();
+    const nats = await NatsConnection.open('test', { servers: [own.url], timeout: 1_000 });
+    onTestFinished(() => nats.close());
+    const messages = new Messages(nats, await nats.ask(({ streams }) => streams.add({ name: 'S' })));
+    await own.freeze();
+    const answers = await Promise.allSettled(Array.from({ length: 5_000 }, () => messages.newest('S')));
+    await own.kill();
+    for (const answer of answers) expect(answer).toMatchObject({ reason: { code: 'timeout' } });
+  }, 30_000);
 
   it('fails a follower that waits when an operator deletes the stream', async () => {
     const store = await natsLogs({ servers: [server.url], stream: 'DELETED', timeout: 2_000 });

@@ -148,6 +148,8 @@ class NatsBackend implements LogBackend {
   readonly #isOwner: Map<string, boolean> = new Map();
   /** Those of them for which the server has said so since it could last have lost its data. */
   readonly #claimed: Set<string> = new Set();
+  /** Set while looks go on. Reads wait for it, so that a look finds whatever has changed since any of them. */
+  #firstLook: Promise<void> | undefined;
   #looking: Timer | undefined;
 
   constructor(nats: NatsConnection, stream: Stream, wanted: WantedStream) {
@@ -194,6 +196,7 @@ class NatsBackend implements LogBackend {
   }
 
   async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
+    await this.#firstLook;
     const newest = await this.#newest(log);
     const oldest = newest && (await this.#firstBehind(log, after, newest));
     if (seen !== undefined && !(isBehind(oldest, seen) ?? (await this.#goesOnFrom(log, seen, newest))))
@@ -290,7 +293,7 @@ class NatsBackend implements LogBackend {
 
   async *list(): AsyncGenerator<readonly string[]> {
     const { name } = this.#wanted.config;
-    const { state } = await this.#nats.ask(({ streams }) => streams.info(name, { subjects_filter: `${name}.*` }));
+    const { state } = await this.#info({ subjects_filter: `${name}.*` });
     const subjects = Object.keys(state.subjects ?? {}).filter((subject) => !subject.startsWith(`${name}.=owner-`));
     let unnamed = 0;
     for (let at = 0; at < subjects.length; at += namesPerPage) {
@@ -315,12 +318,12 @@ class NatsBackend implements LogBackend {
       this.#nats.observe({ denied: (error, subject) => void (subjects.includes(subject) && refused(error)) }),
       ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
     ];
-    this.#looking ??= this.#nats.clock.after(0, () => void this.#look(undefined));
-    // The server has the subscription when it has answered.
-    this.#nats.flush().then(
-      () => wake(),
-      (error: BackendError) => (error.retryable ? wake() : refused(error)),
+    this.#firstLook ??= this.#info().then(
+      (stream) => this.#lookLater(stream),
+      () => this.#lookLater(undefined),
     );
+    // Nobody needs waking: the subscription reaches the server before the follower's first read.
+    this.#nats.flush().catch((error: BackendError) => error.retryable || refused(error));
     return () => undo.forEach((run) => run());
   }
 
@@ -328,33 +331,35 @@ class NatsBackend implements LogBackend {
    * What tells of an append is lost while the route between two servers is broken, and no client notices. Nothing tells of a
    * removal. So one request for all followers asks now and then whether the stream has changed since `known`.
    */
+  #lookLater(known: Stream | undefined): void {
+    if (this.#firstLook) this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(known));
+  }
+
   async #look(known: Stream | undefined): Promise<void> {
-    if (this.#watchers.size === 0) return void (this.#looking = undefined);
+    if (this.#watchers.size === 0) return void (this.#firstLook = undefined);
     const now = await this.#wakeChanged(known).catch((error: unknown) => {
       if (isAnswer(error, 'noStream')) this.#watchers.wakeAll();
       return known;
     });
-    if (this.#looking !== undefined)
-      this.#looking = this.#nats.clock.after(this.#nats.timeout / 2, () => void this.#look(now));
+    this.#lookLater(now);
+  }
+
+  #info(options?: { readonly subjects_filter: string }): Promise<Stream> {
+    return this.#nats.ask(({ streams }) => streams.info(this.#wanted.config.name, options));
   }
 
   /** A follower that wakes fetches a whole record, so only those wake whose log has grown or is empty. */
   async #wakeChanged(known: Stream | undefined): Promise<Stream> {
-    const { name } = this.#wanted.config;
-    const now = await this.#nats.ask(({ streams }) => streams.info(name));
+    const now = await this.#info();
     if (known?.created !== now.created || now.state.last_seq < known.state.last_seq) {
       this.#watchers.wakeAll();
       return now;
     }
     const added = now.state.last_seq - known.state.last_seq;
     const hasShrunk = now.state.messages !== known.state.messages + added;
-    const isEmpty = async (subject: string): Promise<boolean> => {
-      const { state } = await this.#nats.ask(({ streams }) => streams.info(name, { subjects_filter: subject }));
-      return !state.subjects?.[subject];
-    };
     const check = async (log: string): Promise<void> => {
       const subject = this.#subject(log);
-      const isGone = hasShrunk && (await isEmpty(subject));
+      const isGone = hasShrunk && !(await this.#info({ subjects_filter: subject })).state.subjects?.[subject];
       if (isGone || (added > 0 && (await this.#messages.hasFrom(subject, known.state.last_seq + 1))))
         this.#watchers.wake(log);
     };
@@ -370,7 +375,7 @@ class NatsBackend implements LogBackend {
 
   close(): Promise<void> {
     this.#looking?.cancel();
-    this.#looking = undefined;
+    this.#firstLook = undefined;
     return this.#nats.close();
   }
 
