@@ -266,7 +266,7 @@ describe('A running actor whose log has left a shared store', () => {
   it('begins anew if it was deleted on another node', async () => {
     const { scene, deposit } = await running();
     await scene.world.run((await scene.array('b')).actor('account', 'ada').delete());
-    expect(await deposit()).toMatch(/^maintenance.*deleted on another node/);
+    expect(await deposit()).toMatch(/^maintenance.*deleted meanwhile/);
     expect(await deposit()).toBe(1);
   });
 });

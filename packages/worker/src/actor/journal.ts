@@ -279,7 +279,7 @@ export class Journal {
     const owner = isTaken ? await this.#findOwner().catch(() => undefined) : undefined;
     const end = isTaken && owner === undefined ? await this.#options.endOfLog?.().catch(() => undefined) : undefined;
     if (end !== undefined && end < this.#saved) {
-      const cause = `its log has ${end} of ${this.#saved} entries: the store has lost them, or the actor was deleted on another node`;
+      const cause = `its log has ${end} of ${this.#saved} entries: the store has lost them, or the actor was deleted meanwhile`;
       return this.#lose({ cause, isTaken, isVanished: end === 0 });
     }
     const cause = isTaken ? `it was restarted on ${owner ?? 'another node'}` : `its log failed: ${String(error)}`;
