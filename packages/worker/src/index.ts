@@ -11,6 +11,7 @@ export * from './jobs.ts';
 export { readSecret } from './bin/secret.ts';
 
 // For `muster actors`.
+export { entriesOf, explain, StoredActors } from './actor/log-archive.ts';
 export { moveLogs } from './actor/move-logs.ts';
 
 // For processes that start nodes as their children.

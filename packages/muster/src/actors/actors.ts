@@ -2,11 +2,16 @@ import { badUsage } from '@muster/base/cli';
 import { read } from '../commands/arguments.ts';
 import type { Command } from '../commands/command.ts';
 import type { Action } from './action.ts';
+import { exportLogs, importLogs, list, show } from './contents.ts';
 import { accept, giveUp, nodes } from './keepers.ts';
 import { move } from './move.ts';
 
 /** In the order of the help. */
 const actions: ReadonlyMap<string, Action> = new Map([
+  ['list', list],
+  ['show', show],
+  ['export', exportLogs],
+  ['import', importLogs],
   ['nodes', nodes],
   ['give-up', giveUp],
   ['accept', accept],
@@ -20,6 +25,7 @@ export const actors: Command = {
 ${Array.from(actions.values(), ({ usage: [line, says] }) => `  muster actors ${line}\n      ${says}`).join('\n')}
 
   FROM, TO             a log store as for --logs of muster-worker: a directory, or a .json file (mode 0600)
+  --logs STORE         the same; a directory only while its node is stopped
   --nodes A,B          addresses of all nodes; or file:PATH, or dns:NAME
   --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input
   --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B

@@ -18,7 +18,7 @@ export const move: Action = {
     const places: { store: LogStore; label: string }[] = [];
     try {
       for (const [at, word] of words.entries())
-        places.push({ store: await open(word, at < words.length - 1), label: resolve(word) });
+        places.push({ store: await openStore(word, at < words.length - 1), label: resolve(word) });
       const count = await moveLogs(places.slice(0, -1), places.at(-1) as (typeof places)[number]);
       terminal.out(`Moved the logs of ${many(count, 'actor')}. Start the nodes with --logs ${words.at(-1)}.\n`);
       return 0;
@@ -31,7 +31,7 @@ export const move: Action = {
 };
 
 /** `word`: as for `--logs`. */
-async function open(word: string, isSource: boolean): Promise<LogStore> {
+export async function openStore(word: string, isSource: boolean): Promise<LogStore> {
   const config = word.endsWith('.json') ? readStoreFile('logs', word) : { kind: 'lmdb', directory: word };
   const { kind, directory } = config as { readonly kind: string; readonly directory?: unknown };
   if (kind === 'memory') throw badUsage(`${word} describes logs in memory, which end with this command.`);

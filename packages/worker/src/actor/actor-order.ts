@@ -9,6 +9,7 @@ export const actorOrders: readonly ActorOrder[] = [
   'delete',
   'wake',
   'list',
+  'read',
   ...aboutLogs,
 ];
 
@@ -21,7 +22,7 @@ export const actorOrders: readonly ActorOrder[] = [
  *   session of the link's coordinator is lost, the state of the other actor is unknown, so this one ends.
  * - `exit` reports the end of the other actor of a link. It is answered at once.
  *
- * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, and `wake` with `due` if a reminder is.
+ * Durable actors: `delete` deletes one, `list` is answered with keys of the kind, `read` with entries of a log, and `wake` with `due` if a reminder is.
  *
  * Logs that only one node has:
  *
@@ -32,7 +33,7 @@ export const actorOrders: readonly ActorOrder[] = [
  *   removes the log where it was.
  * - `held` is answered with names of all kinds. `roster` exchanges the list of the nodes that hold logs.
  */
-export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | LogOrder;
+export type ActorOrder = 'down' | 'move' | 'link' | 'exit' | 'delete' | 'wake' | 'list' | 'read' | LogOrder;
 
 /** Requests about a log. A node answers them whether or not its jobs have the kind. */
 export type LogOrder = (typeof aboutLogs)[number];

@@ -165,10 +165,9 @@ export class Actors implements HandOver {
     if (order === 'delete' || order === 'wake') return this.#tend(job, role, key, listener);
     if (order === 'list')
       return void this.#settle(job, `${kind}/…`, this.#lives.list(kind, this.#roleOf(kind)?.rules, job.task.args));
-    if (logOrders.has(order ?? '')) {
-      const perform = (): Promise<ActorDown> => this.#logOrders.perform(order as LogOrder, kind, key, job);
-      return void this.#lives.around(role, key, perform).then(told);
-    }
+    if (order === 'read') return this.#read(job, role, key, listener);
+    this.#lives.notice(role, key);
+    if (logOrders.has(order ?? '')) return void this.#logOrders.perform(order as LogOrder, kind, key, job).then(told);
     if (order === 'link') return this.#link(job, role, key, told);
     const actor = this.#live.get(`${kind}/${key}`);
     if (order === 'exit') {
@@ -207,6 +206,15 @@ export class Actors implements HandOver {
       return this.#enter(job, { ...listener, refuse }, role, key);
     };
     this.#withLog(job, role, key, { run, refuse: listener.refuse });
+  }
+
+  #read(job: Job, role: ActorRole, key: string, { refuse }: MessageListener): void {
+    if (!role.rules.durable) throw notDurable(role.kind, 'read');
+    const name = `${role.kind}/${key}`;
+    this.#withLog(job, role, key, {
+      run: () => this.#settle(job, name, this.#lives.read(name, job.task.args)),
+      refuse,
+    });
   }
 
   #settle(job: Job, name: string, work: Promise<ActorDown>): Promise<void> {

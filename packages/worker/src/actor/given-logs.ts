@@ -1,5 +1,7 @@
-import type { LogStore } from '@muster/log';
+import type { Log, LogStore } from '@muster/log';
+import { DueIndex, dueLog } from './due-index.ts';
 import { entryKinds, lifeEntry, packEntry, pieceBytes } from './journal-entry.ts';
+import { withLog } from './whole-log.ts';
 
 /** What a node says of a log: it has it, it has begun to give it away, or it has none. */
 export type Holding = 'here' | 'given' | 'none';
@@ -113,6 +115,7 @@ export class GivenLogs {
       await this.#store.remove(actor);
     } else if ((await this.#newest(arriving(actor))) !== `${journey} ${part - 1}`) return false;
     else await this.#append(arriving(actor), [Buffer.from(mark)]);
+    if (values.some(([kind]) => kind === entryKinds.agenda)) await this.#markDue(actor);
     await this.#append(actor, values);
     if (isLast) await this.#store.remove(arriving(actor));
     return true;
@@ -122,6 +125,13 @@ export class GivenLogs {
   async gone(actor: string): Promise<void> {
     if ((await this.holding(actor)) !== 'given') return;
     for (const name of [actor, leaving(actor)]) await this.#store.remove(name);
+  }
+
+  /** The first wake-up finds the right time. */
+  async #markDue(actor: string): Promise<void> {
+    const at = actor.indexOf('/');
+    const mark = (log: Log): Promise<number> => new DueIndex(log, this.#node).mark(actor.slice(at + 1), 0);
+    await withLog(this.#store, dueLog(actor.slice(0, at)), mark);
   }
 
   async #endOf(name: string): Promise<number> {

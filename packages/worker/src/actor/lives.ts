@@ -115,21 +115,16 @@ export class Lives {
     return { due, nextIn: Math.max(0, nextAt - now()) };
   }
 
-  /** Performs an order that makes or moves a log. One that arrives gets a mark, and its first wake-up finds the right time. */
-  async around({ kind, rules, order }: ActorRole, key: string, perform: () => Promise<ActorDown>): Promise<ActorDown> {
+  /** The node gets an order about a log. */
+  notice({ kind, order }: ActorRole, key: string): void {
     if (order === 'begin' || order === 'take') this.blank.suspect(`${kind}/${key}`);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
-    if (order !== 'take' || !wakes(rules)) return perform();
-    try {
-      const index = await this.#index(kind);
-      // The first is for a crash right after the log has arrived. It may be dropped before that.
-      const first = await index.mark(key, 0);
-      const answer = await perform();
-      await index.mark(key, 0, [first]);
-      return answer;
-    } catch (error) {
-      return { reason: 'unknown', cause: String(error) };
-    }
+  }
+
+  /** Answers the order `read`. */
+  async read(actor: string, args: Uint8Array): Promise<ActorDown> {
+    const { after = 0 } = Object(args.length === 0 ? undefined : codec.unpack(args)) as { readonly after?: number };
+    return { reason: 'here', ...(await (await this.#options.logs.given()).part(actor, after)) };
   }
 
   /** Answers the order `list`. A node may have logs of a kind that its jobs lack: then there are no `rules`. */

@@ -1,0 +1,102 @@
+/**
+ * The file of `muster actors export`: lines of JSON. Its last line has the SHA-256 of all before it, so that a file which was cut off or changed is refused.
+ *
+ *     {"format":"muster actors","version":1}
+ *     {"actor":"account/ada"}
+ *     "Bnsibm9kZSI6…"                          one entry of its log, in base64
+ *     {"sha256":"…"}
+ */
+import { ClusterError } from '@muster/base';
+import { badUsage } from '@muster/base/cli';
+import { createHash } from 'node:crypto';
+import { open, rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+
+export interface ActorLog {
+  /** `kind/key`. */
+  readonly actor: string;
+  readonly entries: Uint8Array[];
+}
+
+const [format, version] = ['muster actors', 1];
+/** Characters that are written at a time. */
+const chunkLength = 1 << 20;
+
+/** An earlier file stays until this one is whole and flushed. Resolves with the number of actors. */
+export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): Promise<number> {
+  const draft = `${path}.partial`;
+  const file = await open(draft, 'wx', 0o600).catch((cause: NodeJS.ErrnoException) => {
+    const todo = cause.code === 'EEXIST' ? ' Another export runs, or was killed; then remove that file.' : '';
+    throw badUsage(`${draft} cannot be made: ${cause.code}.${todo}`);
+  });
+  const hash = createHash('sha256');
+  let [text, count] = [`${JSON.stringify({ format, version })}\n`, 0];
+  try {
+    for await (const { actor, entries } of logs) {
+      text += `${JSON.stringify({ actor })}\n`;
+      count += 1;
+      for (const entry of entries) {
+        text += `"${Buffer.from(entry).toString('base64')}"\n`;
+        if (text.length < chunkLength) continue;
+        hash.update(text);
+        await file.writeFile(text);
+        text = '';
+      }
+    }
+    await file.writeFile(`${text}${JSON.stringify({ sha256: hash.update(text).digest('hex') })}\n`);
+    await file.sync();
+    await rename(draft, path);
+    await using directory = await open(dirname(path));
+    await directory.sync();
+    return count;
+  } catch (cause) {
+    await rm(draft, { force: true });
+    if (!(cause instanceof Error && 'syscall' in cause)) throw cause;
+    throw new ClusterError('unavailable', `${path} cannot be written: ${cause.message}`, { cause });
+  } finally {
+    await file.close();
+  }
+}
+
+/** It finds damage only at its end, so read it once before you use it. @throws ClusterError `bad_options`, `version_mismatch` */
+export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
+  await using file = await open(path).catch((cause: NodeJS.ErrnoException) => {
+    throw badUsage(`${path} cannot be read: ${cause.code}.`);
+  });
+  const damaged = badUsage(`${path} is cut off or damaged. Use another backup.`);
+  if ((await file.stat()).isDirectory()) throw badUsage(`${path} is a directory, not a file of muster actors export.`);
+  const hash = createHash('sha256');
+  let [log, state]: [ActorLog | undefined, 'new' | 'open' | 'whole'] = [undefined, 'new'];
+  for await (const line of file.readLines({ autoClose: false })) {
+    const value = parsed(line);
+    if (state === 'new') checkHead(path, value);
+    else if (state === 'whole') throw damaged;
+    else if (typeof value === 'string' && log !== undefined) log.entries.push(Buffer.from(value, 'base64'));
+    else {
+      const { actor, sha256 } = Object(value) as { readonly actor?: unknown; readonly sha256?: unknown };
+      const isActor = typeof actor === 'string' && actor.indexOf('/') > 0;
+      if (!isActor && sha256 !== hash.copy().digest('hex')) throw damaged;
+      if (log !== undefined) yield log;
+      if (isActor) log = { actor, entries: [] };
+      else state = 'whole';
+    }
+    if (state === 'new') state = 'open';
+    hash.update(`${line}\n`);
+  }
+  if (state !== 'whole') throw damaged;
+}
+
+function checkHead(path: string, value: unknown): void {
+  const head = Object(value) as { readonly format?: unknown; readonly version?: unknown };
+  if (head.format !== format) throw badUsage(`${path} is not a file of muster actors export.`);
+  if (head.version !== version)
+    throw new ClusterError('version_mismatch', `A later version of Muster has written ${path}. Upgrade this one.`);
+}
+
+function parsed(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+}

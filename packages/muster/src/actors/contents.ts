@@ -1,0 +1,189 @@
+/** The actions about what actors have stored. */
+import { ClusterError } from '@muster/base';
+import { badUsage } from '@muster/base/cli';
+import { many, printable } from '@muster/base/text';
+import { LogError } from '@muster/log';
+import { entriesOf, explain, StoredActors } from '@muster/worker';
+import { inspect } from 'node:util';
+import type { Arguments } from '../commands/arguments.ts';
+import type { Terminal } from '../commands/command.ts';
+import { printJson } from '../commands/looking.ts';
+import type { Action } from './action.ts';
+import { clusterOf, clusterOptions } from './action.ts';
+import type { ActorLog } from './backup-file.ts';
+import { readBackup, writeBackup } from './backup-file.ts';
+import { openStore } from './move.ts';
+
+/** A running cluster, or a log store. */
+interface Source {
+  /** `kind/key`. Without a kind: all. */
+  names(kind?: string): AsyncIterable<string>;
+  /** Empty: the actor has no state. */
+  read(actor: string): Promise<Uint8Array[]>;
+}
+
+const sourceOptions = { ...clusterOptions, logs: 'text' } as const;
+
+export const list: Action = {
+  usage: ['list [KIND...]', 'prints KIND/KEY for each actor that has a state; with --nodes, name the kinds'],
+  options: { ...sourceOptions, json: 'switch' },
+  run: (args, terminal) =>
+    withSource(args, async (source) => {
+      const slashed = args.words.find((word) => word.includes('/'));
+      if (slashed !== undefined) throw badUsage(`Name kinds, not actors; got ${slashed}.`);
+      const actors: string[] = [];
+      for await (const actor of namesOf(source, args.words, terminal))
+        if (args.is('json')) actors.push(actor);
+        else terminal.out(`${printable(actor)}\n`);
+      if (args.is('json')) printJson(terminal, { actors: actors.map(partsOf) });
+    }),
+};
+
+export const show: Action = {
+  usage: ['show KIND/KEY', "prints an actor's log: its lives, events, snapshots and reminders"],
+  options: sourceOptions,
+  async run(args, terminal) {
+    const [actor = '', ...more] = args.words;
+    if (actor.indexOf('/') < 1 || more.length > 0)
+      throw badUsage('Name one actor, as in muster actors show account/ada.');
+    return withSource(args, async (source) => {
+      const whole = { depth: null, breakLength: Infinity, compact: true, maxArrayLength: null, maxStringLength: null };
+      for (const line of explain(await existing(source, actor)))
+        terminal.out(`${line.is}${'value' in line ? ` ${printable(inspect(line.value, whole))}` : ''}\n`);
+    });
+  },
+};
+
+export const exportLogs: Action = {
+  usage: [
+    'export FILE [KIND | KIND/KEY]...',
+    'writes logs to a backup, also while their actors run; with --nodes, name the kinds',
+  ],
+  options: sourceOptions,
+  async run(args, terminal) {
+    const [path, ...chosen] = args.words;
+    if (path === undefined) throw badUsage('Name the file, as in muster actors export backup.jsonl account.');
+    return withSource(args, async (source) => {
+      async function* logs(): AsyncGenerator<ActorLog> {
+        for await (const actor of namesOf(source, chosen, terminal)) {
+          const entries = await (chosen.includes(actor) ? existing(source, actor) : source.read(actor));
+          if (entries.length > 0) yield { actor, entries };
+        }
+      }
+      terminal.out(`Wrote the logs of ${many(await writeBackup(path, logs()), 'actor')} to ${path}.\n`);
+    });
+  },
+};
+
+export const importLogs: Action = {
+  usage: [
+    'import FILE [KIND | KIND/KEY]...',
+    'writes the logs of a backup into the store of --logs, whose nodes are stopped',
+  ],
+  options: { logs: 'text' },
+  async run(args, terminal) {
+    const [path, ...chosen] = args.words;
+    if (path === undefined) throw badUsage('Name the file, as in muster actors import backup.jsonl --logs redis.json.');
+    const isChosen = (actor: string): boolean =>
+      chosen.length === 0 || chosen.includes(actor) || chosen.includes(partsOf(actor).kind);
+    const missing = new Set(chosen);
+    for await (const { actor } of readBackup(path))
+      for (const name of [actor, partsOf(actor).kind]) missing.delete(name);
+    if (missing.size > 0) throw badUsage(`${path} has no ${[...missing].join(', ')}.`);
+    return withStore(args, 'write', async (stored) => {
+      const same = new Set<string>();
+      for await (const log of readBackup(path))
+        if (isChosen(log.actor) && (await isThere(stored, log))) same.add(log.actor);
+      let count = 0;
+      for await (const { actor, entries } of readBackup(path)) {
+        if (!isChosen(actor) || same.has(actor)) continue;
+        expectGoing(terminal);
+        await stored.write(actor, entries);
+        count += 1;
+      }
+      terminal.out(
+        `Imported the logs of ${many(count, 'actor')}${same.size > 0 ? `; ${same.size} were there` : ''}.\n`,
+      );
+    });
+  },
+};
+
+/** An import never replaces a state. @throws ClusterError `unavailable` */
+async function isThere(stored: StoredActors, { actor, entries }: ActorLog): Promise<boolean> {
+  const there = await stored.read(actor);
+  if (there.length === 0) return false;
+  const isSame =
+    there.length === entries.length &&
+    entries.every((entry, at) => Buffer.compare(entry, there[at] as Uint8Array) === 0);
+  if (isSame) return true;
+  const text = `The store has another log of actor ${printable(actor)}. Nothing was imported. Delete that actor, name only the others, or use an empty store.`;
+  throw new ClusterError('unavailable', text);
+}
+
+async function existing(source: Source, actor: string): Promise<Uint8Array[]> {
+  const entries = await source.read(actor);
+  if (entries.length > 0) return entries;
+  throw new ClusterError('unavailable', `Actor ${printable(actor)} has recorded nothing, or was deleted.`);
+}
+
+/** Each once. `words`: kinds and actors; none: all. */
+async function* namesOf(source: Source, words: readonly string[], terminal: Terminal): AsyncGenerator<string> {
+  for (const word of words.length > 0 ? new Set(words) : [undefined]) {
+    const isActor = word?.includes('/') === true;
+    if (isActor && words.includes(partsOf(word).kind)) continue;
+    for await (const actor of isActor ? [word] : source.names(word)) {
+      expectGoing(terminal);
+      yield actor;
+    }
+  }
+}
+
+function expectGoing({ end }: Terminal): void {
+  if (end.aborted) throw new ClusterError('cancelled', 'It was stopped before its end.');
+}
+
+function partsOf(actor: string): { readonly kind: string; readonly key: string } {
+  const at = actor.indexOf('/');
+  return { kind: actor.slice(0, at), key: actor.slice(at + 1) };
+}
+
+async function withSource(args: Arguments, work: (source: Source) => Promise<void>): Promise<0> {
+  if ((args.text('logs') === undefined) === (args.text('nodes') === undefined))
+    throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
+  if (args.text('logs') !== undefined) return withStore(args, 'read', work);
+  await using cluster = await clusterOf(args);
+  await work({
+    async *names(kind) {
+      if (kind === undefined) throw badUsage('With --nodes, name the kinds of actors.');
+      for await (const key of cluster.actorKeys(kind)) yield `${kind}/${key}`;
+    },
+    read(actor) {
+      const { kind, key } = partsOf(actor);
+      const handle = cluster.actor(kind, key);
+      return entriesOf((after) => handle.call('$read', { after }) as never);
+    },
+  });
+  return 0;
+}
+
+async function withStore(
+  args: Arguments,
+  use: 'read' | 'write',
+  work: (stored: StoredActors) => Promise<void>,
+): Promise<0> {
+  const word = args.need('logs');
+  try {
+    const store = await openStore(word, use === 'read');
+    try {
+      const stored = new StoredActors(store);
+      const target = await stored.movedTo();
+      if (target !== undefined) throw badUsage(`The logs of ${word} were moved to ${target}, and are outdated.`);
+      await work(stored);
+      return 0;
+    } finally {
+      await store.close();
+    }
+  } catch (cause) {
+    throw cause instanceof LogError ? new ClusterError('unavailable', cause.message, { cause }) : cause;
+  }
+}

@@ -1,0 +1,103 @@
+import { execFile } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { lacks, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
+import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/root.ts';
+import { until } from '../harness/wait.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/reminded.mjs', import.meta.url));
+const lab = new Lab({ spares: 0 });
+afterAll(() => lab.close());
+
+/** The exit code of `muster actors`, and what it has printed. */
+function actors(...words: readonly string[]): Promise<string> {
+  const command = [join(root, 'packages/muster/dist/bin/muster.js'), 'actors', ...words];
+  return new Promise((resolve) => {
+    execFile(process.execPath, command, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
+  });
+}
+
+async function start(id: string, logs?: string) {
+  const node = await lab.node(id, { jobs, args: logs === undefined ? [] : ['--logs', logs] });
+  const cluster = await lab.cluster([node.address]);
+  const keys = async (kind: string): Promise<string[]> => {
+    const all: string[] = [];
+    for await (const key of cluster.actorKeys(kind)) all.push(key);
+    return all.sort();
+  };
+  return { node, cluster, keys, reach: ['--nodes', node.address, '--secret', lab.secretFile] };
+}
+
+it.skipIf(lacks('redis-server') || lacks('nats-server'))(
+  'A backup of a running node brings its actors to Redis and to NATS, where reminders fire, actors expire, and one is deleted',
+  async () => {
+    const [redis, nats] = await Promise.all([startRedis(), startNats()]);
+    onTestFinished(async () => void (await Promise.all([redis.stop(), nats.stop()])));
+    const backup = join(lab.dir, 'backup.jsonl');
+    const first = await start('first');
+    const large = 'x'.repeat(700_000);
+    await first.cluster.actor('diary', 'a/😀').call('add', large);
+    await first.cluster.actor('diary', 'gone').call('add', 1n);
+    await first.cluster.actor('diary', 'only read').call('all');
+    expect(await actors('show', 'diary/gone', ...first.reach)).toMatch(/^0 life .*\nevents \[ 1n \]\n$/s);
+    expect(await actors('export', backup, 'diary', ...first.reach)).toMatch(/^0 Wrote the logs of 2 actors/);
+
+    // No service is left that could deliver it before the node is killed.
+    const setting = first.cluster.actor('diary', 'late').call('remind', { ms: 0, note: 'rung' });
+    await setting.then(() => first.node.signal('SIGKILL'));
+    await first.node.ended;
+    const late = join(lab.dir, 'late.jsonl');
+    expect(await actors('export', late, 'diary/late', '--logs', join(lab.dir, 'data-first/logs'))).toMatch(/^0 /);
+
+    for (const config of [
+      { kind: 'redis', url: redis.url },
+      { kind: 'nats', servers: [nats.url] },
+    ]) {
+      const logs = join(lab.dir, `${config.kind}.json`);
+      writeFileSync(logs, JSON.stringify(config), { mode: 0o600 });
+      for (const file of [backup, late]) expect(await actors('import', file, '--logs', logs)).toMatch(/^0 Imported/m);
+      const { node, cluster, keys } = await start(config.kind, logs);
+      await until(
+        'the reminder has fired',
+        async () => (await actors('show', 'diary/late', '--logs', logs)).includes("events [ 'rung' ]"),
+        60_000,
+      );
+      expect(await cluster.actor('diary', 'late').call('all')).toEqual(['rung']);
+      expect(await cluster.actor('diary', 'a/😀').call('all')).toEqual([large]);
+      await cluster.actor('diary', 'gone').delete();
+      await cluster.actor('draft', 'short').call('add', 1);
+      await until('the draft has expired', async () => (await keys('draft')).length === 0, 60_000);
+      expect(await keys('diary')).toEqual(['a/😀', 'late']);
+      node.signal('SIGKILL');
+    }
+
+    const damaged = join(lab.dir, 'damaged.jsonl');
+    writeFileSync(damaged, readFileSync(backup, 'utf8').replace('eHh4', 'eXh4'));
+    expect(await actors('import', damaged, '--logs', join(lab.dir, 'empty'))).toMatch(/^2 .*cut off or damaged/);
+    expect(await actors('import', late, '--logs', join(lab.dir, 'redis.json'))).toMatch(
+      /^1 .*another log of actor diary\/late/s,
+    );
+  },
+  240_000,
+);
+
+it('A service ends by itself while it delivers a reminder', async () => {
+  const node = await lab.node('kept', { jobs });
+  const program = `
+    import { readFileSync } from 'node:fs';
+    import { setTimeout } from 'node:timers/promises';
+    import { connect } from 'muster';
+    const cluster = await connect({ nodes: [process.argv[1]], secret: readFileSync(process.argv[2], 'utf8').trim() });
+    const sleeper = cluster.actor('sleeper', 'a');
+    await sleeper.call('remind', { ms: 0 });
+    while ((await sleeper.call('all')).length === 0) await setTimeout(50);
+    console.log('delivered');`;
+  const args = ['--input-type=module', '-e', program, node.address, lab.secretFile];
+  expect((await promisify(execFile)(process.execPath, args, { cwd: root, timeout: 60_000 })).stdout).toBe(
+    'delivered\n',
+  );
+}, 90_000);
