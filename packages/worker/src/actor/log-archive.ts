@@ -103,6 +103,7 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
     else if (kind === entryKinds.snapshotPiece) snapshot.push(bytes);
     else if (kind === entryKinds.snapshotEnd) yield { is: 'snapshot', value: unpacked(snapshot) };
     else if (kind === entryKinds.events) yield { is: 'events', value: unpacked([...events.splice(0), bytes]) };
+    else if (kind === entryKinds.keyed) yield* keyedOf(unpacked([...events.splice(0), bytes]));
     else if (kind === entryKinds.agenda) yield planOf(bytes);
     else if (kind === entryKinds.trimmed) yield { is: 'trimmed' };
     else if (kind === entryKinds.snapshotBegin) {
@@ -113,6 +114,13 @@ export function* explain(entries: readonly Uint8Array[]): Generator<{ readonly i
       yield { is: 'life', value: JSON.parse(Buffer.from(bytes).toString()) };
     } else yield { is: `entry of kind ${kind}`, value: { bytes: bytes.length } };
   }
+}
+
+/** The entry of a message with an idempotency key. */
+function* keyedOf(entry: unknown): Generator<{ readonly is: string; readonly value: unknown }> {
+  const { lists = [], reply } = Object(entry) as { lists?: readonly Uint8Array[]; reply?: { readonly id: string } };
+  for (const list of lists) yield { is: 'events', value: unpacked([list]) };
+  if (reply !== undefined) yield { is: 'idempotency key', value: reply.id };
 }
 
 function planOf(bytes: Uint8Array): { readonly is: string; readonly value: unknown } {
