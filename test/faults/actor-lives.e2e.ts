@@ -2,7 +2,6 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { lacks, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
 import { Lab } from '../harness/lab.ts';
@@ -90,14 +89,17 @@ it('A service ends by itself while it delivers a reminder', async () => {
   const program = `
     import { readFileSync } from 'node:fs';
     import { setTimeout } from 'node:timers/promises';
-    import { connect } from 'muster';
+    import { connect } from '@muster/coordinator';
     const cluster = await connect({ nodes: [process.argv[1]], secret: readFileSync(process.argv[2], 'utf8').trim() });
     const sleeper = cluster.actor('sleeper', 'a');
     await sleeper.call('remind', { ms: 0 });
     while ((await sleeper.call('all')).length === 0) await setTimeout(50);
     console.log('delivered');`;
   const args = ['--input-type=module', '-e', program, node.address, lab.secretFile];
-  expect((await promisify(execFile)(process.execPath, args, { cwd: root, timeout: 60_000 })).stdout).toBe(
-    'delivered\n',
-  );
+  const ended = new Promise((resolve) => {
+    execFile(process.execPath, args, { cwd: root, timeout: 60_000 }, (error, out, err) =>
+      resolve(`${error?.signal ?? error?.code ?? 0} ${out}${err}`),
+    );
+  });
+  expect(await ended).toBe('0 delivered\n');
 }, 90_000);
