@@ -91,7 +91,12 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
   });
 
   it('follows the records of an earlier build through a trim, and fails when they are replaced', async () => {
-    const store = await natsLogs({ servers: [server.url], stream: 'EARLIER' });
+    // No message tells the follower of anything, as if it were not connected.
+    const republish = { src: 'EARLIER.*', dest: 'unheard.{{wildcard(1)}}' };
+    await manage([server], ({ streams }) =>
+      streams.add({ name: 'EARLIER', subjects: ['EARLIER.*'], discard: 'new', republish }),
+    );
+    const store = await natsLogs({ servers: [server.url], stream: 'EARLIER', timeout: 2_000 });
     const earlier = await connect({ servers: server.url });
     onTestFinished(async () => void (await Promise.all([store.close(), earlier.close()])));
     const subject = `EARLIER.${createHash('sha256').update('a').digest('base64url')}`;
