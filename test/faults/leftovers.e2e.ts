@@ -161,16 +161,19 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it('ends if it is an unreferenced connection to its server that brings messages', async (test) => {
-    const { cluster } = await start(test);
-    let peer: Socket | undefined;
-    test.onTestFinished(() => void peer?.destroy());
-    const onProgress = (port: unknown): void => {
-      peer = connect(port as number, '127.0.0.1').on('error', () => undefined);
-    };
-    const pid = await cluster.call('acceptsUnreferenced', undefined, { onProgress });
-    await until('the process has ended', () => (peer?.write('ping'), hasEnded(pid)));
-  });
+  it.for(['TCP', 'HTTP'])(
+    'ends if an unreferenced connection to its server brings messages of %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      let peer: Socket | undefined;
+      test.onTestFinished(() => void peer?.destroy());
+      const onProgress = (port: unknown): void => {
+        peer = connect(port as number, '127.0.0.1').on('error', () => undefined);
+      };
+      const pid = await cluster.call('acceptsUnreferenced', kind, { onProgress });
+      await until('the process has ended', () => (peer?.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n'), hasEnded(pid)));
+    },
+  );
 
   it('ends although other jobs keep coming to that process', async (test) => {
     const { cluster } = await start(test);

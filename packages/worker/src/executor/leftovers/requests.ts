@@ -2,8 +2,9 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Socket as UdpSocket } from 'node:dgram';
 import type { ClientRequest } from 'node:http';
 import type { ClientHttp2Stream } from 'node:http2';
-import type { Server } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import type { Holder } from '../job-contexts.ts';
 import { onBehalfOf, outside } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { lateGrace } from './belongings.ts';
@@ -50,6 +51,7 @@ export function followRequests(follower: Follower): () => void {
     const { request } = message as { readonly request: Requesting };
     started(() => !request.destroyed && request.res?.complete !== true && request.upgradeOrConnect !== true);
   });
+  const servers = new WeakMap<Server, Holder>();
   subscribe('tracing:net.server.listen:asyncEnd', (message) => {
     const { server } = message as { readonly server: Server };
     const holder = follower.holder();
@@ -64,17 +66,28 @@ export function followRequests(follower: Follower): () => void {
         isOpen: () => !socket.destroyed,
         counts: () => hasRef(socket),
       });
-      if (holder.isKept === true) return;
-      // Node 20 runs their listeners in no job's context.
-      const emit = socket.emit.bind(socket) as (...args: unknown[]) => boolean;
-      socket.emit = (...args: unknown[]) => {
-        if (args[0] === 'data') follower.note(holder, { what: 'reads from a connection to its server' });
-        return onBehalfOf(holder, () => emit(...args));
-      };
+      followAccepted(socket, holder, follower);
     });
+    server.prependListener('secureConnection', (socket: Socket) => followAccepted(socket, holder, follower));
+    if (holder.isKept !== true) servers.set(server, holder);
+  });
+  // The parser of HTTP takes over the socket, which then has no events for data.
+  subscribe('http.server.request.start', (message) => {
+    const holder = servers.get((message as { readonly server: Server }).server);
+    if (holder !== undefined) follower.note(holder, { what: 'answers HTTP requests' });
   });
   subscribe('udp.socket', (message) => followUdp((message as { readonly socket: UdpSocket }).socket, follower));
   return followHttp2(started);
+}
+
+function followAccepted(socket: Socket, holder: Holder, follower: Follower): void {
+  if (holder.isKept === true) return;
+  // Node 20 runs their listeners in no job's context.
+  const emit = socket.emit.bind(socket) as (...args: unknown[]) => boolean;
+  socket.emit = (...args: unknown[]) => {
+    if (args[0] === 'data') follower.note(holder, { what: 'reads from a connection to its server' });
+    return onBehalfOf(holder, () => emit(...args));
+  };
 }
 
 /** A socket that only sends, as for metrics, may stay. One that takes messages is a server. */
