@@ -418,7 +418,7 @@ describe('A shared process with a cancelled job', () => {
     },
   );
 
-  it.for(['promise', 'microtask', 'tick'])(
+  it.for(['promise', 'microtask', 'tick', 'timeout'])(
     'is killed if that job loops for ever, each time with a %s',
     async (kind, test) => {
       const { cluster } = await start(test);

@@ -1,5 +1,6 @@
 import type { AsyncHook } from 'node:async_hooks';
 import { AsyncResource, createHook, executionAsyncResource } from 'node:async_hooks';
+import { types } from 'node:util';
 import type { Clock } from '@muster/rexi';
 import type { HostedTask } from './host.ts';
 import { outside } from './job-contexts.ts';
@@ -7,19 +8,18 @@ import { outside } from './job-contexts.ts';
 /** Time between two signs, in ms. */
 const signMs = 50;
 
-/** A timer measures the event loop at this interval in ms, while jobs share it. */
+/** A timer shows at this interval in ms that the event loop turns, while jobs share it. */
 const tickMs = 100;
 
-/** Jobs that take turns without ever letting the event loop go on count as busy for this time in ms. */
-const maxTakingTurnsMs = 4_000;
-
-/** A longer turn of the event loop than this, in ms, will not end, whatever happens in it. */
-const maxTurnMs = 60_000;
+/** When the event loop has not turned for so much CPU time in ms, only the first step of each job counts: the others may never end. */
+const maxTurnMs = 10_000;
 
 /** The jobs of an executor. */
 export interface Crowd {
   /** Whether a job runs beside another one, or beside an actor. */
   readonly isCrowded: boolean;
+  /** The CPU time of the process in ms. */
+  readonly cpuMs: () => number;
   /** The job that the running code belongs to, if it has not ended. */
   readonly current: HostedTask | undefined;
 }
@@ -28,8 +28,7 @@ export interface Crowd {
  * Tells the agent that an executor is busy, not blocked. Many short steps can make a turn of the event loop so long that an abort is not
  * read in time, and the agent would kill all jobs here.
  *
- * Rows, timers and sockets report their steps. Files, hashes, addons and promises cannot, so an async hook reports them. It slows
- * promises down, and is only enabled while jobs share the process.
+ * An async hook reports the steps. It slows promises down, and is only enabled while jobs share the process.
  */
 export class BusySigns {
   readonly #clock: Clock;
@@ -38,14 +37,14 @@ export class BusySigns {
   readonly #hook: AsyncHook = createHook({
     before: () => (isMicrotask(executionAsyncResource()) ? this.#beforeMicrotask() : this.step()),
   });
-  /** The jobs whose microtasks have run since the last tick, and the last of them. */
-  readonly #woken: Set<HostedTask> = new Set();
+  /** The jobs that have taken a step since the last tick, and the last of them. */
+  readonly #stepped: Set<HostedTask> = new Set();
   #last: HostedTask | undefined;
   #signAt = 0;
   /** Whether a job that was not aborted has taken a step since the last sign. */
   #hasProgress = false;
-  /** Undefined: no tick is scheduled, and the hook is off. */
-  #tickDue: number | undefined;
+  /** The CPU time at the last tick. Undefined: no tick is scheduled, and the hook is off. */
+  #cpuAtTick: number | undefined;
 
   /** `send` writes at once. */
   constructor(clock: Clock, crowd: Crowd, send: (progress: boolean) => void) {
@@ -57,55 +56,51 @@ export class BusySigns {
   /** The event loop has got on to another callback. `task`: the job that takes the step, if the caller knows it. */
   step(task?: HostedTask): void {
     if (!this.#crowd.isCrowded) return;
-    if (!this.#hasProgress) this.#note(task ?? this.#crowd.current);
-    if (this.#tickDue === undefined) {
+    if (this.#cpuAtTick === undefined) {
       this.#hook.enable();
       this.#scheduleTick();
     }
-    this.#sign(maxTurnMs);
+    this.#count(task ?? this.#crowd.current);
   }
 
   /** A loop of promises blocks the event loop like any other. So a microtask is a step only if another job gets its turn with it. */
   #beforeMicrotask(): void {
     const task = this.#crowd.current;
     if (task === undefined) return;
-    this.#note(task);
-    if (task === this.#last) return;
+    if (task === this.#last) this.#hasProgress ||= task.state !== 'aborting';
+    else this.#count(task);
+  }
+
+  #count(task: HostedTask | undefined): void {
+    const isFirst = task !== undefined && !this.#stepped.has(task);
+    if (isFirst) this.#stepped.add(task);
     this.#last = task;
-    this.#sign(this.#woken.has(task) ? maxTakingTurnsMs : maxTurnMs);
-    this.#woken.add(task);
-  }
-
-  #note(task: HostedTask | undefined): void {
     this.#hasProgress ||= task !== undefined && task.state !== 'aborting';
-  }
-
-  /** Sends a sign if one is due, unless the event loop has not turned for `maxMs`. */
-  #sign(maxMs: number): void {
     const now = this.#clock.now();
-    if (now - this.#signAt < signMs || now > (this.#tickDue ?? now) + maxMs) return;
+    if (now - this.#signAt < signMs) return;
     this.#signAt = now;
+    if (!isFirst && this.#crowd.cpuMs() > (this.#cpuAtTick ?? Infinity) + maxTurnMs) return;
     this.#send(this.#hasProgress);
     this.#hasProgress = false;
   }
 
   #scheduleTick(): void {
-    this.#tickDue = this.#clock.now() + tickMs;
+    this.#cpuAtTick = this.#crowd.cpuMs();
     outside(() => this.#clock.after(tickMs, () => this.#tick()));
   }
 
   #tick(): void {
-    this.#woken.clear();
+    this.#stepped.clear();
     this.#last = undefined;
     if (this.#crowd.isCrowded) return this.#scheduleTick();
     this.#hook.disable();
-    this.#tickDue = undefined;
+    this.#cpuAtTick = undefined;
   }
 }
 
 /** Whether code runs without a new event: for a promise, `queueMicrotask`, a bound function, or `process.nextTick`. */
 function isMicrotask(resource: object): boolean {
   return (
-    resource instanceof Promise || resource instanceof AsyncResource || ('callback' in resource && 'args' in resource)
+    types.isPromise(resource) || resource instanceof AsyncResource || ('callback' in resource && 'args' in resource)
   );
 }

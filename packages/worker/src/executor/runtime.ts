@@ -60,6 +60,8 @@ export interface RuntimeOptions {
   readonly lazyValues?: LazyValues | undefined;
   /** False: the agent lacks the capability `escaped-keys`. */
   readonly escapes?: boolean;
+  /** The CPU time of the process in ms. Default: the clock's time. */
+  readonly cpuMs?: () => number;
   send(message: FromExecutor): void;
   /** Sends pending messages now. Default: they are sent automatically. */
   flush?(): void;
@@ -89,6 +91,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly locals: Locals;
   readonly send: (message: FromExecutor) => void;
   readonly flush: () => void;
+  readonly cpuMs: () => number;
   readonly congested: (again: () => void) => boolean;
   /** Set before the store is created, which needs the codec for references. */
   codec!: ValueCodec;
@@ -128,6 +131,7 @@ export class Runtime implements Host, Tenants, Crowd {
     quiet,
     lazyValues,
     escapes = true,
+    cpuMs = () => clock.now(),
     send,
     flush = () => undefined,
     congested,
@@ -138,6 +142,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.turn = turn;
     this.send = send;
     this.flush = flush;
+    this.cpuMs = cpuMs;
     this.congested = congested;
     this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
     this.#signs = new BusySigns(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));

@@ -136,6 +136,10 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
       quiet: leftovers,
       lazyValues: lazies,
       escapes: codecs.understands('escaped-keys'),
+      cpuMs: () => {
+        const { user, system } = process.cpuUsage();
+        return (user + system) / 1_000;
+      },
       send,
       flush: () => outbox.flush(),
       congested,

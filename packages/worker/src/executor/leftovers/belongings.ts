@@ -135,6 +135,4 @@ export interface Follower {
   add(belonging: Belonging): void;
   /** The holder does something. That only matters if it has ended. */
   note(holder: Holder, activity: Activity): void;
-  /** The event loop has got on to another callback. */
-  step(): void;
 }

@@ -167,7 +167,6 @@ export class Connections {
     if (connection === undefined) return emit();
     if (isData) connection.unanswered = undefined;
     if (event === 'data') connection.redis?.received(chunk);
-    this.#follower.step();
     const { opener } = connection;
     const asker = isData && !isJob(opener) ? this.#queues.received(connection, this.#now()) : undefined;
     // A client may have sent all queries at once. After a return, steady data is more likely a subscription of its own.

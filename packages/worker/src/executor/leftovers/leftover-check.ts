@@ -44,8 +44,6 @@ export interface Tenants {
   readonly isReleasing: boolean;
   /** The only job, if its promises are not tracked. */
   readonly untracked: Holder | undefined;
-  /** The event loop has got on to another callback. */
-  step(): void;
 }
 
 export interface LeftoverOptions {
@@ -117,7 +115,6 @@ export class LeftoverCheck {
         this.#belongings.note(holder, activity);
         this.#lookAfter(lookMs.soon);
       },
-      step: () => tenants()?.step(),
     };
     this.#programs = new Programs(descendants);
     this.#connections = new Connections(this.#follower, this.#anybody, () => options.clock.now());

@@ -18,7 +18,6 @@ const startsTimers = 'starts timers';
  */
 export function followTimers(follower: Follower, hasPool: () => boolean): void {
   const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean): void => {
-    follower.step();
     const holder = follower.holder();
     if (holder === undefined) return;
     follower.note(holder, { what: startsTimers, counts: hasRef });
@@ -31,7 +30,6 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
     return timer;
   };
   const immediate = (): void => {
-    follower.step();
     // Busy streams do this all the time, and must stay untracked.
     const holder = currentHolder();
     if (holder !== undefined) follower.note(holder, { what: startsTimers });
