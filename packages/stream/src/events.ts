@@ -53,12 +53,27 @@ export interface TopicSettings {
   readonly groups?: readonly string[] | undefined;
   /** Producers wait while this many events are stored that a group has not acknowledged. Default 10,000. */
   readonly behind?: number | undefined;
+  /**
+   * Keeps acknowledged events and their values for replay, until they are `ms` old or exceed `bytes` in the event system, whichever
+   * comes first. The topic remembers it; `{ ms: 0 }` ends it. Default: they go at once.
+   */
+  readonly keep?: { readonly ms?: number | undefined; readonly bytes?: number | undefined } | undefined;
+}
+
+export interface OpenOptions extends TopicSettings {
+  /** The topic does not end before this producer, or its successor, has ended it. */
+  readonly producer?: string | undefined;
+  /**
+   * The producer succeeds the last one with this name. Without a name, it succeeds one without a name that has left, and those that
+   * were last heard before it came and then stay silent for 30 s. The event system sends the signs of life.
+   */
+  readonly name?: string | undefined;
 }
 
 /** An event system that stores messages until all groups have acknowledged them. */
 export interface DurablePublisher extends Publisher {
-  /** Prepares a topic. With `producer`, the topic does not end before that producer has ended it. */
-  open(topic: string, settings: TopicSettings & { readonly producer?: string | undefined }): Promise<void>;
+  /** Prepares a topic. */
+  open(topic: string, settings: OpenOptions): Promise<void>;
   /**
    * Remembers objects that a producer is about to store. The message for the object replaces the draft in one step. Drafts that are left
    * when the producer has ended the topic, or has not called this for an hour, go to a reader, which removes their objects. Absent: such
@@ -67,6 +82,8 @@ export interface DurablePublisher extends Publisher {
   draft?(topic: string, drafts: readonly Draft[], options: PublishOptions): Promise<void>;
   /** The producer sends nothing more. When all registered producers have ended a topic, so do its readers. */
   end(topic: string, producer: string): Promise<void>;
+  /** The producer sends nothing more, and the topic stays open for its successor. Its drafts go as with `end`. */
+  leave?(topic: string, producer: string): Promise<void>;
 }
 
 /** Where a new group, or a reader of its own, begins: with new events, the oldest stored one, a position or a time. */
@@ -87,8 +104,17 @@ export interface Delivery {
   readonly bytes: Uint8Array;
   /** Where the message is in its topic; empty if the event system stores nothing. */
   readonly position: string;
-  /** 1 for the first delivery, and one more for each redelivery. */
+  /**
+   * 1 plus the attempts that have counted: each `retry`, and each death of a reader that had called `begin`. A `handBack`, a `close`,
+   * a reconnection and a restart of the broker do not count. Neither does the first death, so a message that kills its readers is
+   * tried once more than others.
+   */
   readonly attempt: number;
+  /**
+   * A reader has vanished while it held this message. Call `begin`, and handle no other message beside it. It stays a suspect until
+   * it is acknowledged or retried.
+   */
+  readonly isSuspect?: boolean | undefined;
 }
 
 export interface CloseOptions {
@@ -112,16 +138,23 @@ export interface Subscription {
    * if the first one has died in between.
    */
   removed?(deliveries: readonly Delivery[]): Promise<void>;
-  /** Hands a message back, to be delivered again after `ms` milliseconds. */
+  /** Counts a failed attempt, and delivers the message again after `ms` milliseconds. */
   retry?(delivery: Delivery, ms: number): Promise<void>;
-  /** Calls `remove` with messages whose objects are to be removed, because a process has died that should have done it. */
+  /**
+   * Gives messages back without counting an attempt, also after `begin`. After `ms` milliseconds, by default 0, they are delivered in
+   * their order, before messages that no `read` has asked for yet.
+   */
+  handBack?(deliveries: readonly Delivery[], ms?: number): Promise<void>;
+  /** Stores that a suspect is handled now: if this reader dies before it has settled the message, that counts as an attempt. */
+  begin?(delivery: Delivery): Promise<void>;
+  /** Calls `remove` with messages whose objects are to be removed, because their `keep` is over or their remover has died. */
   onAbandoned?(remove: (deliveries: readonly Delivery[]) => void): void;
   /** How many messages of the topic this reader or its group has not acknowledged. */
   behind?(): Promise<number>;
   /**
-   * Stops reading. Unacknowledged messages go to other members of the group. Without a group, nobody reads them any more: those that
+   * Stops reading, and hands back what is not acknowledged. Without a group, nobody reads them any more: those that
    * no other reader needs are returned. The same holds with `removeGroup`, which forgets a group for good; none of its other members may
-   * run then.
+   * run then. Ends within 5 s, also if the broker is away; it rejects if a group could not be removed.
    */
   close(options?: CloseOptions): Promise<readonly Delivery[]>;
 }

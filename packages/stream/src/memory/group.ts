@@ -13,23 +13,20 @@ export interface StoredMessage extends Delivery {
   readonly hasObject: boolean;
   /** Milliseconds on the clock at which it was accepted. */
   readonly time: number;
-  /** Groups that existed when it was accepted, and have not acknowledged it. */
-  readers: number;
+  /** The same on the monotonic clock. */
+  readonly came: number;
 }
 
 /** How far a group has read, and what it has not acknowledged. */
 export class Group {
   /** The last position that it was given. */
   cursor: number;
-  /** What was accepted up to here does not wait for this group: it was not there yet. */
-  readonly since: number;
   /** By position: who has it. */
   readonly #taken = new Map<number, { readonly entry: StoredMessage; readonly by: object }>();
   readonly #again = new Map<number, Again>();
 
-  constructor(cursor: number, since: number) {
+  constructor(cursor: number) {
     this.cursor = cursor;
-    this.since = since;
   }
 
   /** Entries that it was given and has not acknowledged. */
@@ -37,8 +34,8 @@ export class Group {
     return this.#taken.size + this.#again.size;
   }
 
-  has(at: number): boolean {
-    return this.#taken.has(at) || this.#again.has(at);
+  needs(at: number): boolean {
+    return at > this.cursor || this.#taken.has(at) || this.#again.has(at);
   }
 
   take(entry: StoredMessage, by: object): StoredMessage {
@@ -51,10 +48,10 @@ export class Group {
     return this.#taken.delete(at) || this.#again.delete(at);
   }
 
-  /** Hands an entry back, for another attempt at `due`. */
-  retry(at: number, due: number): void {
+  /** Takes an entry back from the reader that has it, until `due`. */
+  handBack(at: number, by: object, due: number, attempts: 0 | 1): void {
     const taken = this.#taken.get(at);
-    if (taken) this.#giveBack({ ...taken.entry, attempt: taken.entry.attempt + 1 }, due);
+    if (taken?.by === by) this.#giveBack({ ...taken.entry, attempt: taken.entry.attempt + attempts }, due);
   }
 
   /** Hands back all that a reader has, for others in the group. That was no attempt. */
@@ -74,7 +71,9 @@ export class Group {
   /** Milliseconds until the next entry is due. */
   waits(now: number): number | undefined {
     if (this.#again.size === 0) return undefined;
-    return Math.max(0, Math.min(...[...this.#again.values()].map(({ due }) => due)) - now);
+    let first = Infinity;
+    for (const { due } of this.#again.values()) first = Math.min(first, due);
+    return Math.max(0, first - now);
   }
 
   #giveBack(entry: StoredMessage, due: number): void {

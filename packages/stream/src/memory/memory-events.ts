@@ -1,15 +1,15 @@
-import { ClusterError, onAbort, systemClock, wallClock, type Clock } from '@muster/base';
+import { ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
 import type {
   CloseOptions,
   Delivery,
   DurablePublisher,
   From,
   Message,
+  OpenOptions,
   PublishOptions,
   Subscriber,
   SubscribeOptions,
   Subscription,
-  TopicSettings,
 } from '../events.ts';
 import { holding } from '../pause.ts';
 import type { StoredMessage, Group } from './group.ts';
@@ -35,6 +35,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   readonly #topics = new Map<string, Topic>();
   /** Who waits for something to change, by topic. */
   readonly #waiting = new Map<Topic, Set<() => void>>();
+  /** The readers that remove objects whose `keep` is over. */
+  readonly #removers = new Map<Topic, Map<object, (deliveries: readonly Delivery[]) => void>>();
+  readonly #expiries = new Map<Topic, Timer>();
   #isClosed = false;
 
   constructor({ name = 'memory', clock = systemClock }: MemoryEventsOptions = {}) {
@@ -42,14 +45,13 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#clock = clock;
   }
 
-  async open(
-    name: string,
-    { groups = [], behind, producer }: TopicSettings & { readonly producer?: string | undefined } = {},
-  ): Promise<void> {
+  async open(name: string, { groups = [], behind, keep, producer, name: role }: OpenOptions = {}): Promise<void> {
     const topic = this.#topic(name);
     if (behind !== undefined) topic.behind = behind;
     for (const group of groups) if (!topic.groups.has(group)) topic.join(group);
-    if (producer !== undefined) topic.register(producer);
+    if (producer !== undefined) topic.register(producer, role);
+    if (keep !== undefined) topic.keep = { ...keep };
+    this.#changed(topic);
   }
 
   async publish(
@@ -59,12 +61,17 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
+    let hasNews = false;
     for (const message of messages) {
-      while (topic.size >= topic.behind) {
+      while (topic.isFull) {
+        // Readers must hear of what was accepted so far. Other publishers need not: they would wake each other for ever.
+        if (hasNews) this.#changed(topic);
+        hasNews = false;
         await this.#change(topic, signal);
         this.#mustBeOpen();
       }
-      if (!topic.accept(message, producer, wallClock())) unread.push(message);
+      if (!topic.accept(message, producer, wallClock(), this.#clock.now())) unread.push(message);
+      hasNews = true;
     }
     this.#changed(topic);
     return unread;
@@ -76,9 +83,13 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#changed(topic);
   }
 
+  async leave(name: string, producer: string): Promise<void> {
+    this.#topic(name).leave(producer);
+  }
+
   async subscribe(name: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const topic = this.#topic(name);
-    const own = group ?? `reader ${this.#clock.now()} ${topic.groups.size}`;
+    const own = group ?? Symbol('reader');
     const joined = topic.groups.get(own) ?? topic.join(own, cursorOf(topic, from));
     return this.#subscription(topic, joined, own, group === undefined);
   }
@@ -88,7 +99,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     for (const topic of this.#topics.values()) this.#changed(topic);
   }
 
-  #subscription(topic: Topic, group: Group, name: string, isTemporary: boolean): Subscription {
+  #subscription(topic: Topic, group: Group, name: string | symbol, isTemporary: boolean): Subscription {
     const reader = { isClosed: false };
     return {
       read: async (most) => {
@@ -103,23 +114,33 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       acknowledge: async (deliveries) => {
         const over = deliveries.flatMap(({ position }) => {
           const at = Number(position);
-          return (group.acknowledge(at) && topic.release(group, at)) || [];
+          return (group.acknowledge(at) && topic.release(at)) || [];
         });
         this.#changed(topic);
         return over;
       },
       retry: async ({ position }, ms) => {
-        group.retry(Number(position), this.#clock.now() + ms);
+        group.handBack(Number(position), reader, this.#clock.now() + ms, 1);
         this.#changed(topic);
       },
+      handBack: async (deliveries, ms = 0) => {
+        const due = this.#clock.now() + ms;
+        for (const { position } of deliveries) group.handBack(Number(position), reader, due, 0);
+        this.#changed(topic);
+      },
+      onAbandoned: (remove) => {
+        this.#removers.set(topic, (this.#removers.get(topic) ?? new Map()).set(reader, remove));
+        this.#expire(topic);
+      },
       behind: async () => topic.behindOf(group),
-      close: async ({ removeGroup = isTemporary }: CloseOptions = {}): Promise<readonly Delivery[]> => {
+      close: async ({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> => {
         if (reader.isClosed) return [];
         reader.isClosed = true;
         group.leave(reader, this.#clock.now());
-        const over = removeGroup ? topic.leave(name) : [];
+        const over = removeGroup || isTemporary ? topic.remove(name) : [];
+        this.#removers.get(topic)?.delete(reader);
         this.#changed(topic);
-        return over;
+        return [...over, ...topic.spent.splice(0)];
       },
     };
   }
@@ -147,7 +168,21 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`);
   }
 
+  #expire(topic: Topic): void {
+    if (topic.keep === undefined) return;
+    this.#expiries.get(topic)?.cancel();
+    const ms = topic.expire(this.#clock.now());
+    if (ms < Infinity && !this.#isClosed)
+      this.#expiries.set(
+        topic,
+        this.#clock.after(Math.min(ms, 2 ** 30), () => this.#expire(topic)),
+      );
+    const [remove] = this.#removers.get(topic)?.values() ?? [];
+    if (remove && topic.spent.length > 0) remove(topic.spent.splice(0));
+  }
+
   #changed(topic: Topic): void {
+    this.#expire(topic);
     const waiting = this.#waiting.get(topic);
     if (waiting === undefined) return;
     this.#waiting.delete(topic);

@@ -1,52 +1,68 @@
 import type { StoredMessage } from './group.ts';
-import type { Message } from '../events.ts';
+import type { Message, TopicSettings } from '../events.ts';
 import { Group } from './group.ts';
 
 /**
  * The messages of one topic, its groups and its producers. Decides everything and waits for nothing: `MemoryEvents` does. An entry is
- * deleted when every group that existed when it was accepted has acknowledged it.
+ * deleted when no group needs it and its `keep` is over.
  */
 export class Topic {
-  readonly groups: Map<string, Group> = new Map();
+  /** A reader without a group has a group under a symbol. */
+  readonly groups: Map<string | symbol, Group> = new Map();
   /** Room for so many entries. */
   behind = 10_000;
+  keep: TopicSettings['keep'];
+  /** Deleted entries whose objects wait for a reader that removes them. */
+  readonly spent: StoredMessage[] = [];
   readonly #entries = new Map<number, StoredMessage>();
-  /** Registered producers; true: it has ended the topic. */
-  readonly #producers = new Map<string, boolean>();
+  /** The positions of entries that are stored only because of `keep`. */
+  readonly #kept = new Set<number>();
+  #keptBytes = 0;
+  /** The producers that keep the topic open. */
+  readonly #producers = new Map<string, { readonly name: string | undefined; hasLeft: boolean }>();
+  #wasEnded = false;
   /** The number of the last message of each producer. */
   readonly #last = new Map<string, number>();
   #end = 0;
 
-  get size(): number {
-    return this.#entries.size;
+  get isFull(): boolean {
+    return this.#entries.size - this.#kept.size >= this.behind;
   }
 
-  /** All registered producers have ended it. */
+  /** All registered producers, or their successors, have ended it. */
   get isOver(): boolean {
-    return this.#producers.size > 0 && [...this.#producers.values()].every(Boolean);
+    return this.#wasEnded && this.#producers.size === 0;
   }
 
   /** A topic that was over begins anew. */
-  register(producer: string): void {
-    if (this.isOver) this.#producers.clear();
-    this.#producers.set(producer, false);
+  register(producer: string, name: string | undefined): void {
+    const [earlier] = this.#producers.has(producer)
+      ? []
+      : [...this.#producers].filter(([, other]) => other.name === name && (other.hasLeft || name !== undefined));
+    if (earlier) this.#producers.delete(earlier[0]);
+    this.#producers.set(producer, { name, hasLeft: false });
   }
 
   end(producer: string): void {
-    this.#producers.set(producer, true);
+    this.#wasEnded = true;
+    this.#producers.delete(producer);
     this.#last.delete(producer);
   }
 
-  /** Stores a message if somebody is to read it. @returns whether that is so */
-  accept({ bytes, number, hasObject }: Message, producer: string, time: number): boolean {
+  leave(producer: string): void {
+    const registered = this.#producers.get(producer);
+    if (registered) registered.hasLeft = true;
+    this.#last.delete(producer);
+  }
+
+  /** Stores a message if somebody may read it. @returns whether that is so */
+  accept({ bytes, number, hasObject }: Message, producer: string, time: number, came: number): boolean {
     if (number <= (this.#last.get(producer) ?? 0)) return true;
     this.#last.set(producer, number);
-    this.#end += 1;
-    const readers = this.groups.size;
-    if (readers === 0) return false;
-    const at = this.#end;
-    this.#entries.set(at, { at, bytes, hasObject, time, readers, position: `${at}`, attempt: 1 });
-    return true;
+    const at = (this.#end += 1);
+    this.#entries.set(at, { at, bytes, hasObject, time, came, position: `${at}`, attempt: 1 });
+    this.release(at);
+    return this.#entries.has(at);
   }
 
   /** The position before the first entry that `fits`. */
@@ -55,9 +71,9 @@ export class Topic {
     return this.#end;
   }
 
-  /** Adds a group that reads what follows `cursor`; what is accepted from now on waits for it. */
-  join(name: string, cursor: number = this.#end): Group {
-    const group = new Group(cursor, this.#end);
+  /** Adds a group that reads what follows `cursor`. */
+  join(name: string | symbol, cursor: number = this.#end): Group {
+    const group = new Group(cursor);
     this.groups.set(name, group);
     return group;
   }
@@ -72,23 +88,46 @@ export class Topic {
     return undefined;
   }
 
-  /** One reader less. @returns the entry if it was the last one and an object is to be removed */
-  release(group: Group, at: number): StoredMessage | undefined {
+  /** Deletes or keeps an entry unless a group needs it. @returns the entry if its object is to be removed */
+  release(at: number): StoredMessage | undefined {
     const entry = this.#entries.get(at);
-    if (entry === undefined || at <= group.since) return undefined;
-    entry.readers -= 1;
-    if (entry.readers > 0) return undefined;
-    this.#entries.delete(at);
-    return entry.hasObject ? entry : undefined;
+    if (entry === undefined || this.#kept.has(at) || this.#isNeeded(at)) return undefined;
+    const { ms, bytes } = this.keep ?? {};
+    if (!(ms ?? bytes) || bytes === 0) {
+      this.#entries.delete(at);
+      return entry.hasObject ? entry : undefined;
+    }
+    this.#kept.add(at);
+    this.#keptBytes += entry.bytes.length;
+    return undefined;
   }
 
-  /** Forgets a group, and releases all that it has not acknowledged. */
-  leave(name: string): StoredMessage[] {
-    const group = this.groups.get(name);
-    if (group === undefined) return [];
+  /** Deletes the oldest kept entries that `keep` no longer covers. @returns milliseconds until the next one is too old */
+  expire(now: number): number {
+    const { ms = Infinity, bytes = this.keep?.ms === undefined ? 0 : Infinity } = this.keep ?? {};
+    for (const entry of this.#entries.values()) {
+      if (this.#kept.size === 0) break;
+      if (!this.#kept.has(entry.at)) continue;
+      if (this.#keptBytes <= bytes && now < entry.came + ms) return entry.came + ms - now;
+      this.#kept.delete(entry.at);
+      this.#keptBytes -= entry.bytes.length;
+      // A later group reads it again, and releases it then.
+      if (this.#isNeeded(entry.at)) continue;
+      this.#entries.delete(entry.at);
+      if (entry.hasObject) this.spent.push(entry);
+    }
+    return Infinity;
+  }
+
+  /** Forgets a group, and releases what only it has needed. */
+  remove(name: string | symbol): StoredMessage[] {
     this.groups.delete(name);
-    const unread = [...this.#entries.keys()].filter((at) => at > group.cursor || group.has(at));
-    return unread.flatMap((at) => this.release(group, at) ?? []);
+    return [...this.#entries.keys()].flatMap((at) => this.release(at) ?? []);
+  }
+
+  #isNeeded(at: number): boolean {
+    for (const group of this.groups.values()) if (group.needs(at)) return true;
+    return false;
   }
 
   /** Entries that a group has not acknowledged. */

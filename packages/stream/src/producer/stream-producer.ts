@@ -87,6 +87,7 @@ const rules: Rules<StreamProducerOptions> = {
   aggregate: aFunction,
   groups: texts,
   behind: anInteger(1),
+  keep: anObject,
   clock: anObject,
   entropy: anObject,
 };
