@@ -203,15 +203,23 @@ export class NatsConnection {
     return new Promise((resolve, reject) => this.#ping(this.#working().client, subject, resolve, reject));
   }
 
-  /** Subscribes, also on later connections, until the returned function is called. `flush` tells when the server knows it. */
-  listen(subject: string, hear: (message: Msg) => void): () => void {
+  /**
+   * Subscribes, also on later connections, until the returned function is called. `flush` tells when the server knows it. `drain` ends
+   * the subscription too, but still hears what is on its way.
+   */
+  listen(subject: string, hear: (message: Msg) => void): (() => void) & { readonly drain: () => Promise<void> } {
     const listener: Listener = { subject, hear };
     this.#listeners.add(listener);
     if (this.#line?.client.isClosed() === false) subscribe(this.#line.client, listener);
-    return () => {
+    const stop = (): void => {
       this.#listeners.delete(listener);
       listener.subscription?.unsubscribe();
     };
+    const drain = async (): Promise<void> => {
+      this.#listeners.delete(listener);
+      await listener.subscription?.drain().catch((error: unknown) => Promise.reject(failureOf(error)));
+    };
+    return Object.assign(stop, { drain });
   }
 
   async close(): Promise<void> {

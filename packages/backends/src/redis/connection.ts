@@ -132,6 +132,22 @@ export class RedisConnection {
     }
   }
 
+  /** The keys that match a pattern, on all primaries. */
+  async scan(pattern: string): Promise<string[]> {
+    const { topology } = this.#shared.servers;
+    const found = new Set<string>();
+    for (const address of topology.primaries?.() ?? [topology.addressOf('')]) {
+      let cursor = '0';
+      do {
+        const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000'];
+        const [next, keys] = await this.#attempt<[Buffer, Buffer[]]>('', args, address, 0);
+        for (const key of keys) found.add(String(key));
+        cursor = String(next);
+      } while (cursor !== '0');
+    }
+    return [...found];
+  }
+
   /** Listens to a channel through all failures, until the returned function is called. */
   listen(channel: string, listener: Listener): () => void {
     const leaving = new AbortController();

@@ -14,6 +14,8 @@ export interface Topology {
   /** Finds out for the first time. @throws BackendError */
   open(): Promise<void>;
   addressOf(key: Argument): string;
+  /** Absent: one server has all keys. */
+  primaries?(): readonly string[];
   /** What a request waits for first, if the addresses may be out of date. It never fails. */
   catchingUp?(): Promise<void> | undefined;
   /** Makes sure that no other server takes the place of one that has confirmed a write. @throws BackendError `unconfirmed` */
@@ -160,6 +162,10 @@ class Cluster implements Topology {
 
   addressOf(key: Argument): string {
     return this.#owners[slotOf(key)] ?? this.#next();
+  }
+
+  primaries(): readonly string[] {
+    return [...new Set(this.#owners)].filter((address) => address !== undefined);
   }
 
   doubt(address: string): void {

@@ -1,4 +1,5 @@
 import { ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
+import { badPosition, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
   Delivery,
@@ -50,7 +51,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     if (behind !== undefined) topic.behind = behind;
     for (const group of groups) if (!topic.groups.has(group)) topic.join(group);
     if (producer !== undefined) topic.register(producer, role);
-    if (keep !== undefined) topic.keep = { ...keep };
+    if (keep !== undefined) topic.keep = limitsOf(keep);
     this.#changed(topic);
   }
 
@@ -169,7 +170,6 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   }
 
   #expire(topic: Topic): void {
-    if (topic.keep === undefined) return;
     this.#expiries.get(topic)?.cancel();
     const ms = topic.expire(this.#clock.now());
     if (ms < Infinity && !this.#isClosed)
@@ -212,6 +212,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
 function cursorOf(topic: Topic, from: From): number | undefined {
   if (from === 'new') return undefined;
   if (from === 'oldest') return topic.before(() => true);
+  if ('position' in from && !/^\d+$/.test(from.position)) throw badPosition(from.position);
   if ('position' in from) return topic.before(({ at }) => at >= Number(from.position));
   return topic.before(({ time }) => time >= from.time.getTime());
 }

@@ -1,5 +1,6 @@
 import type { StoredMessage } from './group.ts';
-import type { Message, TopicSettings } from '../events.ts';
+import { limitsOf, type Keep } from '../brokers.ts';
+import type { Message } from '../events.ts';
 import { Group } from './group.ts';
 
 /**
@@ -11,7 +12,7 @@ export class Topic {
   readonly groups: Map<string | symbol, Group> = new Map();
   /** Room for so many entries. */
   behind = 10_000;
-  keep: TopicSettings['keep'];
+  keep: Keep = limitsOf();
   /** Deleted entries whose objects wait for a reader that removes them. */
   readonly spent: StoredMessage[] = [];
   readonly #entries = new Map<number, StoredMessage>();
@@ -92,8 +93,7 @@ export class Topic {
   release(at: number): StoredMessage | undefined {
     const entry = this.#entries.get(at);
     if (entry === undefined || this.#kept.has(at) || this.#isNeeded(at)) return undefined;
-    const { ms, bytes } = this.keep ?? {};
-    if (!(ms ?? bytes) || bytes === 0) {
+    if (this.keep.ms === 0) {
       this.#entries.delete(at);
       return entry.hasObject ? entry : undefined;
     }
@@ -104,7 +104,7 @@ export class Topic {
 
   /** Deletes the oldest kept entries that `keep` no longer covers. @returns milliseconds until the next one is too old */
   expire(now: number): number {
-    const { ms = Infinity, bytes = this.keep?.ms === undefined ? 0 : Infinity } = this.keep ?? {};
+    const { ms, bytes } = this.keep;
     for (const entry of this.#entries.values()) {
       if (this.#kept.size === 0) break;
       if (!this.#kept.has(entry.at)) continue;

@@ -11,6 +11,7 @@ import {
   type Rules,
 } from '@muster/base';
 import type { Msg } from '@nats-io/transport-node';
+import { inTime } from '../brokers.ts';
 import type { NatsEventsOptions } from './options.ts';
 
 const aPrefix: Rule = {
@@ -103,7 +104,7 @@ export class Nats {
   }
 
   /** Resolves when the server sends what is published from now on, also after it was away. Returns how to end that. */
-  listen(subject: string, hear: (message: Msg) => void): Promise<() => void> {
+  listen(subject: string, hear: (message: Msg) => void): Promise<ReturnType<NatsConnection['listen']>> {
     return this.call(async (connection) => {
       const stop = connection.listen(subject, hear);
       await connection.flush(subject).catch((error: unknown) => (stop(), Promise.reject(error)));
@@ -124,7 +125,8 @@ export class Nats {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.connection.close();
+    // A silent server may never take the last bytes.
+    await inTime(this.connection.close(), this.clock, this.name, 500).catch(() => {});
   }
 }
 

@@ -2,10 +2,14 @@ import { factsOf } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
+import { inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
+import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
+import { ack, answerAll, inPlace, nakAfter, noteOf, type Held } from './held.ts';
 import { ackWait, isLog, trusted, type Places } from './places.ts';
+import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
@@ -22,18 +26,6 @@ export interface JetStreamReaderOptions {
   readonly ended: () => void;
 }
 
-/** A message of the stream, with the subject that acknowledges it; empty if the server has forgotten to whom it was delivered. */
-interface Held extends Delivery {
-  readonly reply: string;
-  readonly place: number;
-  readonly hasObject: boolean;
-  /** When the server has stored it. This tells it from a message that has got its place after a loss of data. */
-  readonly time: number;
-  /** How often the connection had been lost when it came. */
-  readonly losses: number;
-  readonly came: number;
-}
-
 /** Milliseconds for which a request for messages stays with the server. */
 const expires = 5_000;
 /** Milliseconds before a failed or refused request is repeated. */
@@ -42,12 +34,26 @@ const retryAfter = 100;
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
 const lastLook = 50;
+/** Messages that one request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
+const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
 /** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
 export class JetStreamReader implements Subscription {
   readonly #options: JetStreamReaderOptions;
   readonly #held = new Map<string, Held>();
   #waiting: Held[] = [];
+  readonly #attempts: Attempts;
+  /** Redeliveries in `waiting` whose attempts are not known yet. */
+  readonly #unjudged = new Set<Held>();
+  /** The places of held messages that are being acknowledged or given back. */
+  readonly #settling = new Set<number>();
+  /** More redeliveries may wait at the server, also of earlier messages than those in `waiting`. */
+  #mayGather = false;
+  #isLastFresh = true;
+  /** Requests that the server has ended. */
+  #endings = 0;
+  #drain: (() => Promise<void>) | undefined;
+  #closing: Promise<readonly Delivery[]> | undefined;
   /** Messages that the server was asked for and has not sent. */
   #asked = 0;
   #timeout: Timer | undefined;
@@ -71,7 +77,6 @@ export class JetStreamReader implements Subscription {
   #mayBeOver = true;
   /** The server may have forgotten messages: it was away, or this reader has just come. */
   #mayMiss = true;
-  #isClosing = false;
   #isClosed = false;
   #losses = 0;
   #sweep: Timer | undefined;
@@ -84,6 +89,7 @@ export class JetStreamReader implements Subscription {
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
+    this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const trimming = { nats, places, topic, group, remover: () => this.#remove };
     this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
   }
@@ -92,7 +98,9 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic } = this.#options;
     const changes = places.changes(topic);
     try {
-      this.#undo.push(await nats.listen(this.#inbox, (message) => this.#hear(message)));
+      const listening = await nats.listen(this.#inbox, (message) => this.#hear(message));
+      this.#undo.push(listening);
+      this.#drain = listening.drain;
       this.#undo.push(await nats.listen(changes, () => this.#look(0)));
     } catch (error) {
       for (const run of this.#undo) run();
@@ -102,6 +110,7 @@ export class JetStreamReader implements Subscription {
       this.#losses += 1;
       this.#mayMiss = true;
       this.#trimmer?.forget();
+      this.#attempts.doubt();
       this.#doubt();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
@@ -112,21 +121,24 @@ export class JetStreamReader implements Subscription {
   }
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {
-    while (!this.#isClosed) {
-      if (this.#waiting.length > 0) {
+    while (!this.#closing) {
+      if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !this.#mayGather) {
         const found = this.#waiting.slice(0, most);
         this.#waiting = this.#waiting.slice(found.length);
         return found;
       }
       try {
+        if (this.#unjudged.size > 0) await this.#judge();
+        if (this.#mayGather) await this.#gather();
+        if (this.#waiting.length > 0) continue;
         await this.#prepare();
         if (this.#mayMiss) await this.#recall();
         if (this.#waiting.length > 0) continue;
         if (this.#mayBeOver && (await this.#isOver())) return undefined;
-        this.#ask(most);
-        if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#isClosed) await this.#change();
+        if (!this.#closing) this.#ask(most);
+        if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#closing) await this.#change();
       } catch (error) {
-        if (this.#isClosed) break;
+        if (this.#closing) break;
         this.#mayBeOver = true;
         if (!isRetryable(error)) throw error;
         await pause(retryAfter, { clock: this.#options.nats.clock, holdsProcess: true });
@@ -135,15 +147,58 @@ export class JetStreamReader implements Subscription {
     return undefined;
   }
 
+  /** Finds out which attempts the redeliveries are, and puts them in their order. */
+  async #judge(): Promise<void> {
+    const all = [...this.#unjudged];
+    const notes = await Promise.all(all.map(({ place }) => this.#attempts.find(place)));
+    const judged = new Map<Held, Held>();
+    for (const [at, held] of all.entries()) {
+      const latest = this.#heldAs(held);
+      if (!this.#unjudged.delete(held) || latest === undefined) continue;
+      const { isRetry, ...verdict } = judge(latest, notes[at]);
+      this.#mayGather ||= !isRetry;
+      judged.set(held, { ...latest, ...verdict });
+      this.#held.set(held.position, { ...latest, ...verdict });
+    }
+    this.#waiting = this.#waiting.map((held) => judged.get(held) ?? held).sort((a, b) => a.place - b.place);
+  }
+
+  /**
+   * The server delivers again in the order in which it got messages back. A consumer that takes some and closes puts them behind the
+   * rest. So all are fetched before the first is handed out; a new message shows that there are no more.
+   */
+  async #gather(): Promise<void> {
+    const { nats, places, topic, group } = this.#options;
+    const pending = this.#isLastFresh ? 0 : ((await places.consumer(topic, group))?.num_ack_pending ?? 0);
+    const bytes = this.#waiting.reduce((sum, held) => sum + held.bytes.length, 0);
+    const [size, endings] = [this.#held.size, this.#endings];
+    const batch = Math.min(pending - size, gathering.batch, this.#config?.max_batch || Infinity);
+    if (batch > 0 && bytes < gathering.bytes && !this.#isLastFresh && !this.#closing) {
+      const goal = this.#waiting.length + batch;
+      this.#request({ batch, no_wait: true });
+      const state = { isLate: false };
+      const timer = nats.clock.after(expires, () => ((state.isLate = true), this.#wake?.()));
+      while (this.#waiting.length < goal && this.#endings === endings && !state.isLate && !this.#closing)
+        await this.#change();
+      timer.cancel();
+    }
+    this.#mayGather = false; // Until one of those that have come is judged.
+  }
+
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
     const { nats, places, topic } = this.#options;
-    const own = deliveries.flatMap((delivery) => this.#heldAs(delivery) ?? []);
-    const held = own.every((one) => this.#isTrusted(one)) ? own : await this.#retrying(() => this.#inPlace(own));
+    const own = this.#settle(deliveries);
+    const held = own.every((one) => this.#isTrusted(one))
+      ? own
+      : await this.#retrying(() => inPlace(places, topic, own, () => this.#losses));
     const forgotten = held.filter(({ reply }) => reply === '');
     await Promise.all(forgotten.map((one) => this.#whileInPlace(one, () => places.remove(topic, one.place))));
     const objects = held.filter(({ hasObject, reply }) => hasObject && reply !== '');
     const plain = held.filter(({ hasObject, reply }) => !hasObject && reply !== '');
-    const counted = this.#acknowledgeTogether(plain);
+    // Without an answer they may be lost, and the server delivers their messages again.
+    const counted = answerAll(nats, plain, ack).catch((error: unknown) =>
+      isRetryable(error) ? this.#retrying(() => nats.flush()) : Promise.reject(error),
+    );
     // Who else needs an object is asked when the server has counted this acknowledgement.
     await Promise.all([
       counted,
@@ -151,10 +206,23 @@ export class JetStreamReader implements Subscription {
         this.#whileInPlace(one, () => nats.call((connection) => connection.request(one.reply, ack))),
       ),
     ]);
-    for (const one of own) if (this.#heldAs(one)) this.#held.delete(one.position);
+    for (const one of own) this.#release(one);
+    for (const { place, deliveries: count } of held) if (count > 1) this.#attempts.drop(place);
     if (this.#trimmer) return this.#trim(this.#trimmer, held);
     const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
+  }
+
+  #settle(deliveries: readonly Delivery[]): Held[] {
+    const own = deliveries.flatMap((delivery) => this.#heldAs(delivery) ?? []);
+    for (const { place } of own) this.#settling.add(place);
+    return own;
+  }
+
+  /** A redelivery that has come meanwhile stays: it is on its way to the caller. */
+  #release(held: Held): void {
+    this.#settling.delete(held.place);
+    if (this.#held.get(held.position) === held) this.#held.delete(held.position);
   }
 
   /** The latest delivery of the same message. */
@@ -167,45 +235,14 @@ export class JetStreamReader implements Subscription {
     return losses === this.#losses && this.#options.nats.clock.now() - came < trusted;
   }
 
-  /** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */
-  async #inPlace(all: readonly Held[]): Promise<readonly Held[]> {
-    const { places, topic } = this.#options;
-    const stream = await places.info(topic);
-    if (stream === undefined) return [];
-    // oxlint-disable-next-line no-restricted-globals -- reads no clock
-    const [created, first] = [Date.parse(stream.created), Date.parse(stream.state.first_ts)];
-    const found: Held[] = [];
-    // One by one, because each answer has the whole message.
-    for (const held of all) {
-      const { place, time, losses } = held;
-      if (place > stream.state.last_seq) continue;
-      // A server that was away may also have lost only the end of the stream.
-      const isSure = losses === this.#losses && time >= Math.max(created, first);
-      const stored = isSure ? time : await places.timeAt(topic, place);
-      if (stored === undefined ? time >= created : stored === time) found.push(held);
-    }
-    return found;
-  }
-
   /** Repeats a call about a message until it succeeds, or the server has lost the message. */
   async #whileInPlace(held: Held, call: () => Promise<unknown>): Promise<void> {
+    const { places, topic } = this.#options;
     let attempts = 0;
     await this.#retrying(async () => {
       attempts += 1;
-      if (attempts === 1 || (await this.#inPlace([held])).length > 0) await call();
+      if (attempts === 1 || (await inPlace(places, topic, [held], () => this.#losses)).length > 0) await call();
     });
-  }
-
-  /** The server counts them in order, but later than it answers a flush. So the last one asks for an answer. */
-  async #acknowledgeTogether(all: readonly Held[]): Promise<void> {
-    const { nats } = this.#options;
-    const last = all.at(-1);
-    if (last === undefined) return;
-    for (const { reply } of all.slice(0, -1)) nats.connection.send(reply, ack);
-    // Without an answer they may be lost, and the server delivers their messages again.
-    await nats
-      .call((connection) => connection.request(last.reply, ack))
-      .catch((error: unknown) => (isRetryable(error) ? this.#retrying(() => nats.flush()) : Promise.reject(error)));
   }
 
   /** Objects go at once. Other messages wait a moment, and go together. */
@@ -226,6 +263,7 @@ export class JetStreamReader implements Subscription {
       this.#trimmer?.soon(); // A reader may have died before its pass.
       const left = await places.abandoned(topic);
       if (left.length > 0 && !this.#isClosed) remove(left);
+      await this.#attempts.sweep();
     };
     look().catch(nats.warnOfRefusal);
   }
@@ -233,20 +271,37 @@ export class JetStreamReader implements Subscription {
   async removed(deliveries: readonly Delivery[]): Promise<void> {
     const { places, topic } = this.#options;
     const drafts = deliveries.filter(({ position }) => position.includes('.'));
-    await Promise.all(drafts.map(({ position }) => places.forgetDraft(topic, position)));
+    await Promise.all(drafts.map(({ position }) => places.forget(topic, position)));
   }
 
   async retry(delivery: Delivery, ms: number): Promise<void> {
+    await this.#giveBack(this.#settle([delivery]), 'retried', ms);
+  }
+
+  async handBack(deliveries: readonly Delivery[], ms: number = 0): Promise<void> {
+    // What waits here is later, and would overtake them.
+    const later = ms === 0 && deliveries.length > 0 ? this.#waiting.filter((held) => !this.#unjudged.has(held)) : [];
+    if (later.length > 0) this.#waiting = this.#waiting.filter((held) => this.#unjudged.has(held));
+    await this.#giveBack(this.#settle([...deliveries, ...later]), 'handed back', ms);
+  }
+
+  async begin(delivery: Delivery): Promise<void> {
     const held = this.#heldAs(delivery);
-    if (held === undefined) return;
-    this.#held.delete(held.position);
+    if (held) await this.#retrying(() => this.#attempts.write(noteOf(held, 'begun')));
+  }
+
+  /** The notes come first: a redelivery without one would be a suspect. */
+  async #giveBack(some: readonly Held[], step: Note['step'], ms: number): Promise<void> {
     const { nats } = this.#options;
-    if (held.reply === '') return void nats.clock.after(ms, () => this.#offer({ ...held, attempt: held.attempt + 1 }));
-    // The server takes a delay that is no whole number of 64 bits as none.
-    const delay = Math.min(Math.round(ms * 1_000_000), 2 ** 62);
-    nats.connection.send(held.reply, `-NAK ${JSON.stringify({ delay })}`);
-    // Without the answer the server delivers it again later.
-    await nats.call((connection) => connection.flush(held.reply)).catch(nats.warnOfRefusal);
+    const all = some.toSorted((a, b) => a.place - b.place);
+    const known = all.filter(({ reply }) => reply !== '');
+    await Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step)))));
+    for (const held of all) {
+      this.#release(held);
+      if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
+    }
+    // Without the answer the server delivers them again later.
+    await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
   }
 
   async behind(): Promise<number> {
@@ -255,35 +310,63 @@ export class JetStreamReader implements Subscription {
     return (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
   }
 
-  async close({ removeGroup = this.#options.isTemporary }: CloseOptions = {}): Promise<readonly Delivery[]> {
-    if (this.#isClosed) return [];
-    const { ended, nats } = this.#options;
-    this.#isClosing = true;
+  async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
+    if (this.#closing) return Promise.allSettled([this.#closing]).then(() => []);
+    // Later, so that it finds this field set.
+    this.#closing = Promise.resolve().then(() => this.#close(removeGroup || this.#options.isTemporary));
+    this.#wake?.();
+    return this.#closing;
+  }
+
+  async #close(removeGroup: boolean): Promise<readonly Delivery[]> {
+    const { ended, nats, topic, isTemporary } = this.#options;
     this.#failure = undefined;
+    const state = { isDone: false };
+    const closing = async (): Promise<readonly Delivery[]> => {
+      if (removeGroup && !this.#trimmer) return this.#leave();
+      await (removeGroup ? this.#options.places.removeGroup(topic, this.#options.group) : this.#handBackAll());
+      state.isDone = true;
+      return this.#trimmer ? this.#trimLast(this.#trimmer) : [];
+    };
+    const closed = closing();
     try {
-      if (this.#trimmer) return await this.#trimLast(this.#trimmer, removeGroup);
-      return removeGroup ? await this.#leave() : [];
+      return await inTime(closed, nats.clock, nats.name);
     } catch (error) {
-      nats.warnOfRefusal(error);
-      return []; // A server that is away forgets this reader by itself.
+      // A pass that ends late has deleted messages whose objects this reader no longer removes.
+      closed.then((left) => this.#remove?.(left), nats.warnOfRefusal);
+      // A server that is away forgets a reader without a group by itself.
+      if (state.isDone || isTemporary) nats.warnOfRefusal(error);
+      else if (removeGroup) throw error;
+      else if (this.#held.size > 0) nats.warn(notHandedBack(topic, error));
+      return [];
     } finally {
       this.#isClosed = true;
       this.#beat?.cancel();
       this.#sweep?.cancel();
       this.#timeout?.cancel();
+      void this.#trimmer?.stop();
       for (const run of this.#undo) run();
-      for (const { reply } of this.#held.values())
-        if (!removeGroup && reply !== '') nats.connection.send(reply, '-NAK');
-      await nats.flush().catch(() => {});
       ended();
       this.#wake?.();
     }
   }
 
-  async #trimLast(trimmer: Trimmer, removeGroup: boolean): Promise<readonly Delivery[]> {
-    const { places, topic, group } = this.#options;
+  async #handBackAll(): Promise<void> {
+    const { nats } = this.#options;
+    // Messages that are on their way must go back too, and none may come back to this reader.
+    await this.#retrying(() => nats.flush());
+    await this.#drain?.().catch(() => {}); // Nothing is on its way on a broken connection.
+    await this.#judge();
+    await this.#giveBack(
+      [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
+      'handed back',
+      0,
+    );
+  }
+
+  async #trimLast(trimmer: Trimmer): Promise<readonly Delivery[]> {
+    const { places, topic } = this.#options;
     await trimmer.stop();
-    if (removeGroup) await places.removeGroup(topic, group);
     const taken = await trimmer.take();
     const spent = await places.spent(topic).catch(() => []);
     // Two passes may have met the same message.
@@ -336,13 +419,19 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic, group, from, isTemporary } = this.#options;
     const away = nats.failure('unreachable', `the group "${group}" is away`);
     // This reader may just have removed it.
-    if (this.#isClosing) throw away;
-    const { created } = await places.haveTopic(topic);
+    if (this.#closing) throw away;
+    const { created, state } = await places.haveTopic(topic);
     if (created !== this.#created) {
       // Their places now belong to other messages.
       this.#held.clear();
+      this.#unjudged.clear();
+      this.#waiting = [];
       await places.haveGroup(topic, group, 'oldest', isTemporary);
       [this.#created, this.#last] = [created, 0];
+    } else if (isTemporary && this.#last !== undefined && state.first_seq > this.#last + 1) {
+      const text =
+        'This consumer without a group was away for so long that it has missed events: open a new one, with a group to keep its place.';
+      throw new ClusterError('fenced', text);
     } else if (isTemporary) {
       await places.haveGroup(topic, group, this.#last === undefined ? from : { position: `${this.#last + 1}` }, true);
     } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
@@ -356,17 +445,21 @@ export class JetStreamReader implements Subscription {
   }
 
   #ask(most: number): void {
-    const { nats, share } = this.#options;
-    const { max_batch: maxBatch, max_bytes: maxBytes, max_expires: maxExpires } = this.#config ?? {};
+    const { max_batch: maxBatch, max_expires: maxExpires } = this.#config ?? {};
     const wanted = Math.min(most, maxBatch || Infinity);
     const batch = wanted - this.#asked;
     // Each request has a bound of bytes of its own, so there must be few of them.
     if (batch <= 0 || batch < wanted / 2) return;
-    this.#asked += batch;
+    this.#request({ batch, expires: Math.min(expires * 1_000_000, maxExpires || Infinity) });
+  }
+
+  #request(request: { readonly batch: number; readonly expires?: number; readonly no_wait?: true }): void {
+    const { nats, share } = this.#options;
+    const maxBytes = this.#config?.max_bytes;
+    this.#asked += request.batch;
     this.#isServed = false;
     const bytes = Math.min(Math.max(share(), nats.largest + 8_192), maxBytes || Infinity);
-    const request = { batch, max_bytes: bytes, expires: Math.min(expires * 1_000_000, maxExpires || Infinity) };
-    nats.connection.send(this.#next, JSON.stringify(request), { reply: this.#inbox });
+    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: bytes }), { reply: this.#inbox });
     this.#timeout?.cancel();
     // The consumer's server may be away, or have forgotten the request.
     this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
@@ -378,22 +471,43 @@ export class JetStreamReader implements Subscription {
     if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
     this.#isServed = true;
-    const { sequence: place, attempt, time } = factsOf(message);
+    const { sequence: place, attempt: deliveries, time } = factsOf(message);
     this.#last = Math.max(this.#last ?? 0, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
     const [losses, came] = [this.#losses, this.#options.nats.clock.now()];
-    this.#offer({ reply, place, position: `${place}`, bytes: data, attempt, hasObject, time, losses, came });
+    const held = {
+      reply,
+      place,
+      position: `${place}`,
+      bytes: data,
+      attempt: 1,
+      deliveries,
+      hasObject,
+      time,
+      losses,
+      came,
+    };
+    this.#isLastFresh = deliveries === 1;
+    const earlier = this.#heldAs(held);
+    if (earlier && !this.#settling.has(place)) {
+      // The server has not heard this reader for a while. The caller has the message already, or will get it.
+      this.#held.set(held.position, { ...earlier, reply, deliveries, losses, came });
+      return this.#wake?.();
+    }
+    if (deliveries > 1) this.#unjudged.add(held);
+    this.#offer(held);
   }
 
   #ended({ headers }: Msg): void {
     const { nats } = this.#options;
     const { code, description = '' } = headers ?? {};
+    this.#endings += 1;
     const unsent = Number(headers?.get('Nats-Pending-Messages') || Infinity);
     const isFull = /exceeds maxbytes|batch completed/i.test(description);
     const { max_bytes: maxBytes = 0 } = this.#config ?? {};
     const isStuck = isFull && !this.#isServed && maxBytes > 0 && maxBytes <= nats.largest && unsent >= this.#asked;
-    if (code === 408 || (isFull && !isStuck)) return this.#look(unsent, code === 408);
+    if (code === 404 || code === 408 || (isFull && !isStuck)) return this.#look(unsent, code === 408);
     // Limits that have changed are read again. Too many waiting requests, a shutdown and a new leader pass.
     const isFinal = isStuck || code === 400 || /push based/i.test(description);
     const detail = `the server refuses to send events: ${code} ${description}`;
@@ -419,7 +533,8 @@ export class JetStreamReader implements Subscription {
           ...message,
           reply: '',
           position: `${message.place}`,
-          attempt: 2,
+          attempt: 1,
+          deliveries: 1,
           losses: this.#losses,
           came: nats.clock.now(),
         });
@@ -442,7 +557,7 @@ export class JetStreamReader implements Subscription {
   async #isOver(): Promise<boolean> {
     const { nats, places, topic, group } = this.#options;
     this.#mayBeOver = false;
-    if (!(await places.isOver(topic))) return false;
+    if (!(await new Producers(places, topic).areOver())) return false;
     const info = await places.consumer(topic, group);
     if (info?.num_pending === 0 && info.num_ack_pending === 0) {
       if (this.#losses > 0) await this.#recall();
@@ -457,7 +572,14 @@ export class JetStreamReader implements Subscription {
   }
 
   async #change(): Promise<void> {
-    await new Promise<void>((resolve) => (this.#wake = resolve));
+    const other = this.#wake;
+    await new Promise<void>((resolve) => {
+      this.#wake = () => {
+        this.#wake = undefined;
+        other?.();
+        resolve();
+      };
+    });
   }
 
   /** Says that what this reader has is in work, before the server gives it to another one. */
@@ -474,5 +596,3 @@ export class JetStreamReader implements Subscription {
     return retryWhileAway(call, this.#options.nats.clock, (error) => !this.#isClosed && isTemporary(error));
   }
 }
-
-const ack = '+ACK';

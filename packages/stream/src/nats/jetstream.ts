@@ -1,23 +1,26 @@
 import type { JetStreamOptions } from '@muster/backends';
 import { jetStreamRules, riskOf } from '@muster/backends/nats';
-import type { StreamInfo } from '@nats-io/jetstream';
-import { checkOptions, oneOf, systemEntropy, type Rules } from '@muster/base';
+import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
+import { checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
+import { inTime, limitsOf, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
   Draft,
   DurablePublisher,
   Message,
+  OpenOptions,
   PublishOptions,
   Subscriber,
   SubscribeOptions,
   Subscription,
-  TopicSettings,
 } from '../events.ts';
 import { waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
-import { isBounded, isLog, Places, trusted } from './places.ts';
+import { Move } from './move.ts';
+import { isBounded, isLog, nameOf, Places, trusted, type Survey } from './places.ts';
+import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamEventsOptions extends NatsEventsOptions, JetStreamOptions {
@@ -49,7 +52,16 @@ interface Opened {
   /** When the stream was made. */
   created: string;
   readonly groups: Set<string>;
-  readonly producers: Set<string>;
+  /** The groups at the last look. Their consumers may be away when the server loses them. */
+  seen: readonly ConsumerConfig[];
+  keep: OpenOptions['keep'];
+  readonly producers: Map<string, Living>;
+}
+
+/** A producer for which this process sends signs of life. */
+interface Living {
+  readonly name: string | undefined;
+  beat?: Timer;
 }
 
 /** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
@@ -65,7 +77,11 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   const nats = await Nats.open(options, true);
   try {
     const places = new Places(nats, options);
-    await places.haveProducers();
+    const { config } = await places.haveProducers();
+    if (config.storage === 'memory' && options.storage !== 'memory')
+      nats.warn(
+        `The NATS stream ${config.name} is in memory, so a restart forgets attempts and the ends of topics. Make it anew with file storage.`,
+      );
     return new JetStream(nats, places, options.storage);
   } catch (error) {
     await nats.close();
@@ -73,7 +89,7 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   }
 }
 
-class JetStream implements DurablePublisher, Subscriber {
+class JetStream implements DurablePublisher, Subscriber, Topics {
   readonly name: string;
   readonly #nats: Nats;
   readonly #places: Places;
@@ -101,20 +117,41 @@ class JetStream implements DurablePublisher, Subscriber {
     return this.#nats.largest;
   }
 
-  async open(
-    topic: string,
-    { behind, groups = [], producer }: TopicSettings & { readonly producer?: string | undefined } = {},
-  ): Promise<void> {
-    const { created } = await this.#look(topic, behind);
-    const opened = this.#opened.get(topic) ?? { created, groups: new Set(), producers: new Set() };
+  async open(topic: string, { behind, keep, groups = [], producer, name }: OpenOptions = {}): Promise<void> {
+    const stream = await this.#look(topic, behind);
+    const opened: Opened = this.#opened.get(topic) ?? {
+      created: stream.created,
+      groups: new Set(),
+      seen: [],
+      keep,
+      producers: new Map(),
+    };
     this.#opened.set(topic, opened);
+    if (keep) await this.#places.setKeep(topic, stream, limitsOf(keep));
+    opened.keep = keep ?? opened.keep;
     for (const group of groups) {
       await this.#places.haveGroup(topic, group, 'new');
       opened.groups.add(group);
     }
-    if (producer === undefined) return;
-    await this.#places.register(topic, producer);
-    opened.producers.add(producer);
+    if (producer === undefined || opened.producers.has(producer)) return;
+    if (stream.state.consumer_count > 0)
+      this.#remember(topic, await this.#places.survey(topic).catch(this.#nats.warnOfRefusal));
+    await new Producers(this.#places, topic).add(producer, name);
+    const beat = signsOfLife(this.#nats.clock, () => this.#note(topic, producer), this.#nats.warnOfRefusal);
+    opened.producers.get(producer)?.beat?.cancel();
+    opened.producers.set(producer, { name, beat });
+  }
+
+  /** Says that a producer lives, unless it has stopped. */
+  async #note(topic: string, producer: string): Promise<void> {
+    const living = this.#opened.get(topic)?.producers.get(producer);
+    if (living?.beat) await new Producers(this.#places, topic).note(producer, living.name);
+  }
+
+  #remember(topic: string, survey: Survey | undefined): void {
+    const opened = this.#opened.get(topic);
+    if (survey && opened?.created === survey.stream.created)
+      opened.seen = survey.consumers.map(({ config }) => config).filter((config) => config.durable_name);
   }
 
   async publish(
@@ -153,19 +190,74 @@ class JetStream implements DurablePublisher, Subscriber {
     for (const { number } of drafts) known.set(number, true);
     await this.#places.claim(topic);
     const recorded = drafts.map((draft) => this.#places.draft(topic, producer, draft));
-    await Promise.all(drafts.length === 0 ? [this.#places.register(topic, producer)] : recorded);
+    await Promise.all(drafts.length === 0 ? [this.#note(topic, producer)] : recorded);
   }
 
   async end(topic: string, producer: string): Promise<void> {
+    await this.#stop(topic, producer);
+    await new Producers(this.#places, topic).end(producer);
+    this.#opened.get(topic)?.producers.delete(producer);
+    this.#nats.connection.send(this.#places.changes(topic));
+  }
+
+  async leave(topic: string, producer: string): Promise<void> {
+    await this.#stop(topic, producer);
+    const producers = this.#opened.get(topic)?.producers;
+    const living = producers?.get(producer);
+    // Before the write: a second one could bring back a record that a successor has just taken.
+    producers?.delete(producer);
+    if (living) await new Producers(this.#places, topic).note(producer, living.name, true);
+  }
+
+  async list(): Promise<readonly TopicReport[]> {
+    const reports: TopicReport[] = [];
+    for (const [topic, stream] of await this.#places.topics()) {
+      // A claim would make this name the owner of a token that an earlier release has used for another one.
+      const token = stream.config.name.slice(`${this.#nats.prefix}-events-`.length);
+      const places = new Places(this.#nats, {}, token);
+      const groups = ((await places.consumers(topic)) ?? [])
+        .filter(({ config }) => config.durable_name)
+        .map((one) => ({ group: nameOf(one.name, one.config), behind: one.num_pending + one.num_ack_pending }));
+      const producers = await new Producers(places, topic).count();
+      reports.push({
+        topic,
+        events: stream.state.messages,
+        producers,
+        groups,
+        isOld: !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun()),
+      });
+    }
+    return reports;
+  }
+
+  async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
+    await this.#places.claim(topic);
+    await this.#places.claim(topic, group);
+    const consumer = await this.#places.consumer(topic, group);
+    if (consumer === undefined) return 'unknown';
+    if (consumer.num_waiting > 0) return 'in use';
+    await this.#places.removeGroup(topic, group);
+    await this.#trimmer(topic).leave();
+    return 'removed';
+  }
+
+  async move(topic: string): Promise<number | undefined> {
+    await this.#places.claim(topic);
+    return new Move(this.#nats, this.#places, topic).run();
+  }
+
+  /** Ends the signs of life of a producer, and forgets the drafts whose events were accepted. */
+  async #stop(topic: string, producer: string): Promise<void> {
+    const living = this.#opened.get(topic)?.producers.get(producer);
+    living?.beat?.cancel();
+    delete living?.beat;
     await this.#places.claim(topic);
     const drafts = [...this.#draftsOf(topic, producer)];
     const published = drafts.filter(([, isOpen]) => !isOpen).map(([number]) => `${number}`);
     // Those of events that were never accepted stay: readers remove their objects.
     const names = published.length > 0 && published.length === drafts.length ? ['*'] : published;
-    await Promise.all(names.map((name) => this.#places.forgetDraft(topic, `${producer}.${name}`)));
+    await Promise.all(names.map((name) => this.#places.forget(topic, `${producer}.${name}`)));
     this.#drafts.delete(`${topic} ${producer}`);
-    this.#opened.get(topic)?.producers.delete(producer);
-    await this.#places.end(topic, producer);
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
@@ -189,10 +281,16 @@ class JetStream implements DurablePublisher, Subscriber {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#readers].map((reader) => reader.close()));
+    for (const { producers } of this.#opened.values()) for (const { beat } of producers.values()) beat?.cancel();
     const trimmers = [...this.#trimmers.values()];
     this.#trimmers.clear();
-    await Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave().catch(() => {})));
+    const readers = Promise.all([...this.#readers].map((reader) => reader.close()));
+    const trimmed = readers.then(() =>
+      Promise.all(trimmers.map(async (trimmer) => (await trimmer.stop()) && trimmer.leave())),
+    );
+    // Any later client deletes what these passes leave.
+    await inTime(trimmed, this.#nats.clock, this.name).catch(() => {});
+    await readers;
     await this.#nats.close();
   }
 
@@ -215,7 +313,14 @@ class JetStream implements DurablePublisher, Subscriber {
   }
 
   #trimmer(topic: string): Trimmer {
-    const trimmer = this.#trimmers.get(topic) ?? new Trimmer({ nats: this.#nats, places: this.#places, topic });
+    const trimmer =
+      this.#trimmers.get(topic) ??
+      new Trimmer({
+        nats: this.#nats,
+        places: this.#places,
+        topic,
+        surveyed: (survey) => this.#remember(topic, survey),
+      });
     this.#trimmers.set(topic, trimmer);
     return trimmer;
   }
@@ -223,19 +328,21 @@ class JetStream implements DurablePublisher, Subscriber {
   /** Finds the stream of a topic, or makes it. */
   async #haveTopic(topic: string): Promise<StreamInfo> {
     const stream = await this.#places.haveTopic(topic);
-    const { name, retention } = stream.config;
+    const { retention } = stream.config;
     const risk = riskOf(stream, this.#storage);
     if (risk) this.#nats.warn(risk);
     if (!isLog(stream))
       this.#nats.warn(
         `The topic "${topic}" has the retention "${retention}", with which nats-server 2.9 can lose events when it restarts. ` +
-          `Stop its producers, let all groups finish, stop them, and delete the stream ${name}. The topic is then made anew.`,
+          'Stop its producers and consumers, and run "muster topics move".',
       );
     const opened = this.#opened.get(topic);
     if (opened === undefined || opened.created === stream.created) return stream;
     // Without their groups, events would be acknowledged and then deleted unread.
     for (const group of opened.groups) await this.#places.haveGroup(topic, group, 'oldest');
-    for (const producer of opened.producers) await this.#places.register(topic, producer);
+    for (const group of opened.seen) await this.#places.restoreGroup(topic, group);
+    if (opened.keep) await this.#places.setKeep(topic, stream, limitsOf(opened.keep));
+    for (const producer of opened.producers.keys()) await this.#note(topic, producer);
     opened.created = stream.created;
     return stream;
   }

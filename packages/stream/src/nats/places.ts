@@ -1,11 +1,13 @@
 import { reasonOf, type JetStreamOptions } from '@muster/backends';
 import { haveStream, isAnswer, isUnheard, type WantedStream } from '@muster/backends/nats';
 import { encodeName, wallClock } from '@muster/base';
-import type { ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
+import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
+import { badPosition, decodeName, type Keep } from '../brokers.ts';
 import type { Delivery, Draft, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
+import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
 
 /** JetStream says times in nanoseconds. */
@@ -17,8 +19,8 @@ const longestName = 255;
 export const ackWait = 10_000;
 /** Milliseconds for which a stream is taken to be the same one. It can be lost and made anew while the connection stays. */
 export const trusted = 1_000;
-/** Milliseconds after which a producer counts as dead that was not heard and has not ended its topic. */
-const producerLife = 3_600_000;
+/** Milliseconds of silence after which the drafts of a producer are abandoned. */
+export const draftLife = 3_600_000;
 
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
 const spent = '=spent';
@@ -61,21 +63,29 @@ interface Forgotten {
  *
  *     stream PREFIX-events-TOPIC        subjects PREFIX.events.TOPIC.value and .object; see `Trimmer`
  *     its consumers                     one for each group, and one for each reader without a group, which expires with that
- *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic
+ *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic; see `Producers`
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
  *                                       PREFIX.producers.TOPIC.=over: some producer has
  *                                       PREFIX.producers.TOPIC.=spent.PLACE: an object whose event a producer has deleted
- *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`
+ *                                       PREFIX.producers.TOPIC.=latest.of.NAME: the last producer that has come with this name
+ *                                       PREFIX.producers.TOPIC.=attempts.GROUP.PLACE: see `Attempts`
+ *                                       PREFIX.producers.=clock: written to learn the server's time
+ *                                       PREFIX.producers.=owner.TOPIC and .TOPIC.GROUP: see `KeyOwners`. It decides between
+ *                                       names that come at once; afterwards the `Label` of the stream or consumer does
  */
 export class Places {
   readonly #nats: Nats;
   readonly #kept: Kept;
   readonly #owners = new KeyOwners();
 
-  constructor(nats: Nats, kept: Kept) {
+  readonly #only: string | undefined;
+
+  /** With `only`, that token stands for any topic: for a stream whose name is known, while its topic may not be. */
+  constructor(nats: Nats, kept: Kept, only?: string) {
+    this.#only = only;
     this.#nats = nats;
     this.#kept = kept;
-    nats.connection.observe({ lost: () => this.#owners.doubt() });
+    if (only === undefined) nats.connection.observe({ lost: () => this.#owners.doubt() });
   }
 
   /** Messages that name an object have a subject of their own, by which readers know them. */
@@ -97,24 +107,56 @@ export class Places {
     const shared = group === undefined ? tokenOf(topic) : `${this.#token(topic)}.${tokenOf(group)}`;
     const subject = `${this.#nats.prefix}.producers.=owner.${shared}`;
     await this.#owners.claim(topic, group, async (name) => {
-      const headers = this.#nats.connection.newHeaders();
-      headers.set('Nats-Expected-Last-Subject-Sequence', '0');
-      try {
-        await this.#store(subject, name, headers);
-        return name;
-      } catch (error) {
-        if (!isAnswer(error, 'wrongSequence')) throw error;
-      }
-      const owner = (
-        await this.#asked(({ streams }) => streams.getMessage(this.#registry, { last_by_subj: subject }))
-      )?.string();
-      if (owner === undefined) throw this.#nats.failure('unreachable', `the stream ${this.#registry} is away`);
+      const stream = (token: string): string => `${this.#nats.prefix}-events-${token}`;
+      const find = (token: string): Promise<ConsumerInfo | StreamInfo | undefined> =>
+        this.asked<ConsumerInfo | StreamInfo>(({ streams, consumers }) =>
+          group === undefined ? streams.info(stream(token)) : consumers.info(this.stream(topic), token),
+        );
+      // A name that has a place of its own stays there, whatever has become of the owner.
+      if (await find(`=_${name}`)) return '';
+      const token = tokenOf(group ?? topic);
+      const found = await find(token);
+      const known = found && labelOf(found.config).owner;
+      if (known !== undefined) return known;
+      const owner = await this.#elect(subject, name);
+      if (found === undefined) return owner;
+      // An earlier release has made it.
+      const label = labelled(found.config, { owner });
+      await this.asked<unknown>(({ streams, consumers }) =>
+        group === undefined ? streams.update(stream(token), label) : consumers.update(this.stream(topic), token, label),
+      ).catch(this.#nats.warnOfRefusal);
       return owner;
     });
   }
 
+  async #elect(subject: string, name: string): Promise<string> {
+    const headers = this.#nats.connection.newHeaders();
+    headers.set('Nats-Expected-Last-Subject-Sequence', '0');
+    try {
+      await this.#store(subject, name, headers);
+      return name;
+    } catch (error) {
+      if (!isAnswer(error, 'wrongSequence')) throw error;
+    }
+    return (await this.#last(subject)).string();
+  }
+
+  async #last(subject: string): Promise<StoredMsg> {
+    const found = await this.asked(({ streams }) => streams.getMessage(this.#registry, { last_by_subj: subject }));
+    if (!found) throw this.#nats.failure('unreachable', `the stream ${this.#registry} is away`);
+    return found;
+  }
+
+  /** For comparisons with the times of records, since this machine's clock may be wrong. */
+  async serverTime(): Promise<number> {
+    const subject = `${this.#nats.prefix}.producers.=clock`;
+    await this.#store(subject);
+    return (await this.#last(subject)).time.getTime();
+  }
+
   /** No released token contains `=_`. */
   #token(topic: string, group?: string): string {
+    if (this.#only !== undefined && group === undefined) return this.#only;
     const name = group ?? topic;
     const token = tokenOf(name);
     return this.#fits(token, group) && !this.#owners.isTaken(topic, group) ? token : `=_${encodeName(name)}`;
@@ -124,8 +166,8 @@ export class Places {
     return token.length + (group === undefined ? `${this.#nats.prefix}-events-`.length : 0) <= longestName;
   }
 
-  async haveProducers(): Promise<void> {
-    await this.#haveStream({
+  haveProducers(): Promise<StreamInfo> {
+    return this.#haveStream({
       name: this.#registry,
       subjects: [`${this.#nats.prefix}.producers.>`],
       max_msgs_per_subject: 1,
@@ -134,13 +176,50 @@ export class Places {
 
   async haveTopic(topic: string): Promise<StreamInfo> {
     await this.claim(topic);
-    return this.#haveStream({
+    const stream = await this.#haveStream({
+      ...ownedBy(topic),
       name: this.stream(topic),
       subjects: [`${this.#nats.prefix}.events.${this.#token(topic)}.*`],
       // With `interest`, a server of 2.9 that shuts down drops messages when it has stopped their consumers.
       retention: 'limits',
       allow_direct: true,
     });
+    if (!labelOf(stream.config).isMoving) return stream;
+    throw this.#nats.failure(
+      'unreachable',
+      `the topic "${topic}" is being moved: let "muster topics move" finish, or run it again`,
+    );
+  }
+
+  /** All topics, with their streams, also those whose subjects a move has taken. */
+  async topics(): Promise<(readonly [topic: string, stream: StreamInfo])[]> {
+    const front = `${this.#nats.prefix}-events-`;
+    const all: StreamInfo[] = [];
+    await this.asked(async ({ streams }) => {
+      for await (const stream of streams.list(`${this.#nats.prefix}.>`)) all.push(stream);
+    });
+    return all
+      .filter(({ config }) => config.name.startsWith(front))
+      .map((stream) => [nameOf(stream.config.name.slice(front.length), stream.config), stream]);
+  }
+
+  async setKeep(topic: string, stream: StreamInfo, keep: Keep): Promise<void> {
+    const label = labelled(stream.config, { keep: keep.ms === 0 ? undefined : keep });
+    if (label.description === (stream.config.description ?? '')) return;
+    if (!isLog(stream))
+      throw this.#nats.failure(
+        'refused',
+        `an earlier release has made the topic "${topic}", so it cannot keep events: run "muster topics move"`,
+      );
+    await this.asked(({ streams }) => streams.update(this.stream(topic), label));
+  }
+
+  /** Makes a group again that the server has lost with its stream. */
+  async restoreGroup(topic: string, old: ConsumerConfig): Promise<void> {
+    const { opt_start_seq: _, opt_start_time: __, ...config } = old;
+    const stream = this.stream(topic);
+    if (await this.asked(({ consumers }) => consumers.info(stream, config.durable_name ?? ''))) return;
+    await this.asked(({ consumers }) => consumers.add(stream, { ...config, deliver_policy: 'all' }));
   }
 
   /** Makes the consumer of a group if there is none. */
@@ -151,10 +230,11 @@ export class Places {
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     const add = (pending: number): Promise<ConsumerInfo | undefined> =>
-      this.#asked(({ consumers }) =>
+      this.asked(({ consumers }) =>
         consumers.add(this.stream(topic), {
           ...(isTemporary ? { name, inactive_threshold: 6 * ackWait * ms } : { durable_name: name }),
           ...(replicas !== undefined && { num_replicas: replicas }),
+          ...ownedBy(group),
           ack_policy: 'explicit',
           ack_wait: ackWait * ms,
           max_ack_pending: pending,
@@ -187,15 +267,16 @@ export class Places {
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {
-    await this.#asked(({ consumers }) => consumers.delete(this.stream(topic), this.group(topic, group)));
+    await this.asked(({ consumers }) => consumers.delete(this.stream(topic), this.group(topic, group)));
+    await this.forget(topic, `=attempts.${this.group(topic, group)}.*`);
   }
 
   async consumer(topic: string, group: string): Promise<ConsumerInfo | undefined> {
-    return this.#asked(({ consumers }) => consumers.info(this.stream(topic), this.group(topic, group)));
+    return this.asked(({ consumers }) => consumers.info(this.stream(topic), this.group(topic, group)));
   }
 
   async info(topic: string): Promise<StreamInfo | undefined> {
-    return this.#asked(({ streams }) => streams.info(this.stream(topic)));
+    return this.asked(({ streams }) => streams.info(this.stream(topic)));
   }
 
   /**
@@ -204,8 +285,8 @@ export class Places {
    */
   async survey(topic: string): Promise<Survey | undefined> {
     const stream = await this.info(topic);
-    if (stream === undefined || !isLog(stream)) return undefined;
-    const consumers = await this.#consumers(topic);
+    if (stream === undefined || !isLog(stream) || labelOf(stream.config).isMoving) return undefined;
+    const consumers = await this.consumers(topic);
     const later = await this.info(topic);
     const isWhole = (info: StreamInfo | undefined): boolean =>
       info?.created === stream.created && info.state.consumer_count === consumers?.length && hasLeader(info);
@@ -213,8 +294,8 @@ export class Places {
   }
 
   /** All pages of the list. */
-  #consumers(topic: string): Promise<readonly ConsumerInfo[] | undefined> {
-    return this.#asked(async ({ consumers }) => {
+  consumers(topic: string): Promise<readonly ConsumerInfo[] | undefined> {
+    return this.asked(async ({ consumers }) => {
       const all: ConsumerInfo[] = [];
       for await (const one of consumers.list(this.stream(topic))) all.push(one);
       return all;
@@ -224,7 +305,7 @@ export class Places {
   /** The first message from a place on that names an object, according to the leader. */
   async nextObject(topic: string, from: number): Promise<Stored | undefined> {
     const ask = { seq: from, next_by_subj: this.subject(topic, true) };
-    const found = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
+    const found = await this.asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
     return found ? { place: found.seq, position: `${found.seq}`, bytes: found.data, attempt: 1 } : undefined;
   }
 
@@ -235,7 +316,7 @@ export class Places {
   async removeAll(topic: string, all: readonly number[]): Promise<void> {
     const [stream, last] = [this.stream(topic), all.at(-1)];
     if (last === undefined) return;
-    await this.#asked(async ({ streams }) => {
+    await this.asked(async ({ streams }) => {
       // Only the last request gets an answer. The next pass finds what the others have left.
       for (const place of all.slice(0, -1))
         this.#nats.connection.send(`$JS.API.STREAM.MSG.DELETE.${stream}`, `{"seq":${place},"no_erase":true}`);
@@ -247,13 +328,13 @@ export class Places {
 
   /** Records objects that no consumer needs, for a reader that removes them. */
   async spend(topic: string, objects: readonly Stored[]): Promise<void> {
-    await Promise.all(objects.map(({ place, bytes }) => this.#record(topic, `${spent}.${place}`, bytes)));
+    await Promise.all(objects.map(({ place, bytes }) => this.record(topic, `${spent}.${place}`, bytes)));
   }
 
-  /** What `spend` has recorded. The positions are the names that `forgetDraft` takes. */
+  /** What `spend` has recorded. The positions are the names that `forget` takes. */
   async spent(topic: string): Promise<readonly Stored[]> {
-    const names = await this.#drafts(topic, spent);
-    const messages = await Promise.all(names.map((name) => this.#recorded(topic, name)));
+    const names = await this.records(topic, `${spent}.*`);
+    const messages = await Promise.all(names.map((name) => this.recorded(topic, name)));
     return names.flatMap((position, at) => {
       const bytes = messages[at]?.data;
       return bytes ? [{ place: Number(position.slice(spent.length + 1)), position, bytes, attempt: 1 }] : [];
@@ -267,8 +348,11 @@ export class Places {
 
   /** When the message at a place was stored, according to the leader. */
   async timeAt(topic: string, place: number): Promise<number | undefined> {
-    const found = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), { seq: place }));
-    return found?.time.getTime();
+    return (await this.message(topic, place))?.time.getTime();
+  }
+
+  async message(topic: string, place: number): Promise<StoredMsg | undefined> {
+    return (await this.asked(({ streams }) => streams.getMessage(this.stream(topic), { seq: place }))) ?? undefined;
   }
 
   /**
@@ -277,12 +361,12 @@ export class Places {
    */
   async forgotten(topic: string): Promise<readonly Forgotten[]> {
     const stream = this.stream(topic);
-    const consumers = (await this.#consumers(topic)) ?? [];
+    const consumers = (await this.consumers(topic)) ?? [];
     const floor = Math.min(...consumers.map(({ ack_floor: { stream_seq: last } }) => last));
     const found: Forgotten[] = [];
     for (let place = 1; consumers.length > 0 && place <= floor;) {
       const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
-      const message = await this.#asked(({ streams }) => streams.getMessage(stream, ask));
+      const message = await this.asked(({ streams }) => streams.getMessage(stream, ask));
       if (!message || message.seq > floor) break;
       const hasObject = message.subject.endsWith('.object');
       found.push({ place: message.seq, bytes: message.data, hasObject, time: message.time.getTime() });
@@ -292,40 +376,44 @@ export class Places {
   }
 
   async remove(topic: string, place: number): Promise<void> {
-    await this.#asked(({ streams }) => streams.deleteMessage(this.stream(topic), place));
-  }
-
-  async register(topic: string, producer: string): Promise<void> {
-    await this.#record(topic, producer);
-  }
-
-  async end(topic: string, producer: string): Promise<void> {
-    await this.#record(topic, '=over');
-    await this.#asked(({ streams }) => streams.purge(this.#registry, { filter: this.#producer(topic, producer) }));
-    this.#nats.connection.send(this.changes(topic));
+    await this.asked(({ streams }) => streams.deleteMessage(this.stream(topic), place));
   }
 
   async draft(topic: string, producer: string, { number, bytes }: Draft): Promise<void> {
-    await this.#record(topic, `${producer}.${number}`, bytes);
+    await this.record(topic, `${producer}.${number}`, bytes);
   }
 
-  async forgetDraft(topic: string, draft: string): Promise<void> {
-    await this.#asked(({ streams }) => streams.purge(this.#registry, { filter: this.#producer(topic, draft) }));
+  /** Removes the records with this name, which may have wildcards. Returns whether there were any. */
+  async forget(topic: string, name: string): Promise<boolean> {
+    const answer = await this.asked(({ streams }) =>
+      streams.purge(this.#registry, { filter: this.#producer(topic, name) }),
+    );
+    return (answer?.purged ?? 0) > 0;
+  }
+
+  /** Removes a record unless it was written again. */
+  async dropRecord(sequence: number): Promise<void> {
+    await this.asked(({ streams }) =>
+      streams.deleteMessage(this.#registry, sequence, false).catch((error: unknown) => {
+        if (!isAnswer(error, 'notDeleted')) throw error;
+      }),
+    );
   }
 
   /**
    * Drafts of producers that have ended or died, unless the topic still has an event for the object. Their positions are the names that
-   * `forgetDraft` takes.
+   * `forget` takes.
    */
   async abandoned(topic: string): Promise<readonly Delivery[]> {
-    const drafts = await this.#drafts(topic, '*');
+    const drafts = await this.records(topic, '*.*');
     const left: Delivery[] = [];
     for (const producer of new Set(drafts.map(producerOf))) {
-      const registration = await this.#recorded(topic, producer);
-      if (registration && isRecent(registration)) continue;
+      const registration = await this.recorded(topic, producer);
+      const isRegistered = registration && !registration.string().includes('"hasLeft":true');
+      if (isRegistered && isRecent(registration)) continue;
       const names = drafts.filter((draft) => producerOf(draft) === producer);
-      const messages = await Promise.all(names.map((draft) => this.#recorded(topic, draft)));
-      if (registration && messages.some((message) => message && isRecent(message))) continue;
+      const messages = await Promise.all(names.map((draft) => this.recorded(topic, draft)));
+      if (isRegistered && messages.some((message) => message && isRecent(message))) continue;
       left.push(
         ...names.map((position, at) => ({ position, bytes: messages[at]?.data ?? new Uint8Array(), attempt: 1 })),
       );
@@ -340,25 +428,18 @@ export class Places {
     return `${this.#nats.prefix}.changes.${this.#token(topic)}`;
   }
 
-  /** All producers have ended the topic. */
-  async isOver(topic: string): Promise<boolean> {
-    const filter = this.#producer(topic, '*');
-    const info = await this.#asked(({ streams }) => streams.info(this.#registry, { subjects_filter: filter }));
-    const found = Object.keys(info?.state.subjects ?? {});
-    return found.length === 1 && found[0] === this.#producer(topic, '=over');
-  }
-
-  async #drafts(topic: string, producer: string): Promise<string[]> {
+  /** The names of the records that match. */
+  async records(topic: string, pattern: string): Promise<string[]> {
     const front = this.#producer(topic, '');
-    const info = await this.#asked(({ streams }) =>
-      streams.info(this.#registry, { subjects_filter: `${front}${producer}.*` }),
+    const info = await this.asked(({ streams }) =>
+      streams.info(this.#registry, { subjects_filter: `${front}${pattern}` }),
     );
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
   }
 
-  async #recorded(topic: string, name: string): Promise<StoredMsg | undefined> {
+  async recorded(topic: string, name: string): Promise<StoredMsg | undefined> {
     const ask = { last_by_subj: this.#producer(topic, name) };
-    return (await this.#asked(({ streams }) => streams.getMessage(this.#registry, ask))) ?? undefined;
+    return (await this.asked(({ streams }) => streams.getMessage(this.#registry, ask))) ?? undefined;
   }
 
   /** The keys of all objects that stored events name. */
@@ -366,7 +447,7 @@ export class Places {
     const keys = new Set<string>();
     for (let place = 1; ;) {
       const ask = { seq: place, next_by_subj: this.subject(topic, true) };
-      const message = await this.#asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
+      const message = await this.asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
       if (!message) return keys;
       for (const key of keysIn(message.data)) keys.add(key);
       place = message.seq + 1;
@@ -381,12 +462,13 @@ export class Places {
     return `${this.#nats.prefix}.producers.${this.#token(topic)}.${producer}`;
   }
 
-  async #record(topic: string, name: string, bytes?: Uint8Array): Promise<void> {
-    await this.#store(this.#producer(topic, name), bytes);
+  /** Writes a record of a topic, in place of one with the same name. Returns its sequence. */
+  record(topic: string, name: string, data?: Uint8Array | string): Promise<number> {
+    return this.#store(this.#producer(topic, name), data);
   }
 
   /** Stores a message in the stream of producers, which the server may have lost. */
-  async #store(subject: string, data?: Uint8Array | string, headers?: MsgHdrs): Promise<unknown> {
+  async #store(subject: string, data?: Uint8Array | string, headers?: MsgHdrs): Promise<number> {
     const store = (): Promise<number> =>
       this.#nats.call((connection) => connection.store(subject, data, headers && { headers }));
     return store().catch((error: unknown) =>
@@ -403,7 +485,7 @@ export class Places {
   }
 
   /** Undefined if there is no such thing. @throws ClusterError */
-  #asked<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
+  asked<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
     return this.#nats.call((connection) =>
       connection
         .ask(question)
@@ -432,8 +514,31 @@ function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
   return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
 
+/** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */
+export function positionOf({ ack_floor: floor, delivered }: ConsumerInfo): number {
+  return delivered.consumer_seq === 0 ? delivered.stream_seq : floor.stream_seq;
+}
+
+/** Milliseconds since 1970 of a time that the server has written as text. */
+export function timeOf(text: string): number {
+  // oxlint-disable-next-line no-restricted-globals -- reads no clock
+  return Date.parse(text);
+}
+
+function ownedBy(name: string): object {
+  return sharesToken(name) ? labelled({}, { owner: encodeName(name) }) : {};
+}
+
+/** The name of a topic or group, from its token. */
+export function nameOf(token: string, config: ConsumerConfig | StreamInfo['config']): string {
+  const encoded = token.startsWith('=_') ? token.slice(2) : labelOf(config).owner;
+  if (encoded !== undefined) return decodeName(encoded);
+  const escaped = /=([0-7][\da-f]|[cd][\da-f]{3}|e[\da-f]{5})/g;
+  return token.replaceAll(escaped, (_, hex: string) => Buffer.from(hex, 'hex').toString());
+}
+
 function isRecent({ time }: StoredMsg): boolean {
-  return wallClock() - time.getTime() < producerLife;
+  return wallClock() - time.getTime() < draftLife;
 }
 
 function producerOf(draft: string): string {
@@ -443,6 +548,9 @@ function producerOf(draft: string): string {
 function startOf(from: From): object {
   if (from === 'new') return { deliver_policy: 'new' };
   if (from === 'oldest') return { deliver_policy: 'all' };
+  // The server counts nanoseconds since 1970 in 64 bits.
+  if ('time' in from && from.time.getTime() <= 0) return { deliver_policy: 'all' };
   if ('time' in from) return { deliver_policy: 'by_start_time', opt_start_time: from.time.toISOString() };
-  return { deliver_policy: 'by_start_sequence', opt_start_seq: Number(from.position) };
+  if (!/^\d{1,15}$/.test(from.position)) throw badPosition(from.position);
+  return { deliver_policy: 'by_start_sequence', opt_start_seq: Math.max(1, Number(from.position)) };
 }

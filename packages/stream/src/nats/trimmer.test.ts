@@ -160,7 +160,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await consumer.close();
     expect([seen, connector.count, await stored('old')]).toEqual([[1, 2, 3], 0, 0]);
     expect(warned.mock.calls.filter(([, type]) => (type as unknown) === 'MusterStreamWarning')).toEqual([
-      [expect.stringMatching(/"old".*can lose events.*delete the stream muster-events-old/), 'MusterStreamWarning'],
+      [expect.stringMatching(/"old".*can lose events.*muster topics move/), 'MusterStreamWarning'],
     ]);
   });
 });

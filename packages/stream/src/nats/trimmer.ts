@@ -1,7 +1,9 @@
-import type { ConsumerInfo } from '@nats-io/jetstream';
-import { ClusterError, type Timer } from '@muster/base';
+import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
+import { ClusterError, wallClock, type Timer } from '@muster/base';
+import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
-import type { Places, Stored, Survey } from './places.ts';
+import { labelOf } from './label.ts';
+import { positionOf, timeOf, type Places, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;
@@ -14,15 +16,20 @@ export interface TrimmerOptions {
   readonly group?: string;
   /** Gets the objects that a pass in the background has freed. Undefined: they are left to any reader of the topic. */
   readonly remover?: () => Remove | undefined;
+  readonly surveyed?: (survey: Survey) => void;
 }
 
 /** Milliseconds before a pass in the background. It doubles while passes find nothing. */
 const delays = { reader: 50, producer: 1_000, max: 8_000 };
 /** Messages that are deleted together. Servers drop requests if too many wait. */
 const chunk = 512;
+/** Kept messages that are fetched together, to learn their times and sizes. */
+const page = 16;
+/** Bytes that the server stores with a message beside its subject and data, at most. */
+const overhead = 128;
 
 /**
- * Deletes the messages of a topic that all its consumers have acknowledged. Readers do so after their acknowledgements.
+ * Deletes the messages of a topic that all its consumers have acknowledged, and that it does not keep. Readers do so after their acknowledgements.
  * Producers do it too, for topics without readers, and for readers of a release that leaves it to the server.
  */
 export class Trimmer {
@@ -132,6 +139,7 @@ export class Trimmer {
     const survey = await places.survey(topic);
     if (survey === undefined) return undefined;
     const { stream, consumers } = survey;
+    this.#options.surveyed?.(survey);
     if (stream.created !== this.#created) this.forget();
     this.#created = stream.created;
     this.#first = stream.state.first_seq;
@@ -139,7 +147,10 @@ export class Trimmer {
     const passedBy = (some: readonly ConsumerInfo[]): number =>
       Math.min(stream.state.last_seq, ...some.map(positionOf));
     this.#passed = passedBy(consumers);
-    await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
+    const { keep } = labelOf(stream.config);
+    if (keep) this.forget();
+    if (keep) await this.#expire(keep, stream, Math.min(this.#passed, upTo), remove);
+    else await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
     const others = passedBy(consumers.filter(({ name }) => group === undefined || name !== places.group(topic, group)));
     const ahead = [...this.#done.keys()].filter((place) => place <= others);
     for (let at = 0; at < ahead.length; at += chunk) {
@@ -149,6 +160,36 @@ export class Trimmer {
     }
     await this.#settleDoubts(remove);
     return survey;
+  }
+
+  /** Deletes the oldest messages up to `last` while they are too old, or the stream is too large. */
+  async #expire(
+    keep: Keep,
+    { created, state: start }: StreamInfo,
+    last: number,
+    remove: Remove | undefined,
+  ): Promise<void> {
+    const { places, topic } = this.#options;
+    const isOld = (time: number): boolean => time + keep.ms <= wallClock();
+    const isDue = ({ first_seq: first, first_ts: time, bytes }: typeof start): boolean =>
+      first > 0 && first <= last && (bytes > keep.bytes || isOld(timeOf(time)));
+    for (let state = start; isDue(state);) {
+      const { first_seq: first } = state;
+      const some = Array.from({ length: Math.min(page, last - first + 1) }, (_, at) => first + at);
+      const messages = await Promise.all(some.map((place) => places.message(topic, place)));
+      let excess = state.bytes - keep.bytes;
+      const expired: number[] = [];
+      for (const message of messages) {
+        // Another process may have deleted a missing one, whose bytes are in the excess.
+        if (message === undefined || (excess <= 0 && !isOld(message.time.getTime()))) break;
+        excess -= message.data.length + message.subject.length + overhead;
+        expired.push(message.seq);
+      }
+      await this.#delete(expired, remove);
+      const later = await places.info(topic);
+      if (later?.created !== created || later.state.first_seq === first) return;
+      state = later.state;
+    }
   }
 
   async #deleteUpTo(last: number, remove: Remove | undefined): Promise<void> {
@@ -199,9 +240,4 @@ export class Trimmer {
       this.#doubtful.delete(place);
     }
   }
-}
-
-/** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */
-function positionOf({ ack_floor: floor, delivered }: ConsumerInfo): number {
-  return delivered.consumer_seq === 0 ? delivered.stream_seq : floor.stream_seq;
 }

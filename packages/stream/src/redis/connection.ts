@@ -96,7 +96,18 @@ export class EventsConnection {
 
   /** Waits until the replicas have all of this topic. */
   async confirm(keys: readonly Argument[]): Promise<void> {
-    if (this.#options.replicas) await this.write(scripts.open, keys, '', '');
+    if (this.#options.replicas) await this.write(scripts.touch, keys);
+  }
+
+  /** The keys that begin with `front` and end with `back`, which has no wildcard. */
+  keys(front: string, back: string): Promise<string[]> {
+    return this.#redis.scan(`${front.replaceAll(/[*?[\]\\]/g, '\\$&')}*${back}`).catch(this.#fail);
+  }
+
+  warn(text: string): void {
+    // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+    if (this.#options.report === undefined) process.emitWarning(text, 'MusterStreamWarning');
+    else this.#options.report(text);
   }
 
   listen(channel: string, listener: Listener): () => void {

@@ -1,5 +1,6 @@
-import { isRefusal } from '@muster/backends/redis';
+import { isRefusal, type Script } from '@muster/backends/redis';
 import { backoffDelay, ClusterError, pause, type Timer } from '@muster/base';
+import { inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import type { EventsConnection } from './connection.ts';
@@ -9,6 +10,7 @@ export interface RedisReaderOptions {
   readonly connection: EventsConnection;
   /** Its own connection: reading blocks it. */
   readonly blocking: EventsConnection;
+  readonly topic: string;
   readonly key: string;
   readonly group: string;
   readonly consumer: string;
@@ -43,6 +45,8 @@ type ReadReply = readonly [
   entries: readonly (readonly [position: Buffer, fields: readonly Buffer[] | null])[],
 ];
 
+type Again = readonly [position: Buffer, bytes: Buffer, attempt: number, isSuspect: number];
+
 interface Found extends Delivery {
   /** The message surely names no object, so Redis need not read it again when it is acknowledged. */
   readonly isPlain?: boolean;
@@ -67,8 +71,8 @@ export class RedisReader implements Subscription {
   /** Milliseconds without a new event after which this reader looks. */
   #emptyReads = 0;
   #beat: Timer | undefined;
-  /** Positions of what this reader has. True: the message surely names no object. */
-  readonly #held = new Map<string, boolean>();
+  /** What this reader has, by position. */
+  readonly #held = new Map<string, { readonly isPlain: boolean }>();
   /** An answer was lost: the server may count events as this reader's that have never arrived. */
   #mayMiss = false;
   /** Objects that a dead process has left, until somebody is there to remove them. */
@@ -82,10 +86,11 @@ export class RedisReader implements Subscription {
 
   /** Resolves when the group exists. */
   async join(): Promise<void> {
-    const { connection, group, start } = this.#options;
-    await this.#live();
+    const { connection, group, start, consumer } = this.#options;
+    await this.#live(false);
     // Only a new group waits for replicas, so that consumers can start while these are away.
-    if ((await connection.run(scripts.join, this.#keys, group, start)) === 1) await connection.confirm(this.#keys);
+    if ((await connection.run(scripts.join, this.#keys, group, start, consumer)) === 1)
+      await connection.confirm(this.#keys);
   }
 
   /** Ends without a word to the server. */
@@ -100,9 +105,9 @@ export class RedisReader implements Subscription {
     while (!this.#isClosed && !this.#isOver) {
       if (this.#refusal) throw this.#refusal;
       try {
-        const found = await this.#untilOver(this.#look(Math.min(most, this.#pace)));
+        const found = await this.#untilOver(this.#look(Math.min(most, this.#pace, 2 ** 30)));
         this.#pace += 1;
-        for (const { position, isPlain = false } of found ?? []) this.#held.set(position, isPlain);
+        for (const { position, isPlain = false } of found ?? []) this.#held.set(position, { isPlain });
         if (found === undefined || found.length > 0) return found;
       } catch (error) {
         if (this.#isClosed) break;
@@ -116,7 +121,7 @@ export class RedisReader implements Subscription {
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
     const { connection, group } = this.#options;
     const positions = deliveries.map(({ position }) => position);
-    const marked = positions.map((position) => (this.#held.get(position) ? `m${position}` : position));
+    const marked = positions.map((position) => (this.#held.get(position)?.isPlain ? `m${position}` : position));
     const [over, state] = await this.#retrying(() =>
       connection.run<[over: unknown[], state: number]>(scripts.acknowledge, this.#keys, group, ...marked),
     );
@@ -137,9 +142,27 @@ export class RedisReader implements Subscription {
   }
 
   async retry({ position }: Delivery, ms: number): Promise<void> {
-    const { connection, group } = this.#options;
-    await this.#retrying(() => connection.run(scripts.retry, this.#keys, group, position, `${ms}`));
-    this.#held.delete(position);
+    await this.#giveBack([position], ms, scripts.retry, position, `${ms}`);
+  }
+
+  async handBack(deliveries: readonly Delivery[], ms: number = 0): Promise<void> {
+    const positions = deliveries.map(({ position }) => position);
+    await this.#giveBack(positions, ms, scripts.handBack, `${ms}`, ...positions);
+  }
+
+  async begin({ position }: Delivery): Promise<void> {
+    const { connection, group, consumer } = this.#options;
+    await this.#retrying(() => connection.run(scripts.begin, this.#keys, group, consumer, position));
+  }
+
+  async #giveBack(positions: readonly string[], ms: number, script: Script, ...args: readonly string[]): Promise<void> {
+    const { connection, group, consumer } = this.#options;
+    const held = positions.map((position) => this.#held.get(position));
+    // After a lost answer, this reader may have got the event again. That delivery is not the one to give back.
+    const isSame = (): boolean => positions.every((position, at) => this.#held.get(position) === held[at]);
+    await this.#retrying(async () => isSame() && connection.run(script, this.#keys, group, consumer, ...args));
+    for (const [at, position] of positions.entries())
+      if (this.#held.get(position) === held[at]) this.#held.delete(position);
     this.#nextLook = Math.min(this.#nextLook, connection.clock.now() + ms);
   }
 
@@ -150,11 +173,13 @@ export class RedisReader implements Subscription {
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#isClosed) return [];
     this.abandon();
-    const { connection, group, consumer } = this.#options;
+    const { connection, topic, group, consumer } = this.#options;
+    const departing = connection.run(scripts.depart, this.#keys, group, consumer, removeGroup ? '1' : '0');
     try {
-      return deliveriesIn(await connection.run(scripts.depart, this.#keys, group, consumer, removeGroup ? '1' : '0'));
+      return [...deliveriesIn(await inTime(departing, connection.clock, connection.name)), ...this.#left.splice(0)];
     } catch (error) {
       if (removeGroup && group !== consumer) throw error;
+      if (this.#held.size > 0 && group !== consumer) connection.warn(notHandedBack(topic, error));
       return []; // Other readers find that it is gone.
     }
   }
@@ -177,10 +202,12 @@ export class RedisReader implements Subscription {
   /** What is due again, else what is new. Undefined: the topic is over. */
   async #look(most: number): Promise<readonly Found[] | undefined> {
     const { connection, blocking, key, group, consumer } = this.#options;
+    if (this.#mayMiss) await this.#handBackMissed();
     const now = connection.clock.now();
     if (now >= this.#nextLook) {
-      type Due = [found: unknown[], next: number, state: number, largest: number, held: number];
+      type Due = [found: Again[], next: number, state: number, largest: number, held: number];
       const arrived = this.#held.size;
+      this.#nextLook = Infinity; // A hand-back during this look brings it forward.
       const [found, next, state, largest, held] = await blocking.run<Due>(
         scripts.again,
         this.#keys,
@@ -193,13 +220,8 @@ export class RedisReader implements Subscription {
       // A read may reach the server long after its connection was given up.
       if (held > arrived) this.#mayMiss = true;
       const usual = state === 2 ? times.lastLook : times.look;
-      this.#nextLook = now + (next < 0 ? usual : Math.min(usual, next));
-      if (found.length > 0) return triples(found);
-    }
-    if (this.#mayMiss) {
-      const missed = await this.#missed(this.#fitting(most));
-      if (missed.length > 0) return missed;
-      this.#mayMiss = false;
+      this.#nextLook = Math.min(this.#nextLook, now + (next < 0 ? usual : Math.min(usual, next)));
+      if (found.length > 0 || this.#mayMiss) return found.map(deliveryOf);
     }
     const quiet = backoffDelay({ first: times.firstLook, max: times.look }, this.#emptyReads);
     const wait = `${Math.max(1, Math.ceil(Math.min(quiet, this.#nextLook - connection.clock.now())))}`;
@@ -216,21 +238,19 @@ export class RedisReader implements Subscription {
     return Math.min(most, this.#pace, Math.ceil(scripts.pageBytes / this.#largest));
   }
 
-  /** Events that the server has given to this reader, and that have not arrived. */
-  async #missed(most: number): Promise<readonly Found[]> {
+  /** Events that the server has given to this reader, and that have not arrived. Reading them again would count an attempt. */
+  async #handBackMissed(): Promise<void> {
     const { blocking, key, group, consumer } = this.#options;
-    const missed: Found[] = [];
-    // Some may be acknowledged while an answer that lists them is on its way.
-    const arrived = new Set(this.#held.keys());
-    for (let after = '0'; missed.length < most;) {
-      const read = ['XREADGROUP', 'GROUP', group, consumer, 'COUNT', `${this.#fitting(500)}`, 'STREAMS', key, after];
-      const own = entriesIn(await blocking.send(key, read));
-      const last = own.at(-1);
-      if (last === undefined) break;
-      missed.push(...own.filter(({ position }) => !arrived.has(position)));
-      after = last.position;
+    for (let after = '-'; ;) {
+      const page = await blocking.send<Buffer[][]>(key, ['XPENDING', key, group, after, '+', '500', consumer]);
+      const own = page.map(([position]) => String(position));
+      const missed = own.filter((position) => !this.#held.has(position));
+      if (missed.length > 0) await blocking.run(scripts.handBack, this.#keys, group, consumer, '0', ...missed);
+      if (missed.length > 0) this.#nextLook = 0;
+      if (own.length < 500) break;
+      after = `(${own.at(-1)}`;
     }
-    return missed.slice(0, most);
+    this.#mayMiss = false;
   }
 
   /** After a restart the server may know neither stream nor group. */
@@ -239,7 +259,7 @@ export class RedisReader implements Subscription {
     this.#nextLook = 0;
     const { connection, group } = this.#options;
     if (isRefusal((error as Error).cause, 'NOGROUP')) {
-      const joining = connection.run(scripts.join, this.#keys, group, '0');
+      const joining = connection.run(scripts.join, this.#keys, group, '0', this.#options.consumer);
       if ((await joining.catch((next: unknown) => this.#mend(next))) === -1) throw takenForDead();
     } else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
     else if (!this.#isClosed) throw error;
@@ -250,12 +270,18 @@ export class RedisReader implements Subscription {
   }
 
   /** Says that this reader lives, and looks after those that do not. */
-  async #live(): Promise<void> {
+  async #live(isAgain: boolean): Promise<void> {
     const { connection, consumer } = this.#options;
     this.#beat = connection.clock.after(times.beat, () => {
-      this.#live().catch((error: unknown) => (this.#refusal = isRetryable(error) ? undefined : error));
+      this.#live(true).catch((error: unknown) => (this.#refusal = isRetryable(error) ? undefined : error));
     });
-    const needed = await connection.run<Buffer[]>(scripts.live, this.#keys, consumer, `${times.life}`);
+    const needed = await connection.run<Buffer[]>(
+      scripts.live,
+      this.#keys,
+      consumer,
+      `${times.life}`,
+      isAgain ? '1' : '0',
+    );
     this.#left = deliveriesIn(await connection.run(scripts.sweep, [...this.#keys, ...needed]));
     this.#tell();
   }
@@ -291,9 +317,6 @@ function deliveriesIn(list: unknown): Delivery[] {
   }));
 }
 
-function triples(list: readonly unknown[]): Delivery[] {
-  const found: Delivery[] = [];
-  for (let at = 0; at < list.length; at += 3)
-    found.push({ position: String(list[at]), bytes: list[at + 1] as Buffer, attempt: Number(list[at + 2]) });
-  return found;
+function deliveryOf([position, bytes, attempt, isSuspect]: Again): Delivery {
+  return { position: String(position), bytes, attempt, isSuspect: isSuspect === 1 };
 }

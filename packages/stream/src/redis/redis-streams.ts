@@ -1,15 +1,16 @@
-import { ClusterError, encodeName, systemEntropy } from '@muster/base';
+import { ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
+import { badPosition, decodeName, limitsOf, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
   Draft,
   DurablePublisher,
   From,
   Message,
+  OpenOptions,
   PublishOptions,
   Subscriber,
   SubscribeOptions,
   Subscription,
-  TopicSettings,
 } from '../events.ts';
 import { waitForRoom } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
@@ -22,8 +23,20 @@ const { keysOf } = scripts;
 const known = 3_600_000;
 /** The names of encoded groups, and of those that belong to one reader. */
 const reservedGroup = /^~(~|[\w-]{22}$)/;
+const ofOneReader = /^~[\w-]{22}$/;
 /** Between the names of a topic and a group, in a key. */
 const again = '}:again:';
+
+/** What a producer has opened its topic with, to do so again if the server loses it. */
+interface Opened {
+  readonly key: string;
+  /** The arguments of `scripts.open` before the groups. */
+  readonly settings: readonly string[];
+  readonly groups: readonly string[];
+  /** The groups of the topic at the last look. Their consumers may be away when the server loses them. */
+  seen: readonly string[];
+  beat: Timer | undefined;
+}
 
 /**
  * Stores events in Redis Streams. Works with one server, Sentinel or a cluster, Redis 6.2 or newer. What it has accepted survives a
@@ -40,28 +53,42 @@ export async function redisStreams(options: RedisEventsOptions = {}): Promise<Du
   return new RedisStreams(connection);
 }
 
-class RedisStreams implements DurablePublisher, Subscriber {
+class RedisStreams implements DurablePublisher, Subscriber, Topics {
   readonly name: string;
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: EventsConnection;
   readonly #ids = new IdSource(systemEntropy);
   readonly #readers = new Set<RedisReader>();
-  /** What each producer has opened its topic with, to do so again if the server loses it. */
-  readonly #opened = new Map<string, { readonly behind: string; readonly groups: readonly string[] }>();
+  readonly #opened = new Map<string, Opened>();
 
   constructor(connection: EventsConnection) {
     this.name = connection.name;
     this.#connection = connection;
   }
 
-  async open(
-    topic: string,
-    { behind, groups = [], producer = '' }: TopicSettings & { readonly producer?: string | undefined } = {},
-  ): Promise<void> {
+  async open(topic: string, { behind, keep, groups = [], producer = '', name }: OpenOptions = {}): Promise<void> {
     const key = await this.#key(topic);
     const names = await Promise.all(groups.map((group) => this.#group(topic, group)));
-    await this.#connection.write(scripts.open, keysOf(key), `${behind ?? ''}`, producer, ...names);
-    if (producer !== '') this.#opened.set(`${producer} ${topic}`, { behind: `${behind ?? ''}`, groups: names });
+    const { ms, bytes } = limitsOf(keep);
+    const settings = [
+      `${behind ?? ''}`,
+      keep ? `${ms} ${bytes}` : '',
+      producer,
+      name === undefined ? '' : `=${encodeName(name)}`,
+    ];
+    const args = ['0', ...settings, `${names.length}`, ...names];
+    const seen = (await this.#connection.write<Buffer[]>(scripts.open, keysOf(key), ...args)).map(String);
+    if (producer === '') return;
+    const opened: Opened = { key, settings, groups: names, seen, beat: undefined };
+    this.#opened.get(`${producer} ${topic}`)?.beat?.cancel();
+    this.#opened.set(`${producer} ${topic}`, opened);
+    opened.beat = signsOfLife(this.#connection.clock, () => this.#openAgain(opened)); // A send reports a refusal.
+  }
+
+  async #openAgain(opened: Opened): Promise<void> {
+    const { key, settings, groups, seen } = opened;
+    const args = ['1', ...settings, `${groups.length}`, ...groups, ...seen.filter((group) => !ofOneReader.test(group))];
+    opened.seen = (await this.#connection.run<Buffer[]>(scripts.open, keysOf(key), ...args)).map(String);
   }
 
   async publish(
@@ -80,13 +107,13 @@ class RedisStreams implements DurablePublisher, Subscriber {
         asBuffer(bytes),
       ]);
       const opened = this.#opened.get(`${producer} ${topic}`);
-      const { behind = '', groups = [] } = opened ?? {};
+      const { groups = [] } = opened ?? {};
       const args = [producer, `${first}`, `${known}`, `${opened ? groups.length : -1}`, ...groups, ...items];
-      const [accepted, ...numbers] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
-      if (accepted === undefined) {
-        await this.#connection.write(scripts.open, keys, behind, producer, ...groups);
-        continue;
-      }
+      const [accepted, readers, ...numbers] = await this.#connection.write<number[]>(scripts.publish, keys, ...args);
+      if (opened && accepted === undefined) await this.#openAgain(opened);
+      if (accepted === undefined) continue;
+      // The messages are accepted, whatever becomes of this look.
+      if (opened && readers !== opened.seen.length) await this.#openAgain(opened).catch(() => {});
       if (numbers.some((number) => number < 0)) throw fenced(topic);
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
@@ -103,25 +130,69 @@ class RedisStreams implements DurablePublisher, Subscriber {
     await this.#connection.write(scripts.draft, keys, producer, `${known}`, ...items);
   }
 
-  async end(topic: string, producer: string): Promise<void> {
-    const key = await this.#key(topic);
-    const hasOpened = this.#opened.has(`${producer} ${topic}`);
-    await this.#connection.write(scripts.end, keysOf(key, `drafts:${producer}`), producer, hasOpened ? '1' : '0');
+  end(topic: string, producer: string): Promise<void> {
+    return this.#stop(topic, producer, '0');
+  }
+
+  leave(topic: string, producer: string): Promise<void> {
+    return this.#stop(topic, producer, '1');
+  }
+
+  async #stop(topic: string, producer: string, onlyLeaves: '0' | '1'): Promise<void> {
+    const opened = this.#opened.get(`${producer} ${topic}`);
+    opened?.beat?.cancel();
+    const keys = keysOf(await this.#key(topic), `drafts:${producer}`);
+    await this.#connection.write(scripts.end, keys, producer, opened ? '1' : '0', onlyLeaves);
     this.#opened.delete(`${producer} ${topic}`);
+  }
+
+  async list(): Promise<readonly TopicReport[]> {
+    const { prefix } = this.#connection;
+    const reports: TopicReport[] = [];
+    const found = [
+      ...(await this.#connection.keys(`${prefix}{`, '}')),
+      ...(await this.#connection.keys(`${prefix}={`, '}')),
+    ];
+    for (const key of found) {
+      if (String(await this.#connection.send(key, ['TYPE', key])) !== 'stream') continue;
+      type Report = [events: number, producers: number, ...groups: [name: Buffer, behind: number][]];
+      const [events, producers, ...lags] = await this.#connection.run<Report>(scripts.report, keysOf(key));
+      const inner = key.slice(prefix.length + 1, -1);
+      const topic = key[prefix.length] === '=' ? decodeName(inner.slice(1)) : inner;
+      const groups = lags.map(([name, behind]) => ({
+        group: String(name).replace(/^~~(.*)/, (_, rest: string) => decodeName(rest)),
+        behind,
+      }));
+      reports.push({ topic, events, producers, groups, isOld: false });
+    }
+    return reports;
+  }
+
+  async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
+    const [key, name] = [await this.#key(topic), await this.#group(topic, group)];
+    const keys = keysOf(key, `again:${name}`, 'alive:');
+    const members = await this.#connection.run<Buffer[] | null>(scripts.members, keys, name);
+    if (!members) return 'unknown';
+    for (const member of members)
+      if ((await this.#connection.send(key, ['EXISTS', `${key}:alive:${String(member)}`])) === 1) return 'in use';
+    await this.#connection.write(scripts.depart, keys, name, '', '1');
+    return 'removed';
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const key = await this.#key(topic);
     const name = group === undefined ? undefined : await this.#group(topic, group);
+    const start = startOf(from);
     const blocking = this.#connection.another(longestBlock);
     const consumer = group === undefined ? `~${this.#ids.next()}` : this.#ids.next();
     const reader = new RedisReader({
       connection: this.#connection,
       blocking,
+      topic,
       key,
       group: name ?? consumer,
       consumer,
-      start: startOf(from),
+      start,
       ended: () => void this.#readers.delete(reader),
     });
     this.#readers.add(reader);
@@ -133,6 +204,7 @@ class RedisStreams implements DurablePublisher, Subscriber {
   }
 
   async close(): Promise<void> {
+    for (const { beat } of this.#opened.values()) beat?.cancel();
     await Promise.all([...this.#readers].map((reader) => reader.close()));
     this.#connection.close();
   }
@@ -174,8 +246,10 @@ class RedisStreams implements DurablePublisher, Subscriber {
 function startOf(from: From): string {
   if (from === 'new') return '$';
   if (from === 'oldest') return '0';
-  if ('time' in from) return `${from.time.getTime() - 1}-18446744073709551615`;
-  const [ms = '0', count = '0'] = from.position.split('-');
+  const position = 'time' in from ? `${Math.max(0, from.time.getTime())}` : from.position;
+  if (!/^\d{1,19}(-\d{1,19})?$/.test(position)) throw badPosition(position);
+  const [ms = '0', count = '0'] = position.split('-');
+  if (BigInt(ms) + BigInt(count) === 0n) return '0';
   return BigInt(count) === 0n ? `${BigInt(ms) - 1n}-18446744073709551615` : `${ms}-${BigInt(count) - 1n}`;
 }
 

@@ -41,7 +41,7 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     return redis;
   }
 
-  it('gives the events of a dead consumer to another one of its group, and counts the attempt', async () => {
+  it('gives the events of a dead consumer to another one of its group, as suspects', async () => {
     const events = await redisStreams({ url });
     const dead = await events.subscribe('dead', { group: 'a' });
     await events.publish('dead', messages(1, 2), { producer: 'one' });
@@ -49,9 +49,9 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     const redis = await forget('dead');
     const other = await events.subscribe('dead', { group: 'a' });
     const found = await take(other, 2);
-    expect(found.map(({ bytes, attempt }) => [bytes[0], attempt])).toEqual([
-      [1, 2],
-      [2, 2],
+    expect(found.map(({ bytes, attempt, isSuspect }) => [bytes[0], attempt, isSuspect])).toEqual([
+      [1, 1, true],
+      [2, 1, true],
     ]);
     redis.close();
     await events.close();

@@ -1,4 +1,5 @@
 import { redisScript, type Script } from '@muster/backends/redis';
+import { producerTimes } from '../brokers.ts';
 
 /** Bytes of events that one answer should have at most. It has one event at least. */
 export const pageBytes: number = 8 * 2 ** 20;
@@ -9,11 +10,17 @@ const large = 16 * 1024;
  * The keys of a topic. All have the topic's name in braces, so that a cluster keeps them together.
  *
  *     stream            the events: field m or, if the event names an object, o
- *     stream:topic      hash: behind; open, the producers that have not ended it, and had, whether there were any;
- *                       p:PRODUCER; since:GROUP, the last event that was accepted before a group that reads older ones;
+ *     stream:topic      hash: behind; keep, milliseconds and bytes; kept and keptBytes, of the events in stream:kept;
+ *                       open, how many producers keep it open; p:PRODUCER, 1 if it does; n:NAME, the last producer of that name;
+ *                       h:PRODUCER, when one without a name was heard, or `left`; latest and opened, the last of those and when it has come;
  *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large;
- *                       heard, the last sign of life of any consumer; grace, until when no group of one reader is removed
- *     stream:readers    hash: by event, how many groups still have to acknowledge it; without an entry: one
+ *                       heard, the last sign of life of any consumer; grace, until when no group of one reader is removed;
+ *                       outage, until when nobody is taken for dead;
+ *                       since:GROUP, the last event that was accepted before a group that reads older ones
+ *     stream:readers    hash: by event, how many groups that existed then have not acknowledged it; without an entry: one.
+ *                       Released consumers delete by this count, so it is kept right. Here, the groups' positions decide
+ *     stream:kept       sorted set: position and bytes of the events that are stored only because of `keep`
+ *     stream:suspects   hash: by position and group, 0 if a consumer has died with the event, 1 while another one has begun it
  *     stream:over       hash: messages whose object is to be removed, behind the time at which somebody was told so
  *     stream:owners     hash: which name owns the topic's key (an empty field), or the name of a group; see `KeyOwners`.
  *                       Field ~~X: whether the keys that begin with `stream:again:X}` belong to groups or to topics
@@ -23,7 +30,9 @@ const large = 16 * 1024;
  *     stream:drafts:P   hash: by number, messages for objects that producer P is storing
  *     stream:drafts     sorted set: producers with drafts, by the time at which they count as dead
  *
- * Consumer `-` of a group has the events that nobody has: they wait in `again`. A group whose name is ~ and an id of 22 characters
+ * A group needs the events behind its last delivered one, and its pending ones. The delivery count of a pending event is its attempt.
+ * Consumer `-` of a group has the events that nobody has: they wait in `again`.
+ * A group whose name is ~ and an id of 22 characters
  * belongs to one reader, which has the same name, and is removed with it.
  *
  * A script uses only keys that its caller has declared. A full Redis refuses a script only at its first write, and only if that needs
@@ -55,21 +64,93 @@ local function isAfter(id, other)
   if ms == otherMs then return tonumber(count) > tonumber(otherCount) end
   return tonumber(ms) > tonumber(otherMs)
 end
-local over = {}
+local over, isUnattended = {}, false
 local function isOver(id, message)
-  call('HSET', key('over'), id, string.format('%013d', now()) .. message)
+  call('HSET', key('over'), id, string.format('%013d', isUnattended and 0 or now()) .. message)
   over[#over + 1] = id
   over[#over + 1] = message
 end
-local function release(id, isPlain)
-  local left = tonumber(call('HGET', key('readers'), id) or '1') - 1
-  if left > 0 then return call('HSET', key('readers'), id, left) end
-  call('HDEL', key('readers'), id)
-  if isPlain then return call('XDEL', stream, id) end
-  local entry = call('XRANGE', stream, id, id)[1]
-  if not entry then return end
+local function figure(name) return tonumber(call('HGET', key('topic'), name) or '0') end
+local function limits()
+  local ms, bytes = (call('HGET', key('topic'), 'keep') or '0 0'):match('(%S+) (%S+)')
+  return tonumber(ms), tonumber(bytes)
+end
+local function groupsBut(name)
+  local others = {}
+  for _, each in ipairs(groups()) do if each[2] ~= name then others[#others + 1] = fields(each) end end
+  return others
+end
+local function isNeeded(id, some)
+  for _, info in ipairs(some) do
+    if isAfter(id, info['last-delivered-id']) then return true end
+    if info.pending > 0 and #call('XPENDING', stream, info.name, id, id, 1) > 0 then return true end
+  end
+end
+local function delete(id, isPlain)
+  local entry = not isPlain and call('XRANGE', stream, id, id)[1]
   call('XDEL', stream, id)
-  if entry[2][1] == 'o' then isOver(id, entry[2][2]) end
+  if entry and entry[2][1] == 'o' then isOver(id, entry[2][2]) end
+end
+local function keep(id, bytes)
+  local ms, count = id:match('(%d+)-(%d+)')
+  if call('ZADD', key('kept'), ms, string.format('%010d %s %d', count, id, bytes)) == 0 then return end
+  call('HINCRBY', key('topic'), 'kept', 1)
+  call('HINCRBY', key('topic'), 'keptBytes', bytes)
+end
+local function releaser(group)
+  local others, keeps = groupsBut(group), limits() > 0
+  local since, isCounted = call('HGET', key('topic'), 'since:' .. group), call('EXISTS', key('readers')) == 1
+  return function(id, isPlain)
+    local left = isCounted and tonumber(call('HGET', key('readers'), id) or '0') or 0
+    if isNeeded(id, others) then
+      if left > 1 and (not since or isAfter(id, since)) then call('HSET', key('readers'), id, left - 1) end
+      return
+    end
+    if left > 0 then call('HDEL', key('readers'), id) end
+    if not keeps then return delete(id, isPlain) end
+    local entry = call('XRANGE', stream, id, id)[1]
+    if entry then keep(id, #entry[2][2]) end
+  end
+end
+local function expire()
+  if figure('kept') == 0 then return end
+  local ms, bytes = limits()
+  local all, time = nil, now()
+  for _ = 1, 5000 do
+    local first = call('ZRANGE', key('kept'), 0, 0, 'WITHSCORES')
+    if not first[1] or (tonumber(first[2]) + ms > time and figure('keptBytes') <= bytes) then return end
+    local id, size = first[1]:match(' (%S+) (%d+)')
+    call('ZREM', key('kept'), first[1])
+    call('HINCRBY', key('topic'), 'kept', -1)
+    call('HINCRBY', key('topic'), 'keptBytes', 0 - size)
+    all = all or groupsBut()
+    if not isNeeded(id, all) then delete(id) end
+  end
+end
+local function forget(producer)
+  if call('HGET', key('topic'), 'p:' .. producer) == '1' then call('HINCRBY', key('topic'), 'open', -1) end
+  call('HDEL', key('topic'), 'p:' .. producer, 'h:' .. producer)
+end
+local function eachUnnamed(visit)
+  for field, heard in pairs(fields(call('HGETALL', key('topic')))) do
+    if field:sub(1, 2) == 'h:' and visit(field:sub(3), heard) then return end
+  end
+end
+local function behind(info)
+  if info.lag then return info.pending + info.lag end
+  -- Counts the shorter side of the group's position, since each page is read with all its bytes.
+  local last, size = info['last-delivered-id'], math.ceil(${pageBytes} / 8 / math.max(${large}, largest()))
+  local before, after, low, high = 0, 0, '-', '(' .. last
+  while true do
+    local page = call('XRANGE', stream, low, last, 'COUNT', size)
+    before = before + #page
+    if #page < size then return info.pending + call('XLEN', stream) - before end
+    low = '(' .. page[#page][1]
+    page = call('XRANGE', stream, high, '+', 'COUNT', size)
+    after = after + #page
+    if #page < size then return info.pending + after end
+    high = '(' .. page[#page][1]
+  end
 end
 local function stateOf(group)
   if call('HGET', key('topic'), 'open') ~= '0' then return 0 end
@@ -78,52 +159,97 @@ local function stateOf(group)
   if info.pending > 0 then return 2 end
   return #call('XRANGE', stream, '(' .. info['last-delivered-id'], '+', 'COUNT', 1) == 0 and 1 or 0
 end
-local function handBack(group, consumer, wasAttempt)
+local function heldBy(group, consumer, id) return call('XPENDING', stream, group, id, id, 1, consumer)[1] end
+local function giveBack(group, id, attempts, due)
+  call('XCLAIM', stream, group, '-', 0, id, 'RETRYCOUNT', math.max(0, attempts), 'JUSTID')
+  call('ZADD', key('again:' .. group), due, id)
+end
+local function handBack(group, held, due, hasDied)
+  local field = held[1] .. ' ' .. group
+  local mark = call('HGET', key('suspects'), field)
+  if mark or hasDied then call('HSET', key('suspects'), field, 0) end
+  giveBack(group, held[1], (hasDied and mark == '1') and held[4] or held[4] - 1, due)
+end
+local function handBackAll(group, consumer, hasDied)
   repeat
     local held = call('XPENDING', stream, group, '-', '+', 500, consumer)
-    for _, each in ipairs(held) do
-      local count = wasAttempt and each[4] or math.max(0, each[4] - 1)
-      call('XCLAIM', stream, group, '-', 0, each[1], 'RETRYCOUNT', count, 'JUSTID')
-      call('ZADD', key('again:' .. group), 0, each[1])
-    end
+    for _, each in ipairs(held) do handBack(group, each, 0, hasDied) end
   until #held == 0
   call('XGROUP', 'DELCONSUMER', stream, group, consumer)
 end
 local function leave(group, last)
-  local held = call('XPENDING', stream, group, '-', '+', 1000000)
+  local held, release = call('XPENDING', stream, group, '-', '+', 1000000), releaser(group)
   call('XGROUP', 'DESTROY', stream, group)
-  for _, each in ipairs(held) do release(each[1]) end
+  for _, each in ipairs(held) do
+    call('HDEL', key('suspects'), each[1] .. ' ' .. group)
+    release(each[1])
+  end
   eachAfter(last, release)
   call('DEL', key('again:' .. group))
+  call('HDEL', key('topic'), 'since:' .. group)
+  expire()
 end
 `;
 
 /** The keys of a topic that any script may use, and some more. */
 export function keysOf(stream: string, ...more: readonly string[]): string[] {
-  return [stream, ...['topic', 'readers', 'over', 'drafts', ...more].map((name) => `${stream}:${name}`)];
+  return [
+    stream,
+    ...['topic', 'readers', 'over', 'drafts', 'kept', 'suspects', ...more].map((name) => `${stream}:${name}`),
+  ];
 }
 
 function script(body: string): Script {
   return redisScript(shared + body);
 }
 
-/** behind, then producer or an empty text, then groups. */
+/** Changes nothing, so that WAIT has something to wait for. */
+export const touch: Script = script('evenIfFull() rewrite()');
+
+/**
+ * 1 if the producer has opened the topic before, and only says that it lives or restores what the server has lost; behind, keep,
+ * producer and its name, each of which may be empty; how many groups it names, their names, then other groups that it has seen.
+ * Answers with the groups of the topic.
+ */
 export const open: Script = script(`
 evenIfFull()
-if ARGV[1] ~= '' then call('HSET', key('topic'), 'behind', ARGV[1]) end
-if ARGV[2] ~= '' then
-  if call('HGET', key('topic'), 'open') == '0' then
-    for _, name in ipairs(call('HKEYS', key('topic'))) do
-      if name:sub(1, 2) == 'p:' then call('HDEL', key('topic'), name) end
-    end
+local topic, isAgain, producer, name = key('topic'), ARGV[1] == '1', ARGV[4], ARGV[5]
+local isLost = not call('HGET', topic, 'open')
+if ARGV[2] ~= '' then call(isAgain and 'HSETNX' or 'HSET', topic, 'behind', ARGV[2]) end
+if ARGV[3] ~= '' then call(isAgain and 'HSETNX' or 'HSET', topic, 'keep', ARGV[3]) end
+local function register()
+  local state, holder = call('HGET', topic, 'p:' .. producer), name ~= '' and call('HGET', topic, 'n:' .. name)
+  if state == '1' or (isAgain and state) then return end
+  if isAgain and holder and holder ~= producer then return call('HSET', topic, 'p:' .. producer, 0) end
+  if holder then forget(holder) end
+  -- Those that have ended are remembered for a while, since a sign of life may arrive late.
+  local all, isOver = call('HGETALL', topic), call('HGET', topic, 'open') == '0'
+  for i = 1, (isOver or #all > 1000) and #all or 0, 2 do
+    local kind = all[i]:sub(1, 2)
+    if (kind == 'p:' and all[i + 1] == '0') or (isOver and (kind == 'p:' or kind == 'h:')) then call('HDEL', topic, all[i]) end
   end
-  if call('HSETNX', key('topic'), 'p:' .. ARGV[2], 1) == 1 then call('HINCRBY', key('topic'), 'open', 1) end
+  call('HSET', topic, 'p:' .. producer, 1)
+  call('HINCRBY', topic, 'open', 1)
+  if name ~= '' then return call('HSET', topic, 'n:' .. name, producer) end
+  if isAgain then return end
+  call('HSET', topic, 'opened', now(), 'latest', producer)
+  eachUnnamed(function(other, heard) if heard == 'left' then forget(other) return true end end)
 end
-for i = 3, #ARGV do
-  if not find(ARGV[i]) then call('XGROUP', 'CREATE', stream, ARGV[i], '$', 'MKSTREAM') end
-  if ARGV[2] ~= '' then call('HSET', key('topic'), 'g:' .. ARGV[i], 1) end
+if producer ~= '' then
+  register()
+  local isGone = call('HGET', topic, 'p:' .. producer) ~= '1' or (isAgain and call('HGET', topic, 'h:' .. producer) == 'left')
+  if name == '' and not isGone then call('HSET', topic, 'h:' .. producer, now()) end
+end
+for i = 7, #ARGV do
+  local isNamed = i < 7 + ARGV[6]
+  local isWanted = not isAgain or ((isNamed or isLost) and not call('HGET', topic, 'g:' .. ARGV[i]))
+  if isWanted and not find(ARGV[i]) then call('XGROUP', 'CREATE', stream, ARGV[i], '$', 'MKSTREAM') end
+  if isNamed and producer ~= '' then call('HSET', topic, 'g:' .. ARGV[i], 1) end
 end
 rewrite()
+local names = {}
+for _, each in ipairs(groups()) do names[#names + 1] = each[2] end
+return names
 `);
 
 /** group or an empty text, name. Answers with the owner. */
@@ -134,11 +260,14 @@ call('HSETNX', key('owners'), ARGV[1], ARGV[2])
 return call('HGET', key('owners'), ARGV[1])
 `);
 
-/** producer, 1 if it has opened the topic: the server may have lost that. */
+/** producer, 1 if it has opened the topic: the server may have lost that; 1 if it only leaves. */
 export const end: Script = script(`
 evenIfFull()
 rewrite()
-if call('HGET', key('topic'), 'p:' .. ARGV[1]) == '1' then
+if ARGV[3] == '1' then
+  if call('HGET', key('topic'), 'h:' .. ARGV[1]) then call('HSET', key('topic'), 'h:' .. ARGV[1], 'left') end
+elseif call('HGET', key('topic'), 'p:' .. ARGV[1]) == '1' then
+  call('HDEL', key('topic'), 'h:' .. ARGV[1])
   call('HSET', key('topic'), 'p:' .. ARGV[1], 0)
   call('HINCRBY', key('topic'), 'open', -1)
 elseif ARGV[2] == '1' then
@@ -156,7 +285,7 @@ call('ZADD', key('drafts'), now() + ARGV[2], ARGV[1])
 
 /**
  * producer, number of the first message, milliseconds for which it is known, how many groups it has named (-1: it has not opened the
- * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, the numbers that
+ * topic), their names; then m, or o and the number of its draft, and the bytes of each. Answers how many were accepted, how many groups there are, the numbers that
  * nobody reads, and, negative, those whose object was removed. Answers with nothing if the server has lost the producer or a named group.
  */
 export const publish: Script = script(`
@@ -168,19 +297,21 @@ if ARGV[4] ~= '-1' and not call('HGET', key('topic'), 'p:' .. ARGV[1]) then retu
 for i = 5, 4 + ARGV[4] do
   if not find(ARGV[i], all) and not call('HGET', key('topic'), 'g:' .. ARGV[i]) then return {} end
 end
-local readers, room, noted = #all, tonumber(call('HGET', key('topic'), 'behind') or '10000') - length, largest()
+local readers, room, noted = #all, tonumber(call('HGET', key('topic'), 'behind') or '10000') - length + figure('kept'), largest()
+local keeps = limits() > 0
 local size = length > 0 and noted or 0
-local answer = { 0 }
+local answer = { 0, readers }
 for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
   if number + 1 > had then
     if readers > 0 and room <= 0 then break end
     local kind, draft = ARGV[i]:sub(1, 1), ARGV[i]:sub(2)
-    if readers == 0 then
+    if readers == 0 and not keeps then
       answer[#answer + 1] = number + 1
     elseif draft ~= '' and call('HDEL', key('drafts:' .. ARGV[1]), draft) == 0 then
       answer[#answer + 1] = -1 - number
     else
       local id = call('XADD', stream, '*', kind, ARGV[i + 1])
+      if readers == 0 then keep(id, #ARGV[i + 1]) end
       if readers > 1 then call('HSET', key('readers'), id, readers) end
       if #ARGV[i + 1] > ${large} then size = math.max(size, #ARGV[i + 1]) end
       room = room - 1
@@ -191,17 +322,22 @@ for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
 end
 if answer[1] > 0 then call('SET', last, math.max(number, had), 'PX', ARGV[3]) end
 if size ~= noted then call('HSET', key('topic'), 'largest', size) end
+isUnattended = true
+expire()
 return answer
 `);
 
-/** consumer, milliseconds for which it counts as alive. Answers with the keys that `sweep` needs. If nobody was heard for long, the
- * server may have been away, so the others get time to come back. */
+/**
+ * consumer, milliseconds for which it counts as alive, 1 if it has tried to say so before. Answers with the keys that `sweep` needs.
+ * If nobody was heard for long, the server may have been away, so the others get time to come back.
+ */
 export const live: Script = script(`
 evenIfFull()
 if call('GET', key('alive:' .. ARGV[1])) ~= 'gone' then call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2]) end
 local time = now()
 local wasQuiet = time - (call('HGET', key('topic'), 'heard') or time) > ARGV[2] * 2 / 3
 call('HSET', key('topic'), 'heard', time)
+if wasQuiet and ARGV[3] == '1' then call('HSET', key('topic'), 'outage', time + ARGV[2] / 3) end
 local needed = {}
 local function need(name) needed[#needed + 1] = key(name) end
 for _, group in ipairs(groups()) do
@@ -217,43 +353,72 @@ return needed
 /** group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not know it. */
 export const behind: Script = script(`
 local info = find(ARGV[1])
-if not info then return 0 end
-if info.lag then return info.pending + info.lag end
-local length = call('XLEN', stream)
-if length * largest() > ${pageBytes} then return length end
-local count = info.pending
-eachAfter(info['last-delivered-id'], function() count = count + 1 end)
-return count
+return info and behind(info) or 0
 `);
 
-/** group, position after which it begins. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
+/** Answers with the stored events and the open producers, then name and lag of each group. */
+export const report: Script = script(`
+local answer = { call('XLEN', stream), figure('open') }
+for _, info in ipairs(groupsBut()) do
+  if not isTemporary(info.name) then answer[#answer + 1] = { info.name, behind(info) } end
+end
+return answer
+`);
+
+/** group. Answers with its consumers, or with nothing if there is no such group. */
+export const members: Script = script(`
+if not find(ARGV[1]) then return false end
+local names = {}
+for _, each in ipairs(call('XINFO', 'CONSUMERS', stream, ARGV[1])) do names[#names + 1] = each[2] end
+return names
+`);
+
+/** group, position after which it begins, consumer. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
 export const join: Script = script(`
-if find(ARGV[1]) then return 0 end
-if isTemporary(ARGV[1]) and call('GET', key('alive:' .. ARGV[1])) == 'gone' then return -1 end
 evenIfFull()
+-- Redis itself lists a consumer only once it has got an event.
+local function enter() call('XGROUP', 'CREATECONSUMER', stream, ARGV[1], ARGV[3]) end
+if find(ARGV[1]) then enter() return 0 end
+if isTemporary(ARGV[1]) and call('GET', key('alive:' .. ARGV[1])) == 'gone' then return -1 end
 call('XGROUP', 'CREATE', stream, ARGV[1], ARGV[2], 'MKSTREAM')
+enter()
 if ARGV[2] ~= '$' then
   call('HSET', key('topic'), 'since:' .. ARGV[1], fields(call('XINFO', 'STREAM', stream))['last-generated-id'])
 end
 return 1
 `);
 
-/** group, consumer, most. Answers with events that are due again, as position, message, attempt; when the next one is due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; `largest`; and how many events the consumer had before. */
+/**
+ * group, consumer, most. Answers with events that are due again, as position, message, attempt and 1 for a suspect; when the next one is
+ * due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; `largest`; and how many events the
+ * consumer had before. Redis sorts equal times by text, in which 1-10 is before 1-2, so more are sorted here than are taken.
+ */
 export const again: Script = script(`
+evenIfFull()
 local group, found, time, bytes = ARGV[1], {}, now(), 0
 local held = 0
 for _, each in ipairs(find(group) and call('XPENDING', stream, group)[4] or {}) do
   if each[1] == ARGV[2] then held = tonumber(each[2]) end
 end
-local due = call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIMIT', 0, ARGV[3])
-for _, id in ipairs(due) do
+local due = {}
+for at, id in ipairs(call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIMIT', 0, ARGV[3] + 4096)) do
+  local ms, count = id:match('(%d+)-(%d+)')
+  due[at] = { tonumber(ms), tonumber(count), id }
+end
+table.sort(due, function(a, b) return a[1] < b[1] or (a[1] == b[1] and a[2] < b[2]) end)
+for at = 1, math.min(#due, tonumber(ARGV[3])) do
   if bytes >= ${pageBytes} then break end
+  local id = due[at][3]
   call('ZREM', key('again:' .. group), id)
   local entry = call('XCLAIM', stream, group, ARGV[2], 0, id)[1]
   if entry then
     bytes = bytes + #entry[2][2]
-    local pending = call('XPENDING', stream, group, id, id, 1)[1]
-    for _, value in ipairs({ id, entry[2][2], pending[4] }) do found[#found + 1] = value end
+    local isSuspect = call('HGET', key('suspects'), id .. ' ' .. group) and 1 or 0
+    found[#found + 1] = { id, entry[2][2], heldBy(group, ARGV[2], id)[4], isSuspect }
+  else
+    -- Somebody has deleted the event. Redis 6.2 would keep it pending.
+    call('XACK', stream, group, id)
+    call('HDEL', key('suspects'), id .. ' ' .. group)
   end
 end
 local next = call('ZRANGE', key('again:' .. group), 0, 0, 'WITHSCORES')[2]
@@ -263,31 +428,58 @@ return { found, next and math.max(0, next - time) or -1, stateOf(group), largest
 /** group, positions, with m before those whose message surely names no object. Answers with the messages whose objects are to be removed, each behind its position, and with the state as `again` does. */
 export const acknowledge: Script = script(`
 local group = table.remove(ARGV, 1)
-local since = call('HGET', key('topic'), 'since:' .. group)
+evenIfFull()
+local release, hasSuspects = releaser(group), call('EXISTS', key('suspects')) == 1
 for _, each in ipairs(ARGV) do
   local isPlain = each:sub(1, 1) == 'm'
   local id = isPlain and each:sub(2) or each
   if call('XACK', stream, group, id) == 1 then
     call('ZREM', key('again:' .. group), id)
-    if not since or isAfter(id, since) then release(id, isPlain) end
+    if hasSuspects then call('HDEL', key('suspects'), id .. ' ' .. group) end
+    release(id, isPlain)
   end
 end
+expire()
 return { over, stateOf(group) }
 `);
 
-/** group, position, milliseconds */
+/** group, consumer, position, milliseconds */
 export const retry: Script = script(`
-if not find(ARGV[1]) or #call('XPENDING', stream, ARGV[1], ARGV[2], ARGV[2], 1) == 0 then return 0 end
-call('XCLAIM', stream, ARGV[1], '-', 0, ARGV[2], 'JUSTID')
-return call('ZADD', key('again:' .. ARGV[1]), now() + ARGV[3], ARGV[2])
+evenIfFull()
+local held = find(ARGV[1]) and heldBy(ARGV[1], ARGV[2], ARGV[3])
+if not held then return end
+call('HDEL', key('suspects'), ARGV[3] .. ' ' .. ARGV[1])
+giveBack(ARGV[1], ARGV[3], held[4], now() + ARGV[4])
 `);
 
-/** group, consumer, 1 to remove the group. Answers with the messages whose objects are to be removed, each behind its position. */
+/** group, consumer, milliseconds, positions */
+export const handBack: Script = script(`
+evenIfFull()
+if not find(ARGV[1]) then return end
+local due = ARGV[3] == '0' and 0 or now() + ARGV[3]
+for i = 4, #ARGV do
+  local held = heldBy(ARGV[1], ARGV[2], ARGV[i])
+  if held then handBack(ARGV[1], held, due) end
+end
+`);
+
+/** group, consumer, position */
+export const begin: Script = script(`
+evenIfFull()
+if find(ARGV[1]) and heldBy(ARGV[1], ARGV[2], ARGV[3]) then call('HSET', key('suspects'), ARGV[3] .. ' ' .. ARGV[1], 1) end
+`);
+
+/**
+ * group; consumer, or an empty text for a caller that removes no objects; 1 to remove the group. Answers with the messages whose
+ * objects are to be removed, each behind its position.
+ */
 export const depart: Script = script(`
 call('DEL', key('alive:' .. ARGV[2]))
 local info = find(ARGV[1])
 if not info then return over end
-if ARGV[3] == '1' or isTemporary(ARGV[1]) then leave(info.name, info['last-delivered-id']) else handBack(info.name, ARGV[2], false) end
+evenIfFull()
+isUnattended = ARGV[2] == ''
+if ARGV[3] == '1' or isTemporary(ARGV[1]) then leave(info.name, info['last-delivered-id']) else handBackAll(info.name, ARGV[2]) end
 return over
 `);
 
@@ -295,6 +487,14 @@ return over
 export const sweep: Script = script(`
 local function isDead(consumer) return isDeclared('alive:' .. consumer) and call('EXISTS', key('alive:' .. consumer)) == 0 end
 evenIfFull()
+local isBack = figure('outage') > now()
+if not isBack and figure('opened') < now() - ${producerTimes.grace} then
+  local before = math.min(figure('opened') + 1, now() - ${producerTimes.life})
+  local latest = call('HGET', key('topic'), 'latest')
+  eachUnnamed(function(producer, heard)
+    if heard ~= 'left' and producer ~= latest and tonumber(heard) < before then forget(producer) end
+  end)
+end
 local isEarly = tonumber(call('HGET', key('topic'), 'grace') or '0') > now()
 if not isEarly then call('HDEL', key('topic'), 'grace') end
 for _, each in ipairs(groups()) do
@@ -304,10 +504,10 @@ for _, each in ipairs(groups()) do
       leave(info.name, info['last-delivered-id'])
       call('SET', key('alive:' .. info.name), 'gone', 'EX', 86400)
     end
-  elseif isDeclared('again:' .. info.name) then
+  elseif not isBack and isDeclared('again:' .. info.name) then
     for _, one in ipairs(call('XINFO', 'CONSUMERS', stream, info.name)) do
       local consumer = fields(one).name
-      if consumer ~= '-' and isDead(consumer) then handBack(info.name, consumer, true) end
+      if consumer ~= '-' and isDead(consumer) then handBackAll(info.name, consumer, true) end
     end
   end
 end
@@ -319,6 +519,15 @@ for _, producer in ipairs(call('ZRANGEBYSCORE', key('drafts'), 0, now())) do
     call('DEL', key('drafts:' .. producer))
     call('ZREM', key('drafts'), producer)
   end
+end
+expire()
+-- Released consumers do not delete what a later group was the last to read.
+local release, all = releaser(''), groupsBut()
+for _ = 1, figure('kept') == 0 and 5000 or 0 do
+  local first = call('XRANGE', stream, '-', '+', 'COUNT', 1)[1]
+  if not first or isNeeded(first[1], all) then break end
+  release(first[1])
+  if limits() > 0 then break end
 end
 local left = call('HGETALL', key('over'))
 for i = 1, #left, 2 do

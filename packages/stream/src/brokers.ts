@@ -1,0 +1,94 @@
+import { ClusterError, type Clock, type Timer } from '@muster/base';
+import type { TopicSettings } from './events.ts';
+import { holding, isRetryable } from './pause.ts';
+
+/** Milliseconds. */
+export const producerTimes = {
+  /** Between two signs of life of a producer. */
+  beat: 8_000,
+  /** The same while the broker is away. */
+  hurry: 500,
+  /** Of silence, after which a later producer succeeds it. */
+  life: 30_000,
+  /** For which the successor must have been there. After an outage of the broker, all producers look dead at first. */
+  grace: 5_000,
+} as const;
+
+/** Sends the signs of life of a producer until it is cancelled. `refused` hears the errors that do not pass. */
+export function signsOfLife(clock: Clock, send: () => Promise<void>, refused?: (error: unknown) => void): Timer {
+  let timer: Timer | undefined;
+  const plan = (ms: number): void => {
+    timer?.cancel();
+    timer = clock.after(ms, () => {
+      plan(producerTimes.beat);
+      send().catch((error: unknown) => (isRetryable(error) ? timer && plan(producerTimes.hurry) : refused?.(error)));
+    });
+  };
+  plan(producerTimes.beat);
+  return {
+    cancel() {
+      timer?.cancel();
+      timer = undefined;
+    },
+  };
+}
+
+/** Milliseconds for which `close` waits for a broker. */
+const closePatience = 3_500;
+
+/** The limits of acknowledged events that a topic keeps. Both are 0 if it keeps none. */
+export interface Keep {
+  readonly ms: number;
+  readonly bytes: number;
+}
+
+export function limitsOf({ ms, bytes }: TopicSettings['keep'] = {}): Keep {
+  if (!(ms ?? bytes) || bytes === 0) return { ms: 0, bytes: 0 };
+  return { ms: ms ?? Number.MAX_SAFE_INTEGER, bytes: bytes ?? Number.MAX_SAFE_INTEGER };
+}
+
+/** What `muster topics` shows of a topic. */
+export interface TopicReport {
+  readonly topic: string;
+  /** Stored events, also acknowledged ones. */
+  readonly events: number;
+  /** Producers that keep it open. */
+  readonly producers: number;
+  readonly groups: readonly { readonly group: string; readonly behind: number }[];
+  /** It has a layout that can lose events, and `move` changes that. */
+  readonly isOld: boolean;
+}
+
+/** What brokers offer to `muster topics`. It is not public. */
+export interface Topics {
+  list(): Promise<readonly TopicReport[]>;
+  /** The values that only this group has needed are left to the next consumer of the topic. */
+  removeGroup(topic: string, group: string): Promise<'removed' | 'unknown' | 'in use'>;
+  /** Returns how many events it has moved; undefined if the topic needs no move. */
+  move?(topic: string): Promise<number | undefined>;
+}
+
+/** Gives up on a step of `close` that the broker does not answer. @throws ClusterError `unavailable` */
+export function inTime<T>(work: Promise<T>, clock: Clock, name: string, ms: number = closePatience): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const text = `The event system "${name}" has not answered within ${ms} ms.`;
+    const timer = holding(clock, ms, () => reject(new ClusterError('unavailable', text, { detail: name })));
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
+/** The warning for a `close` that has not reached the broker. */
+export function notHandedBack(topic: string, error: unknown): string {
+  const cause = error instanceof Error ? error.message : String(error);
+  return `A consumer of "${topic}" has closed without handing back its events, so its group gets them later. ${cause}`;
+}
+
+/** Reverses `encodeName`, unless that has shortened the name. */
+export function decodeName(encoded: string): string {
+  return encoded.replaceAll(/_([\da-f]{4})/g, (_, unit: string) => String.fromCharCode(Number.parseInt(unit, 16)));
+}
+
+export function badPosition(position: string): ClusterError {
+  const text = `from.position must be the position of an event of this event system; got ${JSON.stringify(position)}.`;
+  return new ClusterError('bad_options', text);
+}

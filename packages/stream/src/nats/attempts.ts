@@ -1,0 +1,98 @@
+import type { Nats } from './connection.ts';
+import type { Places } from './places.ts';
+
+/** One delivery of a message. */
+export interface Sent {
+  readonly place: number;
+  /** When the server has stored it. This tells it from a message that has got its place after a loss of data. */
+  readonly time: number;
+  /** How often the server has delivered it to this group, for whatever reason. */
+  readonly deliveries: number;
+}
+
+/** What a reader has last done with a message. `attempt` and `isSuspect` are those of its next delivery. */
+export interface Note extends Sent {
+  readonly step: 'retried' | 'handed back' | 'begun';
+  readonly attempt: number;
+  readonly isSuspect: boolean;
+}
+
+/** What a delivery means. A delivery that no note explains follows a reader that has vanished. */
+export function judge(sent: Sent, note: Note | undefined): Pick<Note, 'attempt' | 'isSuspect'> & { isRetry: boolean } {
+  if (note?.time !== sent.time) return { attempt: 1, isSuspect: sent.deliveries > 1, isRetry: false };
+  const isExplained = sent.deliveries <= note.deliveries + 1;
+  return {
+    attempt: note.attempt,
+    isSuspect: note.isSuspect || !isExplained,
+    isRetry: isExplained && note.step === 'retried',
+  };
+}
+
+/** The notes of a group. JetStream counts every delivery, so attempts are counted here. A first delivery needs no note. */
+export class Attempts {
+  readonly #nats: Nats;
+  readonly #places: Places;
+  readonly #topic: string;
+  /** Undefined for a reader without a group, whose notes nobody else needs. */
+  readonly #group: string | undefined;
+  /** Notes that are not on the server. */
+  readonly #own = new Map<number, Note>();
+  /** By place: where the server has the note of a message that this reader holds. */
+  readonly #stored = new Map<number, number>();
+
+  constructor(nats: Nats, places: Places, topic: string, group: string | undefined) {
+    this.#nats = nats;
+    this.#places = places;
+    this.#topic = topic;
+    this.#group = group;
+  }
+
+  async find(place: number): Promise<Note | undefined> {
+    const record = this.#group === undefined ? undefined : await this.#places.recorded(this.#topic, this.#name(place));
+    if (record) this.#stored.set(place, record.seq);
+    const [own, stored] = [this.#own.get(place), record?.json<Note>()];
+    return stored && stored.deliveries > (own?.deliveries ?? 0) ? stored : (own ?? stored);
+  }
+
+  /** @throws ClusterError `unavailable` */
+  async write(note: Note): Promise<void> {
+    const { place, step } = note;
+    this.#own.set(place, note);
+    if (this.#group === undefined) return;
+    try {
+      const sequence = await this.#places.record(this.#topic, this.#name(place), JSON.stringify(note));
+      this.#own.delete(place);
+      if (step === 'begun') this.#stored.set(place, sequence);
+      else this.#stored.delete(place);
+    } catch (error) {
+      // A full server gets room only if its consumers go on.
+      if ((error as { code?: unknown }).code !== 'overloaded') throw error;
+      this.#nats.warn(`NATS is full, so each consumer of "${this.#topic}" counts attempts by itself.`);
+    }
+  }
+
+  /** The message is acknowledged. */
+  drop(place: number): void {
+    this.#own.delete(place);
+    const sequence = this.#stored.get(place);
+    if (sequence === undefined) return;
+    this.#stored.delete(place);
+    this.#places.dropRecord(sequence).catch(this.#nats.warnOfRefusal);
+  }
+
+  /** The server was away, and may have given the same sequences to other records. `sweep` finds these. */
+  doubt(): void {
+    this.#stored.clear();
+  }
+
+  /** Removes notes whose messages are gone, as after a crash or an acknowledgement by a released consumer. */
+  async sweep(): Promise<void> {
+    const names = this.#group === undefined ? [] : await this.#places.records(this.#topic, this.#name('*'));
+    const first = names.length === 0 ? 0 : ((await this.#places.info(this.#topic))?.state.first_seq ?? 0);
+    for (const name of names) if (Number(name.split('.').at(-1)) < first) await this.#places.forget(this.#topic, name);
+  }
+
+  #name(place: number | '*'): string {
+    return `=attempts.${this.#places.group(this.#topic, this.#group ?? '')}.${place}`;
+  }
+}

@@ -1,0 +1,57 @@
+import type { Delivery } from '../events.ts';
+import type { Note, Sent } from './attempts.ts';
+import type { Nats } from './connection.ts';
+import { timeOf, type Places } from './places.ts';
+
+/** A message of the stream, with the subject that acknowledges it; empty if the server has forgotten to whom it was delivered. */
+export interface Held extends Delivery, Sent {
+  readonly reply: string;
+  readonly hasObject: boolean;
+  /** How often the connection had been lost when it came. */
+  readonly losses: number;
+  readonly came: number;
+}
+
+export const ack = '+ACK';
+
+export function nakAfter(ms: number): string {
+  // The server takes a delay that is no whole number of 64 bits as none.
+  const delay = Math.min(Math.round(ms * 1_000_000), 2 ** 62);
+  return delay > 0 ? `-NAK ${JSON.stringify({ delay })}` : '-NAK';
+}
+
+/** The server counts answers in order, but later than it answers a flush. So the last one asks for a reply. */
+export async function answerAll(nats: Nats, all: readonly Held[], answer: string): Promise<void> {
+  const last = all.at(-1);
+  if (last === undefined) return;
+  for (const { reply } of all.slice(0, -1)) nats.connection.send(reply, answer);
+  await nats.call((connection) => connection.request(last.reply, answer));
+}
+
+/** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */
+export async function inPlace(
+  places: Places,
+  topic: string,
+  all: readonly Held[],
+  lossesNow: () => number,
+): Promise<readonly Held[]> {
+  const stream = await places.info(topic);
+  if (stream === undefined) return [];
+  const [created, first] = [timeOf(stream.created), timeOf(stream.state.first_ts)];
+  const found: Held[] = [];
+  // One by one, because each answer has the whole message.
+  for (const held of all) {
+    const { place, time, losses } = held;
+    if (place > stream.state.last_seq) continue;
+    // A server that was away may also have lost only the end of the stream.
+    const isSure = losses === lossesNow() && time >= Math.max(created, first);
+    const stored = isSure ? time : await places.timeAt(topic, place);
+    if (stored === undefined ? time >= created : stored === time) found.push(held);
+  }
+  return found;
+}
+
+export function noteOf({ place, time, deliveries, attempt, isSuspect = false }: Held, step: Note['step']): Note {
+  const next = step === 'handed back' ? { attempt, isSuspect } : { attempt: attempt + 1, isSuspect: step === 'begun' };
+  return { place, time, deliveries, step, ...next };
+}

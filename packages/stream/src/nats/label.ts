@@ -1,0 +1,31 @@
+import type { Keep } from '../brokers.ts';
+
+/** What Muster notes at the end of the description of a stream or consumer, where it is exactly as safe as they are. */
+export interface Label {
+  /** The encoded name that owns a token which other names have too. */
+  readonly owner?: string | undefined;
+  readonly keep?: Keep | undefined;
+  /** `muster topics move` has not filled this stream yet. */
+  readonly isMoving?: boolean | undefined;
+}
+
+interface Described {
+  readonly description?: string | undefined;
+}
+
+const pattern = / ?muster=(\{.*\})$/;
+
+export function labelOf({ description = '' }: Described): Label {
+  try {
+    return JSON.parse(pattern.exec(description)?.[1] ?? '{}') as Label;
+  } catch {
+    return {}; // Somebody else's text.
+  }
+}
+
+/** The description with a changed label. */
+export function labelled(config: Described, changes: Label): { readonly description: string } {
+  const label = JSON.stringify({ ...labelOf(config), ...changes });
+  const text = config.description?.replace(pattern, '') ?? '';
+  return { description: label === '{}' ? text : `${text} muster=${label}`.trimStart() };
+}

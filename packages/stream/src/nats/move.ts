@@ -1,0 +1,150 @@
+import { ClusterError } from '@muster/base';
+import type { ConsumerConfig, JetStreamManager, StreamConfig, StreamInfo } from '@nats-io/jetstream';
+import type { Nats } from './connection.ts';
+import { labelled, labelOf } from './label.ts';
+import { isLog, positionOf, type Places } from './places.ts';
+
+/** The last message of a copy: all that is needed to make the topic again. */
+interface Plan {
+  readonly config: StreamConfig;
+  /** `passed` counts the copied messages that a group needs no more. */
+  readonly groups: readonly { readonly config: ConsumerConfig; readonly passed: number }[];
+}
+
+/**
+ * Gives a topic the retention `limits`, which nats-server 2.9 cannot change in place:
+ *
+ *     take the subjects from the old stream, so that it accepts nothing
+ *     copy its messages, and then the plan, to PREFIX-moving-TOPIC
+ *     delete the stream, make it again with a label that keeps clients away, copy back, make the groups
+ *     remove the label, delete the copy
+ *
+ * At each moment one of the two streams has everything, so a move that was cut off can be run again.
+ */
+export class Move {
+  readonly #nats: Nats;
+  readonly #places: Places;
+  readonly #topic: string;
+  readonly #stream: string;
+  readonly #copy: string;
+  /** The subjects of both streams, without their last token. */
+  readonly #events: string;
+  readonly #moving: string;
+
+  constructor(nats: Nats, places: Places, topic: string) {
+    this.#nats = nats;
+    this.#places = places;
+    this.#topic = topic;
+    this.#stream = places.stream(topic);
+    const token = this.#stream.slice(`${nats.prefix}-events-`.length);
+    this.#copy = `${nats.prefix}-moving-${token}`;
+    this.#events = `${nats.prefix}.events.${token}`;
+    this.#moving = `${nats.prefix}.moving.${token}`;
+  }
+
+  /** Returns how many events it has moved; undefined if there was nothing to do. */
+  async run(): Promise<number | undefined> {
+    const stream = await this.#places.info(this.#topic);
+    let plan = await this.#plan();
+    const isOurs =
+      stream && (labelOf(stream.config).isMoving === true || !stream.config.subjects.includes(`${this.#events}.*`));
+    if (plan && stream && !isOurs && labelOf(stream.config).isMoving === false) return this.#finish();
+    if (plan && stream && !isOurs && stream.state.messages > 0)
+      throw refusal(
+        `The topic "${this.#topic}" has got events during its move. Its earlier events are in the stream ${this.#copy}. Let its groups finish, stop all clients, and move it again.`,
+      );
+    if (plan === undefined && (stream === undefined || isLog(stream))) return undefined;
+    plan ??= await this.#save(stream as StreamInfo);
+    await this.#restore(plan);
+    return this.#finish();
+  }
+
+  /** Whether a move has begun and not finished. */
+  async isBegun(): Promise<boolean> {
+    return (await this.#ask(({ streams }) => streams.info(this.#copy))) !== undefined;
+  }
+
+  async #plan(): Promise<Plan | undefined> {
+    const ask = { last_by_subj: `${this.#moving}.plan` };
+    return (await this.#ask(({ streams }) => streams.getMessage(this.#copy, ask)))?.json<Plan>();
+  }
+
+  async #save({ config }: StreamInfo): Promise<Plan> {
+    const running = (await this.#places.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
+    if (running)
+      throw refusal(
+        `A consumer of "${running.name}" reads the topic "${this.#topic}": stop its consumers and producers first.`,
+      );
+    await this.#ask(({ streams }) => streams.delete(this.#copy));
+    await this.#ask(({ streams }) =>
+      streams.add({ ...config, name: this.#copy, subjects: [`${this.#moving}.*`], retention: 'limits' }),
+    );
+    await this.#ask(({ streams }) => streams.update(this.#stream, { subjects: [`${this.#moving}.closed.*`] }));
+    const consumers = (await this.#places.consumers(this.#topic)) ?? [];
+    const before = await this.#places.info(this.#topic);
+    const places = await this.#transfer(this.#stream, this.#events, this.#moving);
+    if (before?.state.consumer_count !== consumers.length || before.state.messages !== places.length)
+      throw this.#nats.failure(
+        'unreachable',
+        `the stream ${this.#stream} has changed during its move: stop its clients, and move it again`,
+      );
+    // What all groups have passed and the server has not deleted, it has forgotten in a crash. Then all get everything.
+    const isSound = consumers.some((one) => positionOf(one) < (places[0] ?? Infinity));
+    const groups = consumers
+      .filter((one) => one.config.durable_name)
+      .map((one) => ({
+        config: one.config,
+        passed: isSound ? places.filter((place) => place <= positionOf(one)).length : 0,
+      }));
+    await this.#nats.call((connection) => connection.store(`${this.#moving}.plan`, JSON.stringify({ config, groups })));
+    return { config, groups };
+  }
+
+  async #restore({ config, groups }: Plan): Promise<void> {
+    await this.#ask(({ streams }) => streams.delete(this.#stream));
+    const log = {
+      ...config,
+      ...labelled(config, { isMoving: true }),
+      subjects: [`${this.#events}.*`],
+      retention: 'limits' as const,
+    };
+    await this.#ask(({ streams }) => streams.add(log));
+    await this.#transfer(this.#copy, this.#moving, this.#events);
+    for (const { config: group, passed } of groups) {
+      const { opt_start_time: _, ...rest } = group;
+      await this.#ask(({ consumers }) =>
+        consumers.add(this.#stream, { ...rest, deliver_policy: 'by_start_sequence', opt_start_seq: passed + 1 }),
+      );
+    }
+    await this.#ask(({ streams }) => streams.update(this.#stream, labelled(config, { isMoving: false })));
+  }
+
+  async #finish(): Promise<number> {
+    const copy = await this.#ask(({ streams }) => streams.info(this.#copy));
+    await this.#ask(({ streams }) => streams.delete(this.#copy));
+    return (copy?.state.messages ?? 1) - 1;
+  }
+
+  /** Publishes the events of a stream under other subjects. Returns the places that they had. */
+  async #transfer(stream: string, from: string, to: string): Promise<number[]> {
+    const places: number[] = [];
+    const last = (await this.#nats.call((connection) => connection.ask(({ streams }) => streams.info(stream)))).state
+      .last_seq;
+    while ((places.at(-1) ?? 0) < last) {
+      const ask = { seq: (places.at(-1) ?? 0) + 1, next_by_subj: `${from}.*` };
+      const message = await this.#ask(({ streams }) => streams.getMessage(stream, ask));
+      if (!message || message.subject === `${this.#moving}.plan`) break;
+      await this.#nats.call((connection) => connection.store(to + message.subject.slice(from.length), message.data));
+      places.push(message.seq);
+    }
+    return places;
+  }
+
+  #ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
+    return this.#places.asked(question);
+  }
+}
+
+function refusal(text: string): ClusterError {
+  return new ClusterError('bad_options', text);
+}

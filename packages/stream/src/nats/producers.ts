@@ -1,0 +1,100 @@
+import { encodeName } from '@muster/base';
+import type { StoredMsg } from '@nats-io/jetstream';
+import { producerTimes } from '../brokers.ts';
+import { draftLife, type Places } from './places.ts';
+
+/** The record of a producer. That of a released one is empty: it sends no signs of life, so nobody succeeds it. */
+interface Registration {
+  /** Encoded; `=` for a producer without a name. */
+  readonly name?: string;
+  readonly hasLeft?: boolean;
+}
+
+interface Registered extends Registration {
+  readonly producer: string;
+  readonly record: StoredMsg;
+}
+
+const unnamed = '=';
+const over = '=over';
+
+/**
+ * Which producers keep a topic open. The record of one that was succeeded stays for an hour unless it has left: its drafts would count
+ * as abandoned without it, and it may only be slow.
+ */
+export class Producers {
+  readonly #places: Places;
+  readonly #topic: string;
+
+  constructor(places: Places, topic: string) {
+    this.#places = places;
+    this.#topic = topic;
+  }
+
+  /** Registers a new producer, which succeeds earlier ones. */
+  async add(producer: string, name: string | undefined): Promise<void> {
+    await this.note(producer, name);
+    await this.#places.record(this.#topic, `=latest.of.${tokenOf(name)}`, producer);
+    const others = (await this.#registered(await this.#listed())).filter((other) => other.name === tokenOf(name));
+    let mayTake = true;
+    for (const other of others) {
+      // Only one purge finds the record, so two new producers never succeed the same one.
+      if (other.hasLeft && mayTake)
+        mayTake = !(await this.#places.forget(this.#topic, other.producer)) || name !== undefined;
+    }
+    const now = others.find((own) => own.producer === producer)?.record.time.getTime() ?? 0;
+    for (const { record, hasLeft } of others)
+      if (!hasLeft && now - record.time.getTime() > draftLife) await this.#places.dropRecord(record.seq);
+  }
+
+  /** Says that a producer lives, or has left. */
+  async note(producer: string, name: string | undefined, hasLeft: boolean = false): Promise<void> {
+    await this.#places.record(this.#topic, producer, JSON.stringify({ name: tokenOf(name), hasLeft }));
+  }
+
+  async end(producer: string): Promise<void> {
+    await this.#places.record(this.#topic, over);
+    await this.#places.forget(this.#topic, producer);
+  }
+
+  /** All producers, or their successors, have ended the topic. */
+  async areOver(): Promise<boolean> {
+    const listed = await this.#listed();
+    if (!listed.includes(over)) return false;
+    if (listed.length === 1) return true;
+    for (const one of await this.#registered(listed)) if (!(await this.#isSucceeded(one))) return false;
+    // A successor that has come meanwhile is not in the first list.
+    return (await this.#listed()).every((producer) => listed.includes(producer));
+  }
+
+  async count(): Promise<number> {
+    const all = await this.#registered(await this.#listed());
+    return (await Promise.all(all.map((one) => this.#isSucceeded(one)))).filter((is) => !is).length;
+  }
+
+  async #isSucceeded({ producer, name, hasLeft, record }: Registered): Promise<boolean> {
+    const latest = name === undefined ? undefined : await this.#places.recorded(this.#topic, `=latest.of.${name}`);
+    if (latest === undefined || latest.string() === producer) return false;
+    if (name !== unnamed) return true;
+    if (hasLeft || latest.seq < record.seq) return false;
+    const now = await this.#places.serverTime();
+    return now - record.time.getTime() > producerTimes.life && now - latest.time.getTime() > producerTimes.grace;
+  }
+
+  #listed(): Promise<string[]> {
+    return this.#places.records(this.#topic, '*');
+  }
+
+  async #registered(listed: readonly string[]): Promise<Registered[]> {
+    const producers = listed.filter((producer) => producer !== over);
+    const records = await Promise.all(producers.map((producer) => this.#places.recorded(this.#topic, producer)));
+    return producers.flatMap((producer, at) => {
+      const record = records[at];
+      return record ? [{ ...(record.data.length > 0 && record.json<Registration>()), producer, record }] : [];
+    });
+  }
+}
+
+function tokenOf(name: string | undefined): string {
+  return name === undefined ? unnamed : `_${encodeName(name)}`;
+}
