@@ -11,7 +11,7 @@ export type { Serializer } from './serial/serializers.ts';
 export type { Algorithm, CompressOptions } from './serial/compress.ts';
 export { latencyBounds } from './metrics.ts';
 export type { OperationMetrics, StoreMetrics } from './metrics.ts';
-export { routed } from './store-names.ts';
+export { routed, storeNameOf } from './store-names.ts';
 export { configFor, storeFor } from './store-registry.ts';
 export { isLazy, lazy, refOf, resolve } from './lazy/lazy.ts';
 export type { LazyOptions, Shape } from './lazy/lazy.ts';

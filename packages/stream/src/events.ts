@@ -25,6 +25,8 @@ export interface PublishOptions {
   readonly producer: string;
   /** Ends a publish that waits for room. Some of the messages may have been accepted. */
   readonly signal?: AbortSignal | undefined;
+  /** Call it when some of the messages were accepted and others wait for room. A producer that closes then goes on waiting. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /**

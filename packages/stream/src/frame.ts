@@ -116,11 +116,17 @@ function decode(frame: Buffer): Frame {
   return { producer, first, isEnd: frame[4] === 1, events };
 }
 
-/** The keys of the objects that a message names. */
+/** The keys of the objects that a message names. None if this build cannot read it. */
 export function keysIn(bytes: Uint8Array): string[] {
-  return decodeFrame(bytes)
-    .events.filter(({ isKey }) => isKey)
-    .map(({ body }) => Buffer.from(body).toString());
+  try {
+    return keysOf(decodeFrame(bytes).events);
+  } catch {
+    return [];
+  }
+}
+
+export function keysOf(events: readonly PackedEvent[]): string[] {
+  return events.filter(({ isKey }) => isKey).map(({ body }) => Buffer.from(body).toString());
 }
 
 function bytesAt(frame: Buffer, at: number): Buffer {

@@ -1,48 +1,72 @@
-import { pause, type Clock } from '@muster/base';
-import type { Store } from '@muster/store';
+import { pause, retry, type Clock } from '@muster/base';
+import { StoreError, type ObjectRef } from '@muster/store';
+import { endsWithin, Pending, untilAborted } from './stopping.ts';
+import { messageOf, warn } from './warning.ts';
 
-/** Milliseconds before each further try to remove an object. Afterwards it is left to the lease of its store. */
-const retries = [100, 1_000, 5_000];
+/** Milliseconds for which a removal is repeated while its store is away. */
+const patience = 600_000;
+/** Milliseconds for which `close` waits for removals. */
+const closePatience = 4_000;
+/** Another attempt of this process would fail in the same way. */
+const final: ReadonlySet<string> = new Set(['closed', 'bad_key', 'foreign', 'not_owner']);
+
+type RefTo = (key: string) => ObjectRef<unknown>;
 
 /** Removes objects that no reader needs any more, while their owner goes on. */
 export class Removal {
   readonly #clock: Clock;
-  readonly #under = new Set<Promise<unknown>>();
+  readonly #leases = new Pending();
+  readonly #removals = new Pending();
+  readonly #stop = new AbortController();
+  /** One warning for each outage. */
+  #hasWarned = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Resolves when the objects are gone, or left to their store. */
-  async remove(store: Pick<Store, 'ref'>, keys: readonly string[]): Promise<void> {
-    const removing = Promise.all(keys.map((key) => this.#remove(store, key)));
-    this.#under.add(removing);
-    await removing;
-    this.#under.delete(removing);
+  /** Removes the objects, and then calls `done`, unless the store has stayed away. */
+  remove(refTo: RefTo, keys: readonly string[], done?: () => Promise<void> | void): void {
+    const removing = Promise.all(keys.map((key) => this.#remove(refTo, key)));
+    void this.#removals.add(removing.then((areOver) => (areOver.every(Boolean) ? done?.() : undefined)));
   }
 
   /** The same after `ms`, for readers that tell nobody when they are done. */
-  async removeLater(store: Pick<Store, 'ref'>, keys: readonly string[], ms: number): Promise<void> {
-    const removing = pause(ms, { clock: this.#clock, holdsProcess: true }).then(() =>
-      Promise.all(keys.map((key) => this.#remove(store, key))),
-    );
-    this.#under.add(removing);
-    await removing;
-    this.#under.delete(removing);
+  removeLater(refTo: RefTo, keys: readonly string[], ms: number): void {
+    const lease = pause(ms, { clock: this.#clock, signal: this.#stop.signal, holdsProcess: true });
+    void this.#leases.add(lease.then(() => this.remove(refTo, keys)));
   }
 
-  /** Resolves when all that was asked for has been tried. */
-  async settled(): Promise<void> {
-    await Promise.all(this.#under);
+  /** Waits for leases, and then up to 4 s for the store. */
+  async close(): Promise<void> {
+    await this.#leases.settled();
+    if (!(await endsWithin(this.#removals.settled(), closePatience, this.#clock))) this.abort();
   }
 
-  async #remove(store: Pick<Store, 'ref'>, key: string): Promise<void> {
-    for (const wait of [...retries, undefined]) {
-      try {
-        return await store.ref(key).drop();
-      } catch {
-        if (wait !== undefined) await pause(wait, { clock: this.#clock, holdsProcess: true });
-      }
+  /** Leaves the remaining objects in their stores. */
+  abort(): void {
+    this.#stop.abort(new Error('the producer or consumer was closed first'));
+  }
+
+  /** @returns false if a later attempt may succeed */
+  async #remove(refTo: RefTo, key: string): Promise<boolean> {
+    const [clock, { signal }] = [this.#clock, this.#stop];
+    const [backoff, deadline] = [{ first: 100, max: 30_000 }, clock.now() + patience];
+    try {
+      signal.throwIfAborted();
+      const drop = (): Promise<void> => untilAborted(refTo(key).drop({ signal }), signal);
+      await retry(drop, { clock, signal, backoff, deadline, isTemporary: (error) => !isFinal(error) });
+      this.#hasWarned = false;
+      return true;
+    } catch (error) {
+      if (!this.#hasWarned)
+        warn(`Values that no consumer needs stay in their store, such as ${key}: ${messageOf(error)}`);
+      this.#hasWarned = true;
+      return isFinal(error);
     }
   }
+}
+
+function isFinal(error: unknown): boolean {
+  return error instanceof StoreError && final.has(error.code);
 }

@@ -1,4 +1,4 @@
-import type { Delivery, Subscription } from '../events.ts';
+import type { Delivery } from '../events.ts';
 
 /** Deliveries that are acknowledged together. */
 interface Batch {
@@ -10,45 +10,37 @@ interface Batch {
 
 /** Acknowledges deliveries in batches: those that come while one batch is under way leave together with the next. */
 export class Acknowledgements {
-  readonly #subscription: Subscription;
-  readonly #over: (deliveries: readonly Delivery[]) => void;
+  readonly #acknowledge: (deliveries: readonly Delivery[]) => Promise<void>;
   #next: Batch | undefined;
-  #running: Promise<void> | undefined;
+  #isRunning = false;
 
-  /** `over` is told of deliveries that no reader needs any more. */
-  constructor(subscription: Subscription, over: (deliveries: readonly Delivery[]) => void) {
-    this.#subscription = subscription;
-    this.#over = over;
+  constructor(acknowledge: (deliveries: readonly Delivery[]) => Promise<void>) {
+    this.#acknowledge = acknowledge;
   }
 
   /** Resolves when the event system knows. All deliveries of a batch share the promise. */
   add(delivery: Delivery): Promise<void> {
     this.#next ??= newBatch();
     this.#next.deliveries.push(delivery);
-    this.#running ??= this.#run();
+    if (!this.#isRunning) void this.#run();
     return this.#next.done;
   }
 
-  /** Resolves when all acknowledgements so far are over, also if some have failed. */
-  async settled(): Promise<void> {
-    await this.#running;
-  }
-
   async #run(): Promise<void> {
+    this.#isRunning = true;
     // Those of the same turn belong together.
     await Promise.resolve();
     while (this.#next) {
       const { deliveries, resolve, reject } = this.#next;
       this.#next = undefined;
       try {
-        const over = await this.#subscription.acknowledge?.(deliveries);
-        if (over && over.length > 0) this.#over(over);
+        await this.#acknowledge(deliveries);
         resolve();
       } catch (error) {
         reject(error);
       }
     }
-    this.#running = undefined;
+    this.#isRunning = false;
   }
 }
 

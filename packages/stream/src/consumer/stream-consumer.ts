@@ -6,14 +6,13 @@ import {
   checkOptions,
   ClusterError,
   isObject,
-  onAbort,
   systemClock,
   type Clock,
   type Rule,
   type Rules,
 } from '@muster/base';
 import { types } from 'node:util';
-import { ObjectRef, refHook, storeCodec, type Store, type StoreCodec } from '@muster/store';
+import { ObjectRef, refHook, storeCodec, StoreError, type Store } from '@muster/store';
 import {
   isDurable,
   type CloseOptions,
@@ -23,15 +22,17 @@ import {
   type Subscriber,
   type Subscription,
 } from '../events.ts';
-import { decodeFrame, keysIn, type Frame } from '../frame.ts';
-import { holding } from '../pause.ts';
+import { keysIn, type Frame } from '../frame.ts';
 import { Removal } from '../removal.ts';
+import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { Acknowledgements } from './acknowledgements.ts';
+import { warn } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
+import { Decisions } from './decisions.ts';
+import { Intake } from './intake.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import { StreamEvent, type Arrival, type Handler, type RetryOptions } from './stream-event.ts';
+import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
 export interface StreamConsumerOptions {
   /** The event system. It stays open when the consumer is closed. */
@@ -43,9 +44,12 @@ export interface StreamConsumerOptions {
   readonly from?: From | undefined;
   /** Finds values whose key names no store. Stores that `openStore` or `registerStore` know in this process are found without it. */
   readonly store?: Store | undefined;
-  /** Skips the events for whose metadata this returns false. Their values are not fetched. */
+  /** Skips the events for whose metadata this returns false. Their values are not fetched. An error counts as an attempt. */
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
-  /** Most events that this consumer has at a time without having acknowledged them. Default 256. */
+  /**
+   * Most events that this consumer has at a time without having acknowledged them. It fetches ahead until it has so many. Default 256,
+   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work.
+   */
   readonly window?: number | undefined;
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
@@ -53,7 +57,7 @@ export interface StreamConsumerOptions {
   readonly deadLetters?: Publisher | undefined;
   /** Where events are only broadcast: the topic ends when this many producers have ended it, and all that were heard. Default 1. */
   readonly producers?: number | undefined;
-  /** Closes the consumer; who waits for an event gets `cancelled`. */
+  /** Closes the consumer. `receive` and loops then throw `cancelled`. */
   readonly signal?: AbortSignal | undefined;
   readonly clock?: Clock | undefined;
 }
@@ -84,8 +88,12 @@ const rules: Rules<StreamConsumerOptions> = {
 
 /** Values that are fetched before it is their turn. */
 const fetchedAhead = 4;
-/** Milliseconds for which `close` waits for acknowledgements, which are repeated for as long as a server is away. */
-const closePatience = 10_000;
+/** Milliseconds for which `close` waits for the subscription, which should end within 5 s. */
+const closePatience = 6_000;
+/** Milliseconds for which `close` lets a loop finish its event. Short, since the loop itself may be waiting for `close`. */
+const loopPatience = 1_000;
+/** Milliseconds for which a loop that is left waits until its events are handed back. */
+const leavePatience = 5_000;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
 
@@ -102,89 +110,117 @@ class Producers {
     this.#count = count;
   }
 
-  get areOver(): boolean {
-    return this.#heard.size >= this.#count && [...this.#heard.values()].every(Boolean);
-  }
-
-  hear(producer: string, isEnd: boolean): void {
+  /** @returns whether the topic ends with this frame */
+  hear({ producer, isEnd }: Frame): boolean {
     if (isEnd || !this.#heard.get(producer)) this.#heard.set(producer, isEnd);
+    return isEnd && this.#heard.size >= this.#count && [...this.#heard.values()].every(Boolean);
   }
 }
 
+/** What `dispatch` needs of a consumer, and users do not. */
+export interface Controls<T> {
+  /** Aborted when the consumer begins to close. */
+  readonly closing: AbortSignal;
+  /** Makes `close` wait for this work, within its 10 s for decisions. */
+  expect(work: Promise<unknown>): void;
+  /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
+  handBack(events: readonly StreamEvent<T>[]): Promise<void>;
+}
+
+const controls = new WeakMap<object, unknown>();
+
+/** @throws ClusterError `bad_options` */
+export function controlsOf<T>(consumer: StreamConsumer<T>): Controls<T> {
+  const found = controls.get(consumer);
+  if (found) return found as Controls<T>;
+  throw new ClusterError('bad_options', 'The stream must be a StreamConsumer: await StreamConsumer.open() first.');
+}
+
 /**
- * Receives the events of a topic. In a `for await` loop, an event is acknowledged when the loop asks for the next one; when the loop is
- * left by `break` or an error, its event is delivered again.
+ * Receives the events of a topic. In a `for await` loop, an event is acknowledged when the loop asks for the next one, unless the loop
+ * has decided otherwise. When the loop is left by `break` or an error, that counts as an attempt, and its event is delivered again.
  */
 export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>>, AsyncDisposable {
   readonly #options: StreamConsumerOptions;
   readonly #subscription: Subscription;
-  readonly #acknowledgements: Acknowledgements;
+  readonly #intake: Intake<T>;
+  readonly #decisions: Decisions;
+  readonly #deadLetters: DeadLetters | undefined;
   readonly #removal: Removal;
   readonly #figures: ReceivedFigures;
-  readonly #codec: StoreCodec;
-  readonly #handler: Handler<T>;
   readonly #clock: Clock;
-  readonly #producers: Producers;
-  readonly #deadLetters: DeadLetters | undefined;
+  readonly #attempts: number;
   /** Most events that this consumer has at a time without having acknowledged them. */
   window: number;
-  /** Events that have arrived, and the first that nobody has received. */
-  #ready: StreamEvent<T>[] = [];
-  #at = 0;
-  /** The acknowledgements of which a loop would hear that they have failed. */
-  #finishing: Promise<void> | undefined;
-  /**
-   * Until a new event has come, this consumer takes one at a time. If an event ends its consumer's process again and again, only that
-   * event is counted as tried, and not all that were read ahead with it.
-   */
-  #isCareful = true;
-  /** Events that were delivered, and neither acknowledged nor handed back. */
-  #held = 0;
-  #reading: Promise<void> | undefined;
-  #isOver = false;
+  /** What the filter has thrown. The user hears it when it is the event's turn. */
+  readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
+  /** The events that loops are handling. */
+  readonly #looping = new Set<StreamEvent<T>>();
+  #hasWarned = false;
+  /** The last promise that `#watch` has seen. */
+  #watched: Promise<void> | undefined;
+  readonly #leaving = new AbortController();
   #closing: Promise<void> | undefined;
-  /** What the next `receive` throws. */
-  #failure: { readonly error: unknown } | undefined;
-  /** Calls of `receive` that wait for something to change. */
-  #waiting: (() => void)[] = [];
 
-  /** Subscribes, and resolves when everything that is published from then on will arrive. @throws ClusterError `bad_options` */
+  /**
+   * Subscribes, and resolves when everything that is published from then on will arrive.
+   * @throws ClusterError `bad_options`; `cancelled` if `signal` is aborted while the event system does not answer
+   */
   static async open<T = unknown>(options: StreamConsumerOptions): Promise<StreamConsumer<T>> {
     checkOptions(options, rules, { of: 'a StreamConsumer' });
-    const { subscriber, topic, group, from, signal } = options;
-    const subscription = await subscriber.subscribe(topic, { group, from });
-    const consumer = new StreamConsumer<T>(options, subscription);
-    if (signal?.aborted) consumer.#cancel(signal);
-    else if (signal) onAbort(signal, () => consumer.#cancel(signal));
+    const consumer = new StreamConsumer<T>(options, await subscribed(options));
+    const { signal } = options;
+    const forget = whenAborted(signal, () => {
+      consumer.#intake.fail(cancelledBy(signal, wasAborted));
+      consumer.close().catch(() => {}); // A later call of `close` reports it.
+    });
+    whenAborted(consumer.#leaving.signal, forget);
     return consumer;
   }
 
   private constructor(options: StreamConsumerOptions, subscription: Subscription) {
-    const { subscriber, store, group, clock = systemClock, window = 256, producers = 1 } = options;
+    const { subscriber, topic, store, group, clock = systemClock, window = 256, attempts = 5 } = options;
+    const figures = receivedFigures(topic);
     this.#options = options;
     this.#subscription = subscription;
     this.#clock = clock;
+    this.#attempts = attempts;
+    this.#figures = figures;
     this.window = window;
     this.#removal = new Removal(clock);
-    this.#figures = receivedFigures(options.topic);
-    this.#acknowledgements = new Acknowledgements(subscription, (over) => void this.#remove(over));
-    subscription.onAbandoned?.((over) => void this.#remove(over));
-    this.#codec = storeCodec(refHook(store ?? unbound));
-    this.#producers = new Producers(producers);
-    this.#handler = {
-      topic: options.topic,
-      // A copy, since others may get the same bytes.
-      decode: (bytes) => this.#codec.decode(Buffer.from(bytes), true),
-      refTo: (key) => store?.ref<T>(key) ?? new ObjectRef<T>(key, unbound),
-      acknowledge: (arrival) => {
-        this.#figures.acknowledged.add();
-        return this.#acknowledge(arrival);
-      },
-      retry: (event, retrying) => this.#retry(event, retrying),
-      reject: (event, error, attempts) => this.#bury(event, error, attempts),
-    };
-    const letters = options.deadLetters ?? (isPublisher(subscriber) ? subscriber : undefined);
-    if (letters && isDurable(letters)) this.#deadLetters = new DeadLetters(letters, store, group);
+    const own = isPublisher(subscriber) && isDurable(subscriber) ? subscriber : undefined;
+    const publisher = options.deadLetters ?? own;
+    if (publisher) this.#deadLetters = new DeadLetters({ publisher, topic, group, store, clock });
+    this.#decisions = new Decisions({
+      topic,
+      subscription,
+      deadLetters: this.#deadLetters,
+      figures,
+      clock,
+      over: (deliveries) => this.#remove(deliveries),
+      fail: (error) => this.#intake.fail(error),
+    });
+    const producers = new Producers(options.producers ?? 1);
+    this.#intake = new Intake<T>({
+      subscription,
+      handler: this.#handler(),
+      figures,
+      clock,
+      attempts,
+      shares: group !== undefined && options.window === undefined,
+      window: () => this.window,
+      sift: (event) => this.#sift(event),
+      isLast: (frame) => (own === undefined || frame.isEnd) && producers.hear(frame),
+      foreign: (delivery, error) => this.#watch(this.#releasing(this.#decisions.buryForeign(delivery, error))),
+      tell: (call) => this.#decisions.tell(call),
+      ended: () => removeConsumer(this),
+    });
+    controls.set(this, {
+      closing: this.#leaving.signal,
+      expect: (work) => this.#decisions.expect(work),
+      handBack: (events) => this.#intake.handBack(events),
+    } satisfies Controls<T>);
+    subscription.onAbandoned?.((over) => this.#remove(over));
     addConsumer(this);
   }
 
@@ -201,83 +237,77 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    * consumer was closed, or `signal` aborted.
    */
   async receive(signal?: AbortSignal): Promise<StreamEvent<T> | undefined> {
-    for (;;) {
-      if (this.#failure) throw this.#failure.error;
-      if (signal?.aborted) return undefined;
-      const event = this.#next();
-      if (event) return event;
-      if (this.#isOver || this.#closing) return undefined;
-      await new Promise<void>((resolve) => {
-        const forget = signal && onAbort(signal, () => this.#wake());
-        this.#waiting.push(() => (forget?.(), resolve()));
-      });
-    }
+    return this.#checked(await this.#intake.receive(signal));
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<StreamEvent<T>, void, undefined> {
     for (let event = await this.receive(); event; event = this.#next() ?? (await this.receive())) {
       let isDone = false;
       try {
+        this.#looping.add(event);
         yield event;
         isDone = true;
       } finally {
-        if (!isDone) await event.retry({ error: 'the loop over the consumer was left' });
+        this.#looping.delete(event);
+        if (!isDone) await this.#leave(event, 'the loop over the consumer was left');
       }
-      this.#finish(event.arrival);
+      this.#watch(this.#acknowledge(event));
     }
   }
 
-  /** The values themselves. The next ones are fetched meanwhile. */
+  /**
+   * The values themselves. The next ones are fetched meanwhile.
+   * @throws StoreError if a value cannot be fetched. That counts as an attempt, unless the store is away or closed.
+   */
   async *values(): AsyncGenerator<T, void, undefined> {
-    let ahead: { readonly event: StreamEvent<T>; readonly value: Promise<T> }[] = [];
-    /** The event whose value is with the caller, if that came without a promise. */
-    let current: StreamEvent<T> | undefined;
-    const fetch = (event: StreamEvent<T>): void => {
-      const value = event.get();
-      value.catch(() => {}); // Whoever awaits it is told.
-      ahead.push({ event, value });
+    const fetching = new WeakMap<StreamEvent<T>, Promise<T>>();
+    const { signal } = this.#leaving;
+    const fetch = (event: StreamEvent<T>): Promise<T> => {
+      const value = fetching.get(event) ?? untilAborted(event.get({ signal }), signal);
+      value.catch(() => {}); // The loop hears it when it is this value's turn.
+      fetching.set(event, value);
+      return value;
     };
-    try {
-      for (;;) {
-        if (ahead.length === 0) {
-          const event = this.#next() ?? (await this.receive());
-          if (event === undefined) return;
-          if (event.isInline) {
-            current = event;
-            yield event.inlineValue;
-            current = undefined;
-            this.#finish(event.arrival);
-            continue;
-          }
-          fetch(event);
+    for (let event = await this.receive(); event; event = this.#next() ?? (await this.receive())) {
+      let value: T;
+      try {
+        if (event.isInline) value = event.inlineValue;
+        else {
+          const fetched = fetch(event);
+          for (const next of this.#intake.upcoming(fetchedAhead)) if (!next.isInline) void fetch(next);
+          value = await fetched;
         }
-        while (ahead.length < fetchedAhead) {
-          const event = this.#next();
-          if (event === undefined) break;
-          fetch(event);
-        }
-        const [first] = ahead;
-        if (first === undefined) return;
-        yield await first.value;
-        ahead = ahead.slice(1);
-        this.#finish(first.event.arrival);
+      } catch (error) {
+        // A fetch that `close` has ended is no failure. The next `receive` says how the loop ends.
+        if (signal.aborted) continue;
+        if (isOutage(error)) await endsWithin(this.#intake.handBack([event]), leavePatience, this.#clock);
+        else await this.#leave(event, error);
+        throw error;
       }
-    } finally {
-      const [first = current, ...others] = ahead.map(({ event }) => event);
-      this.#ready = [...others, ...this.#ready.slice(this.#at)];
-      this.#at = 0;
-      await first?.retry({ error: 'the loop over the values was left' });
+      if (signal.aborted) continue;
+      let isDone = false;
+      try {
+        this.#looping.add(event);
+        yield value;
+        isDone = true;
+      } finally {
+        this.#looping.delete(event);
+        if (!isDone) await this.#leave(event, 'the loop over the values was left');
+      }
+      this.#watch(this.#acknowledge(event));
     }
   }
 
   /** How many events this consumer's group has not acknowledged yet. */
   async behind(): Promise<number> {
-    return (await this.#subscription.behind?.()) ?? this.#held;
+    return (await this.#subscription.behind?.()) ?? this.#intake.held;
   }
 
   /**
-   * Waits up to 10 s for the acknowledgements under way, and hands back what was not acknowledged. With `removeGroup` nobody will read
-   * for this group any more: producers no longer wait for it, and values that only it needed are removed. May be called twice.
+   * Hands out no more events, gives a loop 1 s and the jobs of `dispatch` 5 s to finish, and hands back the rest without counting an
+   * attempt. Ends within 20 s, also if broker and store are away. With `removeGroup` nobody will read for this group any more: producers no longer
+   * wait for it, and values that only it needed are removed. May be called twice.
+   * @throws ClusterError if the group could not be removed
    */
   close(options: CloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(options);
@@ -290,169 +320,166 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   async #close(options: CloseOptions): Promise<void> {
     removeConsumer(this);
-    this.#wake();
-    await new Promise<void>((resolve) => {
-      const timer = this.#clock.after(closePatience, resolve);
-      void this.#acknowledgements.settled().then(() => (timer.cancel(), resolve()));
-    });
+    this.#intake.close();
+    this.#leaving.abort();
+    if (this.#looping.size > 0)
+      this.#decisions.expect(endsWithin(this.#intake.decided([...this.#looping]), loopPatience, this.#clock));
+    await this.#decisions.close();
+    const letters = this.#deadLetters?.close();
     try {
-      await this.#remove(await this.#subscription.close(options));
+      await this.#unsubscribe(options, letters);
     } finally {
-      await this.#deadLetters?.close();
-      await this.#removal.settled();
+      await this.#removal.close();
     }
   }
 
-  #cancel({ reason }: AbortSignal): void {
-    this.#fail(new ClusterError('cancelled', 'The signal of the consumer was aborted.', { cause: reason }));
-    this.close().catch(() => {}); // Whoever closes it hears of that.
+  async #unsubscribe(options: CloseOptions, letters: Promise<void> | undefined): Promise<void> {
+    const closing = this.#subscription.close(options).then((over) => this.#remove(over));
+    const [isClosed] = await Promise.all([endsWithin(closing, closePatience, this.#clock), letters]);
+    if (isClosed) return;
+    const silence = `"${this.#options.subscriber.name}" did not answer within ${closePatience} ms`;
+    if (options.removeGroup)
+      throw new ClusterError('timeout', `The group may still exist: ${silence}. Remove it again.`);
+    warn(`A consumer of "${this.topic}" has closed without handing back its events: ${silence}.`);
   }
 
-  /** The topic has ended. */
-  #end(): void {
-    this.#isOver = true;
-    removeConsumer(this);
+  #handler(): Handler<T> {
+    const { topic, store } = this.#options;
+    const codec = storeCodec(refHook(store ?? unbound));
+    return {
+      topic,
+      // A copy, since others may get the same bytes.
+      decode: (bytes) => codec.decode(Buffer.from(bytes), true),
+      refTo: (key) => this.#ref<T>(key),
+      acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
+      retry: (event, options) => this.#retry(this.#asked(event, 'retry'), options),
+      reject: (event, error, attempts) => this.#reject(this.#asked(event, 'reject'), error, attempts),
+    };
   }
 
-  #fail(error: unknown): void {
-    this.#failure ??= { error };
-    this.#wake();
-  }
-
-  #wake(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const resolve of waiting) resolve();
-  }
-
-  /** Reads ahead while there is room in the window. */
-  #read(): void {
-    const room = (this.#isCareful ? 1 : this.window) - this.#held;
-    if (this.#reading || this.#isOver || this.#closing || room <= 0) return;
-    this.#reading = (async () => {
-      try {
-        const deliveries = await this.#subscription.read(room);
-        if (deliveries === undefined) this.#end();
-        this.#isCareful &&= deliveries?.some(({ attempt }) => attempt === 1) !== true;
-        if (deliveries) this.#take(deliveries);
-      } catch (error) {
-        this.#fail(error);
-      } finally {
-        this.#reading = undefined;
-        this.#wake();
-      }
-    })();
-  }
-
-  /** The next event, if it is here. Reads ahead when half of them are gone. */
-  #next(): StreamEvent<T> | undefined {
-    const event = this.#failure ? undefined : this.#ready[this.#at];
-    if (event) this.#at += 1;
-    if (this.#ready.length - this.#at < this.window / 2) this.#read();
+  /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
+  #asked(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
+    const { state } = event;
+    const isGone = state.is === 'settled' && state.isAcknowledged && call !== 'acknowledge';
+    const isBack = state.is !== 'settled' && this.#decisions.isClosed && call !== 'retry';
+    if (this.#hasWarned || !(isGone || isBack)) return event;
+    this.#hasWarned = true;
+    const why = isGone
+      ? 'it was acknowledged before. A loop does that when it asks for the next event; use receive() to decide later'
+      : 'its consumer has closed and handed it back';
+    warn(`${call}() changes nothing for the event ${event.id} of "${this.topic}": ${why}.`);
     return event;
   }
 
-  #offer(event: StreamEvent<T>): void {
-    if (this.#at > 0) this.#ready = this.#ready.slice(this.#at);
-    this.#at = 0;
-    this.#ready.push(event);
+  #ref<V>(key: string): ObjectRef<V> {
+    return this.#options.store?.ref<V>(key) ?? new ObjectRef<V>(key, unbound);
   }
 
-  #take(deliveries: readonly Delivery[]): void {
-    const { filter, attempts = 5 } = this.#options;
-    const events: StreamEvent<T>[] = this.#ready.slice(this.#at);
-    for (const delivery of deliveries) {
-      const frame = this.#decoded(delivery);
-      if (frame === undefined) continue;
-      this.#producers.hear(frame.producer, frame.isEnd);
-      if (frame.isEnd && this.#producers.areOver) this.#end();
-      const arrival: Arrival = { delivery, frame, left: frame.events.length };
-      this.#held += arrival.left;
-      this.#figures.received.add(arrival.left);
-      for (let at = 0; at < frame.events.length; at += 1) {
-        const event = new StreamEvent<T>(this.#handler, arrival, at, delivery.attempt);
-        if (filter && !filter(event.metadata)) this.#finish(arrival);
-        else if (delivery.attempt <= attempts) events.push(event);
-        else this.#bury(event, unfinished).catch((error: unknown) => this.#fail(error));
-      }
-    }
-    this.#ready = events;
-    this.#at = 0;
+  #next(): StreamEvent<T> | undefined {
+    return this.#checked(this.#intake.next());
   }
 
-  /** Undefined for a message that no producer of ours has sent: it goes to the dead letters. @throws ClusterError `version_mismatch` */
-  #decoded(delivery: Delivery): Frame | undefined {
+  /** Settles an event that the user is not to get. @returns whether the user gets it */
+  #sift(event: StreamEvent<T>): boolean {
+    const { filter } = this.#options;
     try {
-      return decodeFrame(delivery.bytes);
+      if (filter && !filter(event.metadata)) this.#watch(this.#acknowledge(event));
     } catch (error) {
-      // A later build has sent it, and consumers of that build can read it.
-      if (error instanceof ClusterError && error.code === 'version_mismatch') throw error;
-      this.#held += 1;
-      this.#figures.received.add();
-      this.#figures.dead.add();
-      const buried = this.#deadLetters?.addForeign(this.#options.topic, delivery, error) ?? Promise.resolve();
-      buried.then(() => this.#acknowledge({ delivery, left: 1 })).catch((cause: unknown) => this.#fail(cause));
-      return undefined;
+      this.#thrown.set(event, error);
     }
+    if (event.attempt > this.#attempts) this.#watch(this.#reject(event, unfinished, event.attempt));
+    return event.state.is === 'fetched';
   }
 
-  /** What has arrived is acknowledged with the last of its events. */
-  async #acknowledge(arrival: Pick<Arrival, 'delivery' | 'left'>): Promise<void> {
-    if (this.#isLast(arrival)) await this.#acknowledgements.add(arrival.delivery);
+  /** @throws what the filter has thrown for this event, which has thereby used an attempt */
+  #checked(event: StreamEvent<T> | undefined): StreamEvent<T> | undefined {
+    if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
+    const error = this.#thrown.get(event);
+    this.#watch(this.#retry(event, { error }));
+    throw error;
   }
 
-  /** The same for a loop, which does not wait for it. */
-  #finish(arrival: Arrival): void {
+  /** A loop has ended early. The events behind its own go back too, so that they stay behind it and other members get them. */
+  async #leave(event: StreamEvent<T>, error: unknown): Promise<void> {
+    const stored = this.#retry(event, { error }).catch((cause: unknown) => this.#intake.fail(cause));
+    await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
+  }
+
+  /** For a decision that nobody awaits: its failure stops the consumer. */
+  #watch(stored: Promise<void>): void {
+    if (stored === this.#watched) return;
+    this.#watched = stored;
+    stored.catch((error: unknown) => this.#intake.fail(error));
+  }
+
+  /** The outcome of an event about which it is too late to decide. */
+  #outcomeOf({ state }: StreamEvent<T>): Promise<void> | undefined {
+    if (state.is === 'settled') return state.stored;
+    return this.#decisions.isClosed ? Promise.resolve() : undefined;
+  }
+
+  #acknowledge(event: StreamEvent<T>): Promise<void> {
+    const outcome = this.#outcomeOf(event);
+    if (outcome) return outcome;
     this.#figures.acknowledged.add();
-    if (!this.#isLast(arrival)) return;
-    const done = this.#acknowledgements.add(arrival.delivery);
-    if (done === this.#finishing) return;
-    this.#finishing = done;
-    done.catch((error: unknown) => this.#fail(error));
+    const stored = this.#decisions.acknowledge(event.arrival);
+    this.#intake.settle(event, stored, true);
+    this.#intake.release();
+    return stored;
   }
 
-  #isLast(arrival: Pick<Arrival, 'left'>): boolean {
-    this.#held -= 1;
-    arrival.left -= 1;
-    if (this.#waiting.length > 0) this.#wake();
-    return arrival.left === 0;
-  }
-
-  async #retry(
-    event: StreamEvent<T>,
-    { after = 0, error = 'its consumer has handed it back' }: RetryOptions,
-  ): Promise<void> {
-    const { attempts = 5 } = this.#options;
-    if (event.attempt >= attempts) return this.#bury(event, error);
+  #retry(event: StreamEvent<T>, options: RetryOptions): Promise<void> {
+    const { after = 0, error = 'its consumer has handed it back' } = options;
+    if (event.attempt >= this.#attempts) return this.#reject(event, error, event.attempt);
+    const outcome = this.#outcomeOf(event);
+    if (outcome) return outcome;
     this.#figures.retried.add();
-    if (this.#subscription.retry) {
-      this.#held -= 1;
-      this.#wake();
-      return this.#subscription.retry(event.arrival.delivery, after);
-    }
-    // The event system has forgotten it.
-    holding(this.#clock, after, () => {
-      this.#offer(new StreamEvent<T>(this.#handler, event.arrival, event.at, event.attempt + 1));
-      this.#wake();
-    });
+    const [subscription, ms] = [this.#subscription, after > 0 ? after : 0];
+    const stored = this.#decisions.tell(() => subscription.retry?.(event.arrival.delivery, ms));
+    this.#intake.settle(event, stored);
+    if (subscription.retry) this.#intake.release();
+    else this.#intake.retry(event, ms);
+    return stored;
   }
 
-  async #bury(event: StreamEvent<T>, error: unknown, attempts: number = event.attempt): Promise<void> {
-    this.#figures.dead.add();
-    await this.#deadLetters?.add(event, error, attempts);
-    await this.#acknowledge(event.arrival);
+  #reject(event: StreamEvent<T>, error: unknown, attempts: number): Promise<void> {
+    const outcome = this.#outcomeOf(event);
+    if (outcome) return outcome;
+    const stored = this.#releasing(this.#decisions.bury(event, error, attempts));
+    this.#intake.settle(event, stored);
+    return stored;
+  }
+
+  #releasing(burial: Promise<void>): Promise<void> {
+    return burial.finally(() => this.#intake.release());
   }
 
   /** Removes the objects of messages that no reader needs any more. */
-  async #remove(over: readonly Delivery[]): Promise<void> {
+  #remove(over: readonly Delivery[]): void {
     if (over.length === 0) return;
     const keys = over.flatMap(({ bytes }) => keysIn(bytes));
-    await this.#removal.remove(
-      this.#options.store ?? { ref: <V>(key: string) => new ObjectRef<V>(key, unbound) },
-      keys,
-    );
-    await this.#subscription.removed?.(over).catch(() => {}); // Then somebody else removes them again.
+    // Without this word, another reader removes them again.
+    const done = async (): Promise<void> => this.#subscription.removed?.(over).catch(() => {});
+    this.#removal.remove((key) => this.#ref(key), keys, done);
   }
+}
+
+const wasAborted = 'The signal of the consumer was aborted.';
+
+/** A signal that was aborted before gives a consumer that is cancelled, if the event system answers. */
+async function subscribed(options: StreamConsumerOptions): Promise<Subscription> {
+  const { subscriber, topic, group, from, signal, clock = systemClock } = options;
+  const subscribing = subscriber.subscribe(topic, { group, from });
+  if (signal === undefined) return subscribing;
+  await untilAborted(subscribing, signal).catch(() => {}); // A failure is thrown below.
+  if (await endsWithin(subscribing, 1_000, clock)) return subscribing;
+  subscribing.then((late) => late.close()).catch(() => {}); // The event system forgets a silent reader.
+  throw cancelledBy(signal, wasAborted);
+}
+
+/** The store has failed, and not the event. */
+function isOutage(error: unknown): boolean {
+  return error instanceof StoreError && (error.retryable || error.code === 'closed');
 }
 
 function isPublisher(subscriber: object): subscriber is Publisher {

@@ -17,24 +17,38 @@ export interface Arrival {
   left: number;
 }
 
+/** An event only moves forward. If it comes again, that is another object. */
+export type EventState =
+  | { readonly is: 'fetched' }
+  | { readonly is: 'handed' }
+  /** `stored` resolves when the event system knows the decision. */
+  | { readonly is: 'settled'; readonly stored: Promise<void>; readonly isAcknowledged: boolean };
+
+const fetched: EventState = { is: 'fetched' };
+
 /** What a consumer does for its events. */
 export interface Handler<T> {
   readonly topic: string;
   decode(bytes: Uint8Array): unknown;
   refTo(key: string): ObjectRef<T>;
-  acknowledge(arrival: Arrival): Promise<void>;
+  acknowledge(event: StreamEvent<T>): Promise<void>;
   retry(event: StreamEvent<T>, options: RetryOptions): Promise<void>;
   reject(event: StreamEvent<T>, error: unknown, attempts: number): Promise<void>;
 }
 
-/** An event of a stream. Its value is fetched when somebody asks for it. */
+/**
+ * An event of a stream. Its value is fetched when somebody asks for it. The first call of `acknowledge`, `retry` or `reject` decides
+ * about it; later ones only wait for that decision. A consumer that closes decides too: it hands the event back.
+ */
 export class StreamEvent<T> {
-  /** 1 for the first delivery, and one more for each redelivery. */
+  /** 1, and one more for each time that user code has failed or died on this event. */
   readonly attempt: number;
   /** @internal */
   readonly arrival: Arrival;
   /** @internal Its place in what has arrived. */
   readonly at: number;
+  /** @internal */
+  state: EventState = fetched;
   readonly #handler: Handler<T>;
 
   /** @internal */
@@ -94,7 +108,7 @@ export class StreamEvent<T> {
 
   /** The event is done with. Resolves when the event system knows; its object is removed if no other reader needs it. */
   acknowledge(): Promise<void> {
-    return this.#handler.acknowledge(this.arrival);
+    return this.#handler.acknowledge(this);
   }
 
   /** Hands the event back for another attempt. After its last attempt it goes to the dead letters. */

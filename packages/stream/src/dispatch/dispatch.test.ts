@@ -1,9 +1,11 @@
+import { pause } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { isObjectRef, MemoryConnector, Store, type ObjectRef } from '@muster/store';
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
-import type { DispatchProgress } from '../index.ts';
+import type { DispatchProgress, StreamEvent } from '../index.ts';
+import { Lab, never } from '../testing/lab.ts';
 
 async function lab(window = 64) {
   const events = new MemoryEvents();
@@ -140,5 +142,111 @@ describe('dispatch', () => {
     await stream.close();
     const next = await StreamConsumer.open<number>({ subscriber: events, topic: 'frames', group: 'a' });
     expect(await (await next.receive())?.get()).toBe(2);
+  });
+});
+
+describe('In virtual time, dispatch', () => {
+  let at: Lab;
+  beforeEach(() => void (at = new Lab()));
+  type Call = { readonly signal: AbortSignal };
+  const sleep = (ms: number, signal?: AbortSignal) =>
+    pause(ms, { clock: at.clock, signal }).then(() => signal?.throwIfAborted());
+  const untried = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, n) => `${first + n}/1`);
+
+  it.each([undefined, () => 'one'])(
+    'hands back in order and for free when it is aborted, with the key %o',
+    async (key) => {
+      await at.fill(20);
+      const [stream, stop] = [await at.consumer({ attempts: 1 }), new AbortController()];
+      const over = dispatch(stream, (_: number, { signal }) => sleep(1e6, signal), {
+        key,
+        signal: stop.signal,
+        clock: at.clock,
+      });
+      await at.clock.pass(100);
+      stop.abort();
+      expect(await at.within(0, over)).toMatchObject({ done: 0, failed: 0, behind: 20 });
+      expect([stream.window, await at.rest(stream)]).toEqual([256, untried(1, 20)]);
+    },
+  );
+
+  it('ends 10 s after its signal although jobs and broker are deaf, and drops late results', async () => {
+    await at.fill(3);
+    const [stream, stop] = [await at.consumer({}, () => ({ handBack: never, behind: never })), new AbortController()];
+    const results: unknown[] = [];
+    const onResult = (result: unknown) => void results.push(result);
+    const over = dispatch(stream, () => sleep(20_000), { signal: stop.signal, clock: at.clock, onResult });
+    await at.clock.settle();
+    stop.abort();
+    expect(await at.within(10_000, over)).toMatchObject({ done: 0, behind: Number.NaN });
+    await at.clock.pass(10_000);
+    expect(results).toEqual([]);
+  });
+
+  it('gives running jobs 5 s when its consumer closes, and starts no others', async () => {
+    await at.fill(10);
+    const stream = await at.consumer();
+    const started: number[] = [];
+    const job = (n: number, { signal }: Call) => (started.push(n), sleep(n === 2 ? 1e6 : 4_000, signal));
+    const over = dispatch(stream, job, { concurrency: 3, clock: at.clock });
+    await at.clock.settle();
+    const [progress] = await at.within(5_000, Promise.all([over, stream.close()]));
+    expect([started, progress]).toMatchObject([[1, 2, 3], { done: 2, failed: 0, running: 0 }]);
+    expect(await at.rest()).toEqual(['2/1', ...untried(4, 10)]);
+  });
+
+  it('fails and buries nothing if the cluster was closed', async () => {
+    await at.fill(20);
+    const job = () => Promise.reject(new ClusterError('closed', 'The cluster handle was closed.'));
+    const over = dispatch(await at.consumer(), job, { attempts: 1, clock: at.clock });
+    await expect(at.within(0, over)).rejects.toMatchObject({ code: 'closed' });
+    expect(await at.rest()).toEqual(untried(1, 20));
+  });
+
+  it('buries an event that kills its process, and none of those that died with it', async () => {
+    await at.fill(6);
+    let process = new AbortController();
+    const job = async (n: number) => {
+      const { signal } = process;
+      await sleep(n === 3 ? 10 : 20, signal);
+      if (n !== 3) return;
+      process.abort(new ClusterError('executor_lost', 'It has died.'));
+      process = new AbortController();
+      signal.throwIfAborted();
+    };
+    const over = dispatch(await at.consumer(), job, { attempts: 1, clock: at.clock });
+    expect(await at.within(1_000, over)).toMatchObject({ done: 5, failed: 1 });
+    expect(await at.letters()).toMatchObject([{ value: 3, attempts: 1 }]);
+  });
+
+  it('throws the error of key after the running jobs, and only that event loses an attempt', async () => {
+    await at.fill(3);
+    const key = ({ position }: StreamEvent<number>) => (position === '2' ? (undefined as never as string).trim() : 'a');
+    const over = dispatch(await at.consumer(), (_: number, { signal }) => sleep(60_000, signal), {
+      key,
+      clock: at.clock,
+    });
+    await expect(at.within(60_000, over)).rejects.toThrow(TypeError);
+    expect(await at.rest()).toEqual(['2/2', '3/1']);
+  });
+
+  it('obeys a decision of onResult', async () => {
+    await at.fill(1);
+    const attempts: number[] = [];
+    const onResult = async (_: unknown, event: StreamEvent<number>) => {
+      attempts.push(event.attempt);
+      if (event.attempt === 1) await event.retry();
+    };
+    await at.within(
+      0,
+      dispatch(await at.consumer(), async () => {}, { onResult, clock: at.clock }),
+    );
+    expect(attempts).toEqual([1, 2]);
+  });
+
+  it('shares slow jobs with another member of its group', async () => {
+    await at.fill(40);
+    const run = async () => dispatch(await at.consumer(), () => sleep(1_000), { concurrency: 4, clock: at.clock });
+    for (const { done } of await at.within(7_000, Promise.all([run(), run()]))) expect(done).toBeGreaterThanOrEqual(16);
   });
 });

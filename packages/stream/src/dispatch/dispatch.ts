@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import {
   aFunction,
   anInteger,
@@ -5,6 +6,7 @@ import {
   backoffDelay,
   checkOptions,
   ClusterError,
+  JobError,
   MusterError,
   pause,
   systemClock,
@@ -12,9 +14,12 @@ import {
   type Rules,
   type Timer,
 } from '@muster/base';
+import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
-import type { StreamConsumer } from '../consumer/stream-consumer.ts';
+import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
+import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
+import { messageOf } from '../warning.ts';
 
 /** A job of a cluster, such as `cluster.jobs.resize`, or any function like it. */
 export type DispatchedJob<Args, Result> = (
@@ -31,7 +36,7 @@ export interface DispatchProgress {
   readonly retried: number;
   /** Jobs that run now. */
   readonly running: number;
-  /** Events that the consumer's group has not acknowledged. */
+  /** Events that the consumer's group has not acknowledged. NaN if the event system does not answer. */
   readonly behind: number;
 }
 
@@ -42,7 +47,10 @@ export interface DispatchOptions<T, Args, Result> {
   readonly args?: ((event: StreamEvent<T>) => Args | Promise<Args>) | undefined;
   /** Events with the same key run one after another, in order. Default: in any order. */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
-  /** Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room, do not count. Default 5. */
+  /**
+   * Attempts of one event, before it goes to the dead letters. Errors that pass, as when no node has room, do not count; the death of
+   * the job's process does. Default 5.
+   */
   readonly attempts?: number | undefined;
   /** Milliseconds before the second attempt; twice as many before each further one, up to a minute. Default 200. */
   readonly backoff?: number | undefined;
@@ -50,7 +58,7 @@ export interface DispatchOptions<T, Args, Result> {
   readonly onResult?: ((result: Result, event: StreamEvent<T>) => void | Promise<void>) | undefined;
   /** Called every second, and at the end. */
   readonly onProgress?: ((progress: DispatchProgress) => void) | undefined;
-  /** Ends it: running jobs are killed, and their events handed back. */
+  /** Ends it within 10 s: running jobs are killed, and their events handed back without counting an attempt. */
   readonly signal?: AbortSignal | undefined;
   readonly clock?: Clock | undefined;
 }
@@ -69,8 +77,9 @@ const rules: Rules<DispatchOptions<unknown, unknown, unknown>> = {
 
 /**
  * Runs a job for each event of a stream. Jobs get references, so a large value goes directly from its store to the node that runs the
- * job. An event is acknowledged when its job has succeeded. Resolves when the stream has ended, or was aborted by `signal`.
- * @throws ClusterError `bad_options`, and what the consumer throws
+ * job. An event is acknowledged when its job has succeeded. Resolves when the stream has ended, `signal` was aborted, or the consumer
+ * was closed. In the last case running jobs get 5 s to finish.
+ * @throws ClusterError `bad_options`; `closed` if the job's cluster or store was closed; what `key` or the consumer throws
  */
 export async function dispatch<T, Args, Result>(
   stream: StreamConsumer<T>,
@@ -82,125 +91,230 @@ export async function dispatch<T, Args, Result>(
 }
 
 const longestPause = 60_000;
+/** Milliseconds for which a dispatch that stops waits for its jobs, and then again for the event system. */
+const patience = 5_000;
+
+/** A run of the job that has failed. */
+interface Failure {
+  readonly error: Error;
+  /** No other job has run meanwhile. */
+  readonly wasAlone: boolean;
+}
 
 class Dispatch<T, Args, Result> {
   readonly #stream: StreamConsumer<T>;
+  readonly #controls: Controls<T>;
   readonly #job: DispatchedJob<Args, Result>;
   readonly #options: DispatchOptions<T, Args, Result>;
   readonly #clock: Clock;
-  readonly #signal: AbortSignal;
+  /** No further job starts. */
+  readonly #stop = new AbortController();
+  /** Kills the jobs that run. Only after `#stop`. */
+  readonly #kill = new AbortController();
   readonly #queue: PQueue;
-  readonly #handling = new Set<Promise<void>>();
+  /** Jobs that have lost their process run one at a time, so that an event that kills it does not take the same others along again. */
+  readonly #crashed = new PQueue({ concurrency: 1 });
+  readonly #handling = new Pending();
+  /** Events that are not done with, in their order. */
+  readonly #events = new Set<StreamEvent<T>>();
   /** The last event of each key. */
   readonly #lastOf = new Map<string, Promise<void>>();
+  #started = 0;
   #done = 0;
   #failed = 0;
   #retried = 0;
+  /** For the next report. Undefined: there is none. */
   #timer: Timer | undefined;
   /** What ends it early. */
   #failure: { readonly error: unknown } | undefined;
 
   constructor(stream: StreamConsumer<T>, job: DispatchedJob<Args, Result>, options: DispatchOptions<T, Args, Result>) {
-    const { clock = systemClock, concurrency = 8, signal = new AbortController().signal } = options;
+    const { clock = systemClock, concurrency = 8 } = options;
     this.#stream = stream;
+    this.#controls = controlsOf(stream);
     this.#job = job;
     this.#options = options;
     this.#clock = clock;
-    this.#signal = signal;
     this.#queue = new PQueue({ concurrency });
-    // Events that wait here are missed by other consumers of the group. Only where keys decide, later events may overtake.
-    if (options.key === undefined) stream.window = Math.min(stream.window, 4 * concurrency);
+    // Each running job may listen.
+    setMaxListeners(0, this.#kill.signal);
   }
 
   async run(): Promise<DispatchProgress> {
-    if (this.#options.onProgress) this.#report();
-    try {
-      for (;;) {
-        if (this.#options.key === undefined) await this.#slot();
-        const event = this.#failure || this.#signal.aborted ? undefined : await this.#stream.receive(this.#signal);
-        if (event === undefined) break;
-        this.#begin(event);
-      }
-    } finally {
-      await Promise.all(this.#handling);
-      this.#timer?.cancel();
-    }
+    const { key, signal, onProgress } = this.#options;
+    const stream = this.#stream;
+    const { window } = stream;
+    // Events that wait here are missed by other consumers of the group. Only where keys decide, later events may overtake.
+    if (key === undefined) stream.window = Math.min(window, 4 * this.#queue.concurrency);
+    const undo = [
+      whenAborted(signal, () => this.#abort(signal?.reason)),
+      whenAborted(this.#controls.closing, () => this.#controls.expect(this.#drain())),
+    ];
+    if (onProgress) this.#report();
+    await this.#receive().catch((error: unknown) => this.#fail(error));
+    const behind = await this.#finish();
+    for (const forget of undo) forget();
+    stream.window = window;
     if (this.#failure) throw this.#failure.error;
-    const progress = await this.#progress();
-    this.#options.onProgress?.(progress);
+    const progress = this.#progress(behind);
+    onProgress?.(progress);
     return progress;
   }
 
-  /** Resolves when another job can run at once. */
-  async #slot(): Promise<void> {
-    const queue = this.#queue;
-    while (queue.pending >= queue.concurrency) await new Promise((resolve) => void queue.once('next', resolve));
+  #abort(reason: unknown): void {
+    this.#stop.abort(reason);
+    this.#kill.abort(reason);
+  }
+
+  /** The consumer closes, and will give the events of unfinished jobs to others. */
+  async #drain(): Promise<void> {
+    this.#stop.abort();
+    if (await endsWithin(this.#handling.settled(), patience, this.#clock)) return;
+    this.#abort(
+      new ClusterError('cancelled', `The consumer was closed, and the job did not end within ${patience} ms.`),
+    );
+  }
+
+  async #receive(): Promise<void> {
+    const [queue, { signal }] = [this.#queue, this.#stop];
+    let wake = (): void => {};
+    queue.on('next', () => wake());
+    whenAborted(signal, () => wake());
+    for (;;) {
+      while (queue.pending >= queue.concurrency && !signal.aborted)
+        await new Promise<void>((resolve) => (wake = resolve));
+      const event = await this.#stream.receive(signal);
+      if (event === undefined) return;
+      this.#begin(event);
+    }
+  }
+
+  /** Waits for the jobs, and hands back what a stop has left. @returns how far behind the group is then */
+  async #finish(): Promise<number> {
+    const handled = this.#handling.settled();
+    await untilAborted(handled, this.#kill.signal).catch(() => endsWithin(handled, patience, this.#clock));
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    let behind = Number.NaN;
+    const back = this.#stop.signal.aborted ? this.#controls.handBack([...this.#events]) : Promise.resolve();
+    await endsWithin(
+      back.then(async () => (behind = await this.#behind())),
+      patience,
+      this.#clock,
+    );
+    return behind;
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#stop.abort(error);
   }
 
   #begin(event: StreamEvent<T>): void {
-    const key = this.#options.key?.(event);
+    const key = this.#keyOf(event);
+    this.#events.add(event);
     const before = key === undefined ? undefined : this.#lastOf.get(key);
-    const handled = this.#handle(event, before).catch((error: unknown) => void (this.#failure ??= { error }));
-    this.#handling.add(handled);
+    const handled = this.#handle(event, before)
+      // A consumer that closes has handed the event back, and says what it could not store.
+      .catch((error: unknown) => void (this.#controls.closing.aborted || this.#fail(error)))
+      .then(() => {
+        if (event.state.is === 'settled') this.#events.delete(event);
+        if (key !== undefined && this.#lastOf.get(key) === handled) this.#lastOf.delete(key);
+      });
     if (key !== undefined) this.#lastOf.set(key, handled);
-    void handled.then(() => {
-      this.#handling.delete(handled);
-      if (key !== undefined && this.#lastOf.get(key) === handled) this.#lastOf.delete(key);
-    });
+    void this.#handling.add(handled);
+  }
+
+  /** @throws what `key` throws. The event has then used an attempt, so that it cannot stop every restart. */
+  #keyOf(event: StreamEvent<T>): string | undefined {
+    try {
+      return this.#options.key?.(event);
+    } catch (error) {
+      this.#handling.add(event.retry({ error })).catch(() => {}); // The error of `key` says more.
+      throw error;
+    }
   }
 
   async #handle(event: StreamEvent<T>, before: Promise<void> | undefined): Promise<void> {
-    await before;
+    if (before) await before;
     const { attempts = 5, backoff = 200 } = this.#options;
-    for (let attempt = event.attempt, passing = 0; !this.#signal.aborted;) {
-      const error = await this.#queue.add(() => this.#try(event));
-      if (error === undefined) {
+    const { signal } = this.#stop;
+    const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
+    let hasCrashed = false;
+    for (let attempt = event.attempt, tries = 0; !signal.aborted; tries += 1) {
+      const outcome: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
+      if (outcome === 'done') {
         this.#done += 1;
         return event.acknowledge();
       }
-      if (this.#signal.aborted) return;
-      if (isPassing(error)) passing += 1;
-      else if (attempt >= attempts) {
+      // The user's callbacks may have decided.
+      if (event.state.is === 'settled') return event.state.stored;
+      if (outcome === 'stopped' || signal.aborted) return;
+      const { error, wasAlone } = outcome;
+      if (isClosed(error)) return this.#fail(error);
+      const counts = isCrash(error) ? wasAlone || hasCrashed : !isPassing(error);
+      hasCrashed ||= isCrash(error);
+      if (counts && attempt >= attempts) {
         this.#failed += 1;
         return event.reject(error, attempt);
-      } else attempt += 1;
+      }
+      if (counts) attempt += 1;
       this.#retried += 1;
-      const tries = attempt - event.attempt + passing;
-      const delay = backoffDelay({ first: backoff, max: longestPause }, tries - 1);
-      await pause(delay, { clock: this.#clock, signal: this.#signal, holdsProcess: true });
+      const delay = backoffDelay({ first: backoff, max: longestPause }, tries);
+      await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
     }
   }
 
-  /** Runs the job once. @returns why it has failed */
-  async #try(event: StreamEvent<T>): Promise<Error | undefined> {
+  /** Runs the job once. */
+  async #try(event: StreamEvent<T>): Promise<Failure | 'done' | 'stopped'> {
+    const { args, onResult } = this.#options;
+    const { signal } = this.#kill;
+    if (this.#stop.signal.aborted) return 'stopped';
+    const [number, isFirst] = [(this.#started += 1), this.#queue.pending === 1];
     try {
-      const { args, onResult } = this.#options;
       const given = args ? await args(event) : ((event.ref ?? (await event.get())) as Args);
-      const result = await this.#job(given, { signal: this.#signal });
+      if (signal.aborted) return 'stopped';
+      const result = await this.#job(given, { signal });
+      // The job was deaf to the signal, and its event has been handed back.
+      if (signal.aborted && (event.state.is === 'settled' || this.#controls.closing.aborted)) return 'stopped';
       await onResult?.(result, event);
-      return undefined;
+      return 'done';
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      return { error: errorOf(error), wasAlone: isFirst && number === this.#started };
     }
   }
 
-  async #progress(): Promise<DispatchProgress> {
-    const behind = await this.#stream.behind().catch(() => Number.NaN);
-    return {
-      done: this.#done,
-      failed: this.#failed,
-      retried: this.#retried,
-      running: this.#queue.pending,
-      behind,
-    };
+  #behind(): Promise<number> {
+    return this.#stream.behind().catch(() => Number.NaN);
+  }
+
+  #progress(behind: number): DispatchProgress {
+    return { done: this.#done, failed: this.#failed, retried: this.#retried, running: this.#queue.pending, behind };
   }
 
   #report(): void {
     this.#timer = this.#clock.after(1_000, () => {
-      void this.#progress().then((progress) => this.#options.onProgress?.(progress));
+      this.#behind()
+        .then((behind) => this.#timer && this.#options.onProgress?.(this.#progress(behind)))
+        .catch((error: unknown) => this.#fail(error));
       this.#report();
     });
   }
+}
+
+function errorOf(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(messageOf(thrown), { cause: thrown });
+}
+
+/** A handle of this process was closed. No event is to blame, and none can succeed. */
+function isClosed(error: Error): boolean {
+  const isLocal = error instanceof StoreError || (error instanceof ClusterError && !(error instanceof JobError));
+  return isLocal && error.code === 'closed';
+}
+
+/** The job's process has died under it. An actor refuses with `crashed` those messages that had not started. */
+function isCrash(error: Error): boolean {
+  return error instanceof ClusterError && error.code === 'executor_lost' && error.detail !== 'crashed';
 }
 
 /** Errors of the cluster that say that the same call may well succeed later. */

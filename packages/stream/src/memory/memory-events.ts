@@ -58,7 +58,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal }: PublishOptions,
+    { producer, signal, onProgress }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
@@ -67,6 +67,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       while (topic.isFull) {
         // Readers must hear of what was accepted so far. Other publishers need not: they would wake each other for ever.
         if (hasNews) this.#changed(topic);
+        if (hasNews) onProgress?.();
         hasNews = false;
         await this.#change(topic, signal);
         this.#mustBeOpen();

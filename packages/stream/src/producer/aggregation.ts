@@ -1,18 +1,27 @@
 import { createHash } from 'node:crypto';
-import type { Clock, Timer } from '@muster/base';
+import { onAbort, type Clock, type Timer } from '@muster/base';
 import { plainCopy } from '@muster/rexi';
+import { holding } from '../pause.ts';
+import { cancelledBy } from '../stopping.ts';
+import { notSent } from './outbox.ts';
+
+/** What one `send` has given. */
+interface Part {
+  readonly value: unknown;
+  readonly metadata: unknown;
+  readonly id: string | undefined;
+  readonly bytes: number;
+}
 
 /** Values of which one event is made. */
 interface Together {
-  readonly values: unknown[];
+  readonly parts: Set<Part>;
   bytes: number;
-  /** Of all values; of one field that several have, the last. */
-  metadata: unknown;
-  /** Of the values that have one. */
-  readonly ids: string[];
   readonly sent: Promise<void>;
   readonly resolve: (sending: Promise<void>) => void;
   timer: Timer | undefined;
+  /** Aborted when all its senders have cancelled. */
+  stop: AbortController | undefined;
 }
 
 export interface AggregationOptions {
@@ -24,7 +33,7 @@ export interface AggregationOptions {
   readonly ms: number;
   readonly clock: Clock;
   /** Makes an event of the values, and sends it. */
-  send(values: readonly unknown[], metadata: unknown, id: string | undefined): Promise<void>;
+  send(values: readonly unknown[], metadata: unknown, id: string | undefined, signal?: AbortSignal): Promise<void>;
 }
 
 /** Collects the values of a topic, and sends one event for all that came together. */
@@ -37,18 +46,18 @@ export class Aggregation {
   }
 
   /** Resolves when the event with this value was accepted. */
-  add(value: unknown, metadata: unknown, id: string | undefined): Promise<void> {
+  add(value: unknown, metadata: unknown, id: string | undefined, signal?: AbortSignal): Promise<void> {
     // The sender may reuse its objects.
     const copy = plainCopy(value);
     const bytes = this.#options.bytes === Infinity ? 0 : this.#options.sizeOf(copy);
     if ((this.#next?.bytes ?? 0) + bytes > this.#options.bytes) this.flush();
     const together = (this.#next ??= this.#begin());
-    together.values.push(copy);
+    const part: Part = { value: copy, metadata: plainCopy(metadata), id, bytes };
+    together.parts.add(part);
     together.bytes += bytes;
-    if (id !== undefined) together.ids.push(id);
-    together.metadata = merged(together.metadata, plainCopy(metadata));
-    if (together.values.length >= this.#options.count) this.flush();
-    return together.sent;
+    const sent = signal ? this.#cancellable(together, part, signal) : together.sent;
+    if (together.parts.size >= this.#options.count) this.flush();
+    return sent;
   }
 
   /** Sends what has been collected. */
@@ -57,22 +66,44 @@ export class Aggregation {
     if (together === undefined) return;
     this.#next = undefined;
     together.timer?.cancel();
+    const parts = [...together.parts];
+    if (parts.length === 0) return together.resolve(Promise.resolve());
     try {
-      together.resolve(this.#options.send(together.values, together.metadata, idOf(together)));
+      const values = parts.map(({ value }) => value);
+      const metadata = parts.reduce<unknown>((all, part) => merged(all, part.metadata), undefined);
+      together.resolve(this.#options.send(values, metadata, idOf(parts), together.stop?.signal));
     } catch (error) {
       together.resolve(Promise.reject(error));
     }
+  }
+
+  /** A value can be taken back only before it is aggregated. */
+  #cancellable(together: Together, part: Part, signal: AbortSignal): Promise<void> {
+    together.stop ??= new AbortController();
+    return new Promise((resolve, reject) => {
+      const forget = onAbort(signal, () => {
+        const isCollecting = this.#next === together;
+        const text = 'The send was cancelled after its value was aggregated. It may still arrive.';
+        reject(isCollecting ? notSent(signal) : cancelledBy(signal, text));
+        together.parts.delete(part);
+        together.bytes -= part.bytes;
+        if (together.parts.size > 0) return;
+        if (isCollecting) this.flush();
+        else together.stop?.abort(signal.reason);
+      });
+      together.sent.finally(forget).then(resolve, reject);
+    });
   }
 
   #begin(): Together {
     const { ms, clock } = this.#options;
     let resolve: Together['resolve'] = () => {};
     const sent = new Promise<void>((settle) => (resolve = settle));
-    const together: Together = { values: [], ids: [], bytes: 0, metadata: undefined, sent, resolve, timer: undefined };
+    const together: Together = { parts: new Set(), bytes: 0, sent, resolve, timer: undefined, stop: undefined };
     const due = (): void => {
       if (this.#next === together) this.flush();
     };
-    if (ms > 0) together.timer = clock.after(ms, due);
+    if (ms > 0) together.timer = holding(clock, ms, due);
     else clock.soon(due);
     return together;
   }
@@ -88,7 +119,8 @@ function hasFields(metadata: unknown): metadata is object {
 }
 
 /** Only events of the same values may share an id: a consumer that skips repeated events would lose the other values. */
-function idOf({ values, ids }: Together): string | undefined {
-  if (ids.length < values.length) return undefined;
+function idOf(parts: readonly Part[]): string | undefined {
+  const ids = parts.map(({ id }) => id);
+  if (ids.includes(undefined)) return undefined;
   return ids.length === 1 ? ids[0] : createHash('sha256').update(JSON.stringify(ids)).digest('base64url');
 }

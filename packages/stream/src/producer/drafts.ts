@@ -30,14 +30,17 @@ export class Drafts {
   }
 
   /** Stores the value of an event. Returns the event with the key instead. */
-  async keep(store: Store, event: PackedEvent): Promise<PackedEvent> {
+  async keep(store: Store, event: PackedEvent, signal: AbortSignal): Promise<PackedEvent> {
     const number = this.#take();
     const announce = (key: string): Promise<void> => {
       const events = [withKey({ body: event.body, isKey: false, metadata: undefined, id: undefined }, key)];
-      return this.#record({ number, bytes: encodeFrame({ ...this.#options, first: 0, isEnd: false, events }) });
+      return this.#record({
+        number,
+        bytes: encodeFrame({ producer: this.#options.producer, first: 0, isEnd: false, events }),
+      });
     };
     try {
-      const { key } = await store.putEncoded(event.body, { announce });
+      const { key } = await store.putEncoded(event.body, { announce, signal });
       return { ...withKey(event, key), draft: number };
     } catch (error) {
       this.#give(number); // The store undoes the put.

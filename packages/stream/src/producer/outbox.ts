@@ -1,5 +1,6 @@
-import { ClusterError, type Clock, type Timer } from '@muster/base';
+import { ClusterError, holdProcess, onAbort, type Clock, type Timer } from '@muster/base';
 import { eventBytes, type PackedEvent } from '../frame.ts';
+import { cancelledBy, untilAborted } from '../stopping.ts';
 
 /** A batch leaves as soon as one of these is reached. */
 export interface Batch {
@@ -14,16 +15,18 @@ export interface OutboxOptions {
   /** Size limit of all events that wait, in bytes. */
   readonly room: number;
   readonly clock: Clock;
-  /** Resolves when the event system has the events. One call at a time. */
-  publish(events: readonly PackedEvent[]): Promise<void>;
+  /** Resolves when the event system has the events. One call at a time. `signal`: no sender waits for them any more. */
+  publish(events: readonly PackedEvent[], signal: AbortSignal): Promise<void>;
+  /** The event was withdrawn before it left. */
+  discard?(event: PackedEvent): void;
 }
 
 /** An event that was accepted and is not published yet. */
 interface UnpublishedEvent {
-  /** Undefined until its value is in the store; null if it could not be stored. */
+  /** Undefined until its value is in the store; null if it could not be stored, or was withdrawn. */
   event: PackedEvent | undefined | null;
   /** What it takes of the room. */
-  readonly bytes: number;
+  bytes: number;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
   /** Calls of `flush` that wait for it. */
@@ -40,7 +43,10 @@ export class Outbox {
   #bytes = 0;
   #timer: Timer | undefined;
   #isDue = false;
-  #isPublishing = false;
+  /** The first events, while they are published. `wanted` counts those whose senders still wait. */
+  #flight: { readonly events: readonly UnpublishedEvent[]; wanted: number; readonly stop: AbortController } | undefined;
+  /** Senders wait while there are events, and the clock's timers do not keep their process alive. */
+  #release: (() => void) | undefined;
   /** So many of the first events leave without waiting for others. */
   #urgent = 0;
 
@@ -48,26 +54,40 @@ export class Outbox {
     this.#options = options;
   }
 
-  /** Adds an event, whose value may still be on its way to the store. @throws ClusterError `overloaded` */
-  add(bytes: number, packed: PackedEvent | Promise<PackedEvent>): Promise<void> {
-    if (this.#bytes > 0 && this.#bytes + bytes > this.#options.room) {
-      const text = `${this.#waiting.length} events with ${this.#bytes} bytes wait to be published. Await send(), or raise "room".`;
-      return Promise.reject(new ClusterError('overloaded', text));
-    }
-    this.#bytes += bytes;
-    return new Promise<void>((resolve, reject) => {
+  /** Called before a value is stored, since nobody would remove that of a refused event. @throws ClusterError `overloaded` */
+  mustHaveRoom(bytes: number): void {
+    if (this.#bytes === 0 || this.#bytes + bytes <= this.#options.room) return;
+    const text = `${this.#waiting.length} events with ${this.#bytes} bytes wait to be published. Await send(), or raise "room".`;
+    throw new ClusterError('overloaded', text);
+  }
+
+  /** Adds an event, whose value may still be on its way to the store. @throws ClusterError `overloaded`, `cancelled` */
+  add(bytes: number, packed: PackedEvent | Promise<PackedEvent>, signal?: AbortSignal): Promise<void> {
+    let forget: (() => void) | undefined;
+    const sent = new Promise<void>((resolve, reject) => {
+      this.mustHaveRoom(bytes);
+      this.#bytes += bytes;
+      this.#release ??= holdProcess();
       const isReady = !(packed instanceof Promise);
       const waiting: UnpublishedEvent = { event: isReady ? packed : undefined, bytes, resolve, reject };
       this.#waiting.push(waiting);
+      if (signal) forget = onAbort(signal, () => this.#cancel(waiting, signal));
       if (isReady) return this.#look();
       packed.then(
         (event) => this.#ready(waiting, event),
-        (error: unknown) => {
-          reject(error);
-          this.#ready(waiting, null);
-        },
+        (error: unknown) => this.#withdraw(waiting, error),
       );
     });
+    return forget ? sent.finally(forget) : sent;
+  }
+
+  /** Gives up all events: their sends fail with `error`. */
+  abort(error: unknown): void {
+    const left = this.#waiting.slice(this.#flight?.events.length ?? 0);
+    this.#flight?.stop.abort(error);
+    for (const waiting of left) this.#drop(waiting, error);
+    this.#urgent = this.#waiting.length;
+    this.#look();
   }
 
   /** Publishes all that waits. Resolves when that is over, also if it has failed: each `send` tells how it went. */
@@ -80,17 +100,44 @@ export class Outbox {
     await over;
   }
 
-  #ready(waiting: UnpublishedEvent, event: PackedEvent | null): void {
+  #ready(waiting: UnpublishedEvent, event: PackedEvent): void {
+    if (waiting.event === null) return this.#options.discard?.(event);
     waiting.event = event;
     this.#look();
   }
 
+  #cancel(waiting: UnpublishedEvent, signal: AbortSignal): void {
+    if (waiting.event === null) return;
+    const flight = this.#flight;
+    if (!flight?.events.includes(waiting)) return this.#withdraw(waiting, notSent(signal));
+    const error = cancelledBy(signal, 'The send was cancelled while its event was under way. It may still arrive.');
+    waiting.reject(error);
+    flight.wanted -= 1;
+    if (flight.wanted === 0) flight.stop.abort(error);
+  }
+
+  #withdraw(waiting: UnpublishedEvent, error: unknown): void {
+    this.#drop(waiting, error);
+    this.#look();
+  }
+
+  /** It keeps its place in the list until its turn, but no room. */
+  #drop(waiting: UnpublishedEvent, error: unknown): void {
+    if (waiting.event) this.#options.discard?.(waiting.event);
+    this.#bytes -= waiting.bytes;
+    waiting.bytes = 0;
+    waiting.event = null;
+    waiting.reject(error);
+  }
+
   /** Decides whether a batch leaves now, later, or when the one before it has arrived. */
   #look(): void {
-    if (this.#isPublishing || this.#waiting.length === 0) return;
+    if (this.#flight || this.#waiting.length === 0) return;
     const { batch, clock } = this.#options;
     const isFull = this.#waiting.length >= batch.count || this.#bytes >= batch.bytes;
-    if (this.#isDue || this.#urgent > 0 || isFull) return void this.#publish();
+    // Withdrawn events must not keep the process alive until their batch is due.
+    const isVoid = this.#bytes === 0 && this.#waiting.every(({ event }) => event === null);
+    if (this.#isDue || this.#urgent > 0 || isFull || isVoid) return void this.#publish();
     if (this.#timer) return;
     const due = (): void => {
       this.#timer = undefined;
@@ -107,11 +154,13 @@ export class Outbox {
   async #publish(): Promise<void> {
     const taken = this.#take();
     if (taken.length === 0) return;
-    this.#isPublishing = true;
     this.#isDue = false;
     const left = taken.filter(({ event }) => event !== null);
+    const stop = new AbortController();
+    this.#flight = { events: taken, wanted: left.length, stop };
     try {
-      if (left.length > 0) await this.#options.publish(left.flatMap(({ event }) => event ?? []));
+      const events = left.flatMap(({ event }) => event ?? []);
+      await (left.length > 0 && untilAborted(this.#options.publish(events, stop.signal), stop.signal));
       for (const { resolve } of left) resolve();
     } catch (error) {
       for (const { reject } of left) reject(error);
@@ -120,8 +169,10 @@ export class Outbox {
     for (const { bytes } of taken) this.#bytes -= bytes;
     this.#urgent = Math.max(0, this.#urgent - taken.length);
     for (const { flushes } of taken) for (const resolve of flushes ?? []) resolve();
-    this.#isPublishing = false;
-    this.#look();
+    this.#flight = undefined;
+    if (this.#waiting.length > 0) return this.#look();
+    this.#release?.();
+    this.#release = undefined;
   }
 
   /** The first events that are ready, as many as fit one batch. */
@@ -132,11 +183,15 @@ export class Outbox {
     for (const waiting of this.#waiting) {
       const { event } = waiting;
       if (event === undefined) break;
-      // Of a value in the store only the key travels.
-      bytes += event?.isKey ? eventBytes(event) : waiting.bytes;
+      // Of a value in the store only the key travels, and the size of a lazy value was not known at first.
+      bytes += event && (event.isKey || waiting.bytes === 0) ? eventBytes(event) : waiting.bytes;
       if (count > 0 && (count >= batch.count || bytes > batch.bytes)) break;
       count += 1;
     }
     return this.#waiting.slice(0, count);
   }
+}
+
+export function notSent(signal: AbortSignal): ClusterError {
+  return cancelledBy(signal, 'The send was cancelled, and its event was not published.');
 }

@@ -6,27 +6,36 @@ import {
   checkOptions,
   ClusterError,
   retry,
+  shown,
   systemClock,
   systemEntropy,
   type Clock,
   type Entropy,
   type Rule,
   type Rules,
+  type Timer,
 } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
 import { isDurable, type Draft, type Message, type Publisher, type TopicSettings } from '../events.ts';
-import { encodeFrame, eventBytes, frameBytes, type PackedEvent } from '../frame.ts';
-import { isRetryable } from '../pause.ts';
+import { encodeFrame, eventBytes, frameBytes, keysOf, type PackedEvent } from '../frame.ts';
+import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
+import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
+import { messageOf, warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
 import { Drafts, withKey } from './drafts.ts';
-import { Outbox, type Batch } from './outbox.ts';
+import { notSent, Outbox, type Batch } from './outbox.ts';
 
 export interface StreamProducerOptions extends TopicSettings {
   /** The event system. It stays open when the producer is closed. */
   readonly publisher: Publisher;
+  /**
+   * The producer succeeds the last one with this name, which then no longer keeps a topic open. Default: it succeeds one without a name
+   * that has left, or has been dead for 30 s.
+   */
+  readonly name?: string | undefined;
   /** Keeps the values that are too large for an event. Without a store all values travel in events. */
   readonly store?: Store | undefined;
   /** Stores of single topics, instead of `store`. */
@@ -39,12 +48,12 @@ export interface StreamProducerOptions extends TopicSettings {
   readonly room?: number | undefined;
   /**
    * Milliseconds for which events are published again while the event system is away. Afterwards `send` fails; whether the event was
-   * accepted is then unknown. Default 60,000.
+   * accepted is then unknown. `close` gives up when no event was accepted for so long, or for 5 s if that is more. Default 60,000.
    */
   readonly patience?: number | undefined;
   /**
    * Milliseconds after which a value is removed from its store if the event system stores no events: nobody knows then who has read it.
-   * `close` waits for that. Default 60,000.
+   * `close` waits for that. With `Infinity` the values are left to the `ttl` of their store. Default 60,000.
    */
   readonly lease?: number | undefined;
   /** Sends only the values for which this returns true. Nothing is stored of the others. */
@@ -65,6 +74,13 @@ export interface SendOptions {
   readonly metadata?: unknown;
   /** The deduplication key that consumers see as `event.id`. Default: one that is unique. At most 255 bytes. */
   readonly id?: string | undefined;
+  /** Ends the send at once with `cancelled`. An event that is under way by then may still arrive; the error says so. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+interface ClosingOptions {
+  /** Ends the closing at once with `cancelled`. Sends that wait fail, and the topic stays open. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 const someBytes: Rule = { holds: (value) => Number(value) >= 0, is: 'a number of bytes' };
@@ -76,6 +92,7 @@ const texts: Rule = {
 
 const rules: Rules<StreamProducerOptions> = {
   publisher: anObject,
+  name: aText,
   store: anObject,
   stores: anObject,
   inlineUpTo: someBytes,
@@ -97,6 +114,12 @@ const batchRules: Rules<Batch> = {
   ms: aTime,
 };
 
+const aLimit: Rule = { holds: (value) => typeof value === 'number' && value >= 0, is: 'a number that is 0 or more' };
+const keepRules: Rules<NonNullable<TopicSettings['keep']>> = { ms: aLimit, bytes: aLimit };
+
+/** Milliseconds for which `close` waits at least for the next accepted event, and at most for the word that it has left. */
+const closePatience = 5_000;
+
 const unlabelled: Pick<PackedEvent, 'id' | 'metadata'> = { metadata: undefined, id: undefined };
 
 /** A topic to which this producer sends. */
@@ -111,7 +134,12 @@ interface Sending {
   readonly figures: SentFigures;
   /** The number of the next event. */
   next: number;
+  /** Aborted when a closing gives up. */
+  readonly stop: AbortController;
+  /** Tells a closing that events were accepted. */
+  progressed?: () => void;
   closing?: Promise<void>;
+  leaving?: Promise<void>;
 }
 
 /**
@@ -137,6 +165,9 @@ export class StreamProducer implements AsyncDisposable {
     checkOptions(options, rules, { of: 'a StreamProducer' });
     const { publisher, clock = systemClock, entropy = systemEntropy, batch = {}, inlineUpTo = 16_384 } = options;
     checkOptions(batch, batchRules, { of: 'a StreamProducer', within: 'batch.' });
+    checkOptions(options.keep ?? {}, keepRules, { of: 'a StreamProducer', within: 'keep.' });
+    if (options.keep && options.keep.ms === undefined && options.keep.bytes === undefined)
+      throw new ClusterError('bad_options', 'keep of a StreamProducer needs ms, bytes or both; got neither.');
     this.#options = options;
     this.#clock = clock;
     this.#id = new IdSource(entropy).next();
@@ -158,18 +189,23 @@ export class StreamProducer implements AsyncDisposable {
   /**
    * Sends a value. Resolves when the event system has accepted the event, and waits while consumers are too far behind. Events of a
    * topic keep their order. Do not change bytes and typed arrays afterwards.
-   * @throws ClusterError `closed`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
+   * @throws ClusterError `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
    */
   send(topic: string, value: unknown, options?: SendOptions): Promise<void> {
     try {
+      const signal = options?.signal;
+      checkSignal(signal);
+      if (signal?.aborted) throw notSent(signal);
       const sending = this.#topic(topic);
-      if (sending.closing) throw closed(topic);
+      if (sending.closing || this.#isClosed) throw closed(topic);
       const { filter } = this.#options;
       if (filter && !filter(value, options?.metadata, topic)) return Promise.resolve();
       const id = options?.id;
       if (id !== undefined && !(id.length > 0 && Buffer.byteLength(id) <= 255))
         throw new ClusterError('bad_options', `id must have 1 to 255 bytes; got ${Buffer.byteLength(id)}.`);
-      return sending.aggregation?.add(value, options?.metadata, id) ?? this.#sendOne(topic, sending, value, options);
+      return (
+        sending.aggregation?.add(value, options?.metadata, id, signal) ?? this.#sendOne(topic, sending, value, options)
+      );
     } catch (error) {
       return Promise.reject(error);
     }
@@ -180,21 +216,33 @@ export class StreamProducer implements AsyncDisposable {
       const { metadata, id } = options === undefined ? unlabelled : this.#labels(options);
       const body = this.#unresolved.encodeWhole(this.#codec, value);
       if (body instanceof Promise) {
+        body.catch(() => {}); // The send may be refused first.
+        sending.outbox.mustHaveRoom(0);
         const finish = (whole: Uint8Array): PackedEvent | Promise<PackedEvent> =>
           this.#stored(topic, sending, { body: whole, isKey: false, metadata, id });
-        return sending.outbox.add(0, body.then(finish));
+        return sending.outbox.add(0, body.then(finish), options?.signal);
       }
       const event = { body, isKey: false, metadata, id };
-      return sending.outbox.add(eventBytes(event), this.#stored(topic, sending, event));
+      const bytes = eventBytes(event);
+      sending.outbox.mustHaveRoom(bytes);
+      return sending.outbox.add(bytes, this.#stored(topic, sending, event), options?.signal);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   /** The event as it travels, with a key instead of a large value. */
-  #stored(topic: string, { drafts }: Sending, event: PackedEvent): PackedEvent | Promise<PackedEvent> {
+  #stored(topic: string, { drafts, stop }: Sending, event: PackedEvent): PackedEvent | Promise<PackedEvent> {
     const store = event.body.length > this.#inlineUpTo ? this.#storeOf(topic) : undefined;
-    if (store) return drafts?.keep(store, event) ?? kept(store, event);
+    if (store) {
+      const storing = drafts?.keep(store, event, stop.signal) ?? kept(store, event, stop.signal);
+      // Its metadata may be too large as well, and the event system would refuse the whole batch.
+      return storing.then((stored) => {
+        if (eventBytes(stored) <= this.#largest) return stored;
+        this.#discard(topic, drafts, [stored]);
+        throw this.#tooLarge(eventBytes(stored), 'keep its metadata small');
+      });
+    }
     const bytes = eventBytes(event);
     if (bytes > this.#largest) throw this.#tooLarge(bytes);
     return event;
@@ -206,25 +254,41 @@ export class StreamProducer implements AsyncDisposable {
     await Promise.all(chosen.map(([, sending]) => flushed(sending)));
   }
 
-  /** Publishes what waits, and ends the topic for this producer. May be called twice. */
-  closeTopic(topic: string): Promise<void> {
+  /** Publishes what waits, and ends the topic for this producer. May be called twice. @throws as `close` does */
+  async closeTopic(topic: string, { signal }: ClosingOptions = {}): Promise<void> {
+    checkSignal(signal);
     const sending = this.#topic(topic);
     sending.closing ??= this.#end(topic, sending);
-    return sending.closing;
+    await this.#closed(sending, sending.closing, signal);
   }
 
   /**
-   * Publishes everything that was accepted, and ends the producer's topics. With `end: false` they stay open, for a service that will be
-   * back. May be called twice.
+   * Publishes what waits, and ends the producer's topics. With `end: false` they stay open, for a service that will be back. May be
+   * called twice.
+   * @throws ClusterError `timeout` when no event was accepted for `patience`, `cancelled`. The topic stays open then.
    */
-  async close({ end = true }: { readonly end?: boolean } = {}): Promise<void> {
+  async close({ end = true, signal }: ClosingOptions & { readonly end?: boolean } = {}): Promise<void> {
+    checkSignal(signal);
     this.#isClosed = true;
-    await Promise.all([...this.#topics.keys()].map((topic) => (end ? this.closeTopic(topic) : this.flush(topic))));
-    await this.#removal.settled();
+    const closings = [...this.#topics].map(([topic, sending]) =>
+      end
+        ? this.closeTopic(topic, { signal })
+        : this.#closed(sending, sending.closing ?? (sending.leaving ??= this.#leave(topic, sending)), signal),
+    );
+    await Promise.allSettled(closings);
+    const forget = whenAborted(signal, () => this.#removal.abort());
+    await this.#removal.close().finally(forget);
+    await Promise.all(closings);
   }
 
+  /** Closes it. After `close({ end: false })` its topics stay open. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close();
+    await this.close({ end: !this.#isClosed });
+  }
+
+  async #closed({ stop }: Sending, closing: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    const text = 'The closing of the producer was cancelled. Events that were under way may still arrive.';
+    await closing.finally(whenAborted(signal, () => stop.abort(cancelledBy(signal, text))));
   }
 
   #labels({ metadata, id }: SendOptions): Pick<PackedEvent, 'id' | 'metadata'> {
@@ -241,13 +305,15 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   #storeOf(topic: string): Store | undefined {
-    return this.#options.stores?.[topic] ?? this.#options.store;
+    const { stores, store } = this.#options;
+    // A topic may be called `constructor`.
+    return (stores && Object.hasOwn(stores, topic) ? stores[topic] : undefined) ?? store;
   }
 
-  #tooLarge(bytes: number): ClusterError {
+  #tooLarge(bytes: number, todo: string = 'give the producer a store'): ClusterError {
     const { name } = this.#options.publisher;
     const fewer = this.#options.aggregate ? ', or aggregate fewer values with batch.bytes or batch.count' : '';
-    const text = `The event has ${bytes} bytes, and "${name}" takes at most ${this.#largest}: give the producer a store${fewer}.`;
+    const text = `The event has ${bytes} bytes, and "${name}" takes at most ${this.#largest}: ${todo}${fewer}.`;
     return new ClusterError('not_serializable', text);
   }
 
@@ -255,20 +321,31 @@ export class StreamProducer implements AsyncDisposable {
     const known = this.#topics.get(name);
     if (known) return known;
     if (this.#isClosed) throw closed(name);
-    const { publisher, groups, behind, room = 64 * 2 ** 20 } = this.#options;
+    const { publisher, groups, behind, keep, room = 64 * 2 ** 20 } = this.#options;
+    const settings = { groups, behind, keep, producer: this.#id, name: this.#options.name };
+    const stop = new AbortController();
     const opened = isDurable(publisher)
-      ? this.#retrying(() => publisher.open(name, { groups, behind, producer: this.#id }))
+      ? this.#retrying(() => publisher.open(name, settings), stop.signal)
       : Promise.resolve();
     // Each send tells, and the next one opens the topic again.
-    opened.catch(() => this.#topics.delete(name));
-    const publish = async (events: readonly PackedEvent[]): Promise<void> => {
-      await opened;
-      await this.#publish(name, sending, events);
+    opened.catch(() => {
+      if (!sending.closing && !sending.leaving) this.#topics.delete(name);
+    });
+    const discard = (event: PackedEvent): void => this.#discard(name, sending.drafts, [event]);
+    const publish = async (events: readonly PackedEvent[], signal: AbortSignal): Promise<void> => {
+      try {
+        await untilAborted(opened, signal);
+      } catch (error) {
+        this.#discard(name, sending.drafts, events);
+        throw error;
+      }
+      await this.#publish(name, sending, events, signal);
     };
     const { aggregate } = this.#options;
     // What is aggregated has waited already.
     const batch = aggregate ? { ...this.#batch, count: 1_000, ms: 0 } : this.#batch;
-    const outbox = new Outbox({ batch, room, clock: this.#clock, publish });
+    const outbox = new Outbox({ batch, room, clock: this.#clock, publish, discard });
+    whenAborted(stop.signal, () => outbox.abort(stop.signal.reason));
     const aggregation =
       aggregate &&
       new Aggregation({
@@ -277,48 +354,103 @@ export class StreamProducer implements AsyncDisposable {
         bytes: this.#options.batch?.bytes ?? Infinity,
         sizeOf: (value) => this.#sizeOf(value),
         clock: this.#clock,
-        send: (values, metadata, id) => this.#sendOne(name, sending, aggregate(values, name), { metadata, id }),
+        send: (values, metadata, id, signal) =>
+          this.#sendOne(name, sending, aggregate(values, name), { metadata, id, signal }),
       });
-    const drafts = this.#draftsOf(name, opened);
-    const sending: Sending = { outbox, aggregation, opened, drafts, figures: sentFigures(name), next: 1 };
+    const drafts = this.#draftsOf(name, opened, stop.signal);
+    const sending: Sending = { outbox, aggregation, opened, drafts, figures: sentFigures(name), next: 1, stop };
     this.#topics.set(name, sending);
     return sending;
   }
 
-  #draftsOf(topic: string, opened: Promise<void>): Drafts | undefined {
+  #draftsOf(topic: string, opened: Promise<void>, signal: AbortSignal): Drafts | undefined {
     const { publisher } = this.#options;
     if (!isDurable(publisher) || publisher.draft === undefined) return undefined;
     const record = async (drafts: readonly Draft[]): Promise<void> => {
       await opened;
-      await this.#retrying(async () => publisher.draft?.(topic, drafts, { producer: this.#id }));
+      await this.#retrying(async () => publisher.draft?.(topic, drafts, { producer: this.#id, signal }), signal);
     };
     return new Drafts({ producer: this.#id, clock: this.#clock, record });
   }
 
-  async #end(topic: string, sending: Sending): Promise<void> {
-    await flushed(sending);
-    sending.drafts?.close();
-    await sending.opened;
-    const { publisher } = this.#options;
-    if (isDurable(publisher)) return this.#retrying(() => publisher.end(topic, this.#id));
-    await this.#accepted(topic, [this.#message(sending, [], true)]);
+  #end(topic: string, sending: Sending): Promise<void> {
+    return this.#draining(topic, sending, async (signal) => {
+      await sending.opened;
+      const { publisher } = this.#options;
+      if (isDurable(publisher)) return this.#retrying(() => publisher.end(topic, this.#id), signal);
+      await this.#accepted(topic, sending, [this.#message(sending, [], true)], signal);
+    }).catch((error: unknown) => {
+      void this.#sayLeft(topic);
+      throw error;
+    });
   }
 
-  async #publish(topic: string, sending: Sending, events: readonly PackedEvent[]): Promise<void> {
+  async #leave(topic: string, sending: Sending): Promise<void> {
+    // If the topic could not be opened, each send has said so.
+    await this.#draining(topic, sending, () => sending.opened.catch(() => {})).catch((error: unknown) => {
+      void this.#sayLeft(topic);
+      throw error;
+    });
+    await untilAborted(endsWithin(this.#sayLeft(topic), closePatience, this.#clock), sending.stop.signal);
+  }
+
+  /** Otherwise the event system would go on saying that this producer lives, and no successor could end the topic. */
+  async #sayLeft(topic: string): Promise<void> {
     const { publisher } = this.#options;
+    try {
+      if (isDurable(publisher)) await publisher.leave?.(topic, this.#id);
+    } catch (error) {
+      if (!(error instanceof ClusterError && error.code === 'closed'))
+        warn(`A producer has left "${topic}" without a word, so a successor waits for it: ${messageOf(error)}`);
+    }
+  }
+
+  /** Publishes what waits, and then calls `last`. Gives up when nothing is accepted for too long. */
+  async #draining(topic: string, sending: Sending, last: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { stop } = sending;
+    const ms = Math.max(closePatience, this.#options.patience ?? 60_000);
+    const giveUp = (): void => {
+      const text = `"${this.#options.publisher.name}" has accepted nothing for "${topic}" within ${ms} ms, so the producer has closed without ending it. Check the broker, the store, and how far the groups are behind.`;
+      stop.abort(new ClusterError('timeout', text, { detail: topic }));
+    };
+    let timer: Timer | undefined;
+    sending.progressed = () => {
+      timer?.cancel();
+      timer = holding(this.#clock, ms, giveUp);
+    };
+    sending.progressed();
+    try {
+      await flushed(sending);
+      stop.signal.throwIfAborted();
+      await untilAborted(last(stop.signal), stop.signal);
+    } finally {
+      sending.progressed = () => {};
+      timer?.cancel();
+      sending.drafts?.close();
+    }
+  }
+
+  async #publish(topic: string, sending: Sending, events: readonly PackedEvent[], signal: AbortSignal): Promise<void> {
+    const { publisher, lease = 60_000 } = this.#options;
     const messages = isDurable(publisher)
       ? events.map((event, at) => this.#message({ next: sending.next + at }, [event]))
       : [this.#message(sending, events)];
     // Also if it fails: some may have been accepted, and their numbers must not be used again.
     sending.next += events.length;
-    const unread = new Set(await this.#measured(sending.figures, () => this.#accepted(topic, messages)));
+    let unread: ReadonlySet<Message> = new Set();
+    try {
+      unread = new Set(await this.#measured(sending.figures, () => this.#accepted(topic, sending, messages, signal)));
+    } finally {
+      // After a failure, readers may have the events. Where events are stored, their drafts stay for that reason.
+      if (!isDurable(publisher)) this.#removeLater(topic, events, unread.size > 0 ? 0 : lease);
+    }
     sending.figures.events.add(events.length);
-    if (!isDurable(publisher))
-      return void this.#removeObjects(topic, events, unread.size > 0 ? 0 : (this.#options.lease ?? 60_000));
+    sending.progressed?.();
+    if (!isDurable(publisher)) return;
     const isUnread = (at: number): boolean => unread.has(messages[at] as Message);
     sending.drafts?.done(events.filter((_, at) => !isUnread(at)));
     const left = events.filter((_, at) => isUnread(at));
-    void this.#removeObjects(topic, left).then(() => sending.drafts?.done(left));
+    this.#discard(topic, sending.drafts, left);
   }
 
   async #measured<T>({ duration }: SentFigures, work: () => Promise<T>): Promise<T> {
@@ -331,23 +463,41 @@ export class StreamProducer implements AsyncDisposable {
     return { bytes, number: next, hasObject: events.some(({ isKey }) => isKey), draft: events[0]?.draft };
   }
 
-  #accepted(topic: string, messages: readonly Message[]): Promise<readonly Message[]> {
-    return this.#retrying(() => this.#options.publisher.publish(topic, messages, { producer: this.#id }));
+  #accepted(
+    topic: string,
+    sending: Sending,
+    messages: readonly Message[],
+    signal: AbortSignal,
+  ): Promise<readonly Message[]> {
+    const options = { producer: this.#id, signal, onProgress: () => sending.progressed?.() };
+    return this.#retrying(() => this.#options.publisher.publish(topic, messages, options), signal);
   }
 
   /** Retries until the event system is back, or for as long as `patience` says. */
-  #retrying<T>(call: () => Promise<T>): Promise<T> {
+  #retrying<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { patience = 60_000, entropy = systemEntropy } = this.#options;
     const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
     const deadline = clock.now() + patience;
-    return retry(call, { clock, backoff, entropy, deadline, isTemporary: isRetryable, holdsProcess: true });
+    const options = { clock, signal, backoff, entropy, deadline, isTemporary: isRetryable, holdsProcess: true };
+    return untilAborted(retry(call, options), signal);
   }
 
-  async #removeObjects(topic: string, events: readonly PackedEvent[], after: number = 0): Promise<void> {
-    const keys = events.filter(({ isKey }) => isKey).map(({ body }) => Buffer.from(body).toString());
-    const store = this.#storeOf(topic);
-    if (store && keys.length > 0) await this.#removal.removeLater(store, keys, after);
+  /** Removes the values of events that no reader will get. */
+  #discard(topic: string, drafts: Drafts | undefined, events: readonly PackedEvent[]): void {
+    const [store, keys] = [this.#storeOf(topic), keysOf(events)];
+    const done = (): void => drafts?.done(events);
+    if (store && keys.length > 0) this.#removal.remove((key) => store.ref(key), keys, done);
   }
+
+  #removeLater(topic: string, events: readonly PackedEvent[], ms: number): void {
+    const [store, keys] = [this.#storeOf(topic), keysOf(events)];
+    if (store && keys.length > 0 && ms < Infinity) this.#removal.removeLater((key) => store.ref(key), keys, ms);
+  }
+}
+
+function checkSignal(signal: AbortSignal | undefined): void {
+  if (signal !== undefined && typeof signal?.addEventListener !== 'function')
+    throw new ClusterError('bad_options', `signal must be an AbortSignal; got ${shown(signal)}.`);
 }
 
 function flushed({ aggregation, outbox }: Sending): Promise<void> {
@@ -355,8 +505,8 @@ function flushed({ aggregation, outbox }: Sending): Promise<void> {
   return outbox.flush();
 }
 
-async function kept(store: Store, event: PackedEvent): Promise<PackedEvent> {
-  return withKey(event, (await store.putEncoded(event.body)).key);
+async function kept(store: Store, event: PackedEvent, signal: AbortSignal): Promise<PackedEvent> {
+  return withKey(event, (await store.putEncoded(event.body, { signal })).key);
 }
 
 function closed(topic: string): ClusterError {

@@ -1,0 +1,140 @@
+import { ClusterError, retry, type Clock } from '@muster/base';
+import type { Delivery, Subscription } from '../events.ts';
+import { endsWithin, Pending, untilAborted } from '../stopping.ts';
+import type { ReceivedFigures } from '../topic-figures.ts';
+import { messageOf, warn } from '../warning.ts';
+import { Acknowledgements } from './acknowledgements.ts';
+import type { DeadLetters } from './dead-letters.ts';
+import type { Arrival, StreamEvent } from './stream-event.ts';
+
+export interface DecisionsOptions {
+  readonly topic: string;
+  readonly subscription: Subscription;
+  readonly deadLetters: DeadLetters | undefined;
+  readonly figures: ReceivedFigures;
+  readonly clock: Clock;
+  /** No reader needs these messages any more. */
+  over(deliveries: readonly Delivery[]): void;
+  /** A failure for which no caller waits. */
+  fail(error: unknown): void;
+}
+
+/** Milliseconds for which the caller waits for a dead letter. */
+const letterPatience = 5_000;
+/** Milliseconds for which `close` waits for decisions, which are repeated for as long as a server is away. */
+const closePatience = 10_000;
+
+/** Carries out what was decided about events. Each call resolves when the event system knows, and ends with `close` at the latest. */
+export class Decisions {
+  readonly #options: DecisionsOptions;
+  readonly #acknowledgements: Acknowledgements;
+  readonly #pending = new Pending();
+  readonly #stop = new AbortController();
+  /** Events whose dead letter is being tried again. */
+  #unburied = 0;
+  #isClosed = false;
+  #hasDropped = false;
+
+  constructor(options: DecisionsOptions) {
+    const { subscription, over } = options;
+    this.#options = options;
+    this.#acknowledgements = new Acknowledgements(async (deliveries) => {
+      const acknowledging = subscription.acknowledge?.(deliveries);
+      if (acknowledging) over(await this.#untilClosed(acknowledging));
+    });
+  }
+
+  /** It is too late for further decisions. */
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Makes `close` wait for work that leads to decisions. */
+  expect(work: Promise<unknown>): void {
+    void this.#pending.add(work);
+  }
+
+  /** A message is acknowledged with the last of its events. Those of a batch share the promise. */
+  acknowledge(arrival: Pick<Arrival, 'delivery' | 'left'>): Promise<void> {
+    arrival.left -= 1;
+    return arrival.left === 0 ? this.#pending.add(this.#acknowledgements.add(arrival.delivery)) : nothing;
+  }
+
+  /** Tells the event system something else. */
+  async tell(call: () => Promise<void> | undefined): Promise<void> {
+    this.#stop.signal.throwIfAborted();
+    await this.#pending.add(this.#untilClosed(call() ?? nothing));
+  }
+
+  bury(event: StreamEvent<unknown>, error: unknown, attempts: number): Promise<void> {
+    return this.#bury(event.arrival, (letters) => letters.add(event, error, attempts, this.#stop.signal));
+  }
+
+  /** For a message that is no event. */
+  buryForeign(delivery: Delivery, error: unknown): Promise<void> {
+    return this.#bury({ delivery, left: 1 }, (letters) => letters.addForeign(delivery, error));
+  }
+
+  /** Waits up to 10 s for what is under way. */
+  async close(): Promise<void> {
+    const { topic, clock } = this.#options;
+    const settle = async (): Promise<void> => {
+      await this.#pending.settled();
+      this.#isClosed = true;
+      await this.#pending.settled(); // One may have come in between.
+    };
+    const isDone = await endsWithin(settle(), closePatience, clock);
+    this.#isClosed = true;
+    if (!isDone || this.#unburied > 0)
+      warn(`A consumer of "${topic}" has closed before all its decisions were stored. Those events will come again.`);
+    const text = `The consumer of "${topic}" was closed before this decision was stored. Its group gets the event again.`;
+    this.#stop.abort(new ClusterError('closed', text, { detail: topic }));
+  }
+
+  /**
+   * The event is acknowledged only when its dead letter is complete. If that fails or takes long, the caller goes on with other events,
+   * and the letter is tried again until the consumer closes.
+   */
+  async #bury(arrival: Pick<Arrival, 'delivery' | 'left'>, add: (to: DeadLetters) => Promise<void>): Promise<void> {
+    const { deadLetters, figures, clock, fail } = this.#options;
+    if (deadLetters === undefined) this.#dropping();
+    const attempt = async (): Promise<{ readonly acknowledged: Promise<void> }> => {
+      if (deadLetters) await this.#untilClosed(add(deadLetters));
+      figures.dead.add();
+      return { acknowledged: this.acknowledge(arrival) };
+    };
+    const first = this.#pending.add(attempt());
+    if (await endsWithin(first, letterPatience, clock).catch(() => false)) return (await first).acknowledged;
+    this.#stop.signal.throwIfAborted();
+    first
+      .catch((error: unknown) => this.#repeat(attempt, error))
+      .then(({ acknowledged }) => acknowledged)
+      .catch((error: unknown) => this.#stop.signal.aborted || fail(error));
+  }
+
+  #dropping(): void {
+    if (!this.#hasDropped)
+      warn(`Events of "${this.#options.topic}" that fail for good are dropped: give the consumer "deadLetters".`);
+    this.#hasDropped = true;
+  }
+
+  async #repeat<T>(attempt: () => Promise<T>, error: unknown): Promise<T> {
+    const { topic, clock } = this.#options;
+    const { signal } = this.#stop;
+    signal.throwIfAborted();
+    if (this.#unburied === 0)
+      warn(`An event stays in "${topic}" until its dead letter can be made. That has failed: ${messageOf(error)}`);
+    this.#unburied += 1;
+    const again = (count: number): Promise<T> => (count === 0 ? Promise.reject(error) : this.#pending.add(attempt()));
+    const backoff = { first: 200, max: 30_000 };
+    return retry(again, { clock, signal, backoff, isTemporary: () => true, holdsProcess: true }).finally(
+      () => (this.#unburied -= 1),
+    );
+  }
+
+  #untilClosed<T>(work: Promise<T>): Promise<T> {
+    return untilAborted(work, this.#stop.signal);
+  }
+}
+
+const nothing: Promise<void> = Promise.resolve();

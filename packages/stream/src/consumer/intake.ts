@@ -1,0 +1,283 @@
+import { ClusterError, onAbort, type Clock, type Timer } from '@muster/base';
+import type { Delivery, Subscription } from '../events.ts';
+import { decodeFrame, type Frame } from '../frame.ts';
+import { holding } from '../pause.ts';
+import type { ReceivedFigures } from '../topic-figures.ts';
+import { ReadAhead } from './read-ahead.ts';
+import { StreamEvent, type Arrival, type EventState, type Handler } from './stream-event.ts';
+import { isSuspect, Suspects } from './suspects.ts';
+
+export interface IntakeOptions<T> {
+  readonly subscription: Subscription;
+  readonly handler: Handler<T>;
+  readonly figures: ReceivedFigures;
+  readonly clock: Clock;
+  readonly attempts: number;
+  /** It fetches only what it will soon need, and leaves the rest to other members of its group. */
+  readonly shares: boolean;
+  /** Events that it may hold at a time. */
+  window(): number;
+  /** Whether the user is to get this event. Otherwise it has been settled. */
+  sift(event: StreamEvent<T>): boolean;
+  /** Whether the topic ends with this message. */
+  isLast(frame: Frame): boolean;
+  /** Takes a message that no producer of ours has sent. It counts as held until `release`. */
+  foreign(delivery: Delivery, error: unknown): void;
+  /** Calls the event system, for no longer than the consumer is open. */
+  tell(call: () => Promise<void> | undefined): Promise<void>;
+  /** Nothing more will be read. */
+  ended(): void;
+}
+
+/** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
+const carefulPatience = 5_000;
+
+const handed: EventState = { is: 'handed' };
+
+/** Fetches the events of a consumer, and hands them to the user in order. */
+export class Intake<T> {
+  readonly #options: IntakeOptions<T>;
+  readonly #suspects: Suspects;
+  readonly #ahead: ReadAhead | undefined;
+  /** Events that were fetched, and the first that the user has not got. */
+  #ready: StreamEvent<T>[] = [];
+  #at = 0;
+  /** Events that take room in the window, and those of them that the user has. */
+  #held = 0;
+  #handed = 0;
+  /** Further attempts that this consumer has to make itself. */
+  readonly #retries = new Set<Timer>();
+  /** `isOvertaking`: it may bring events that come after some that were handed back meanwhile. */
+  #reading: { isOvertaking: boolean } | undefined;
+  /** Hand-backs under way. No read begins before they are stored. */
+  #returning = 0;
+  /**
+   * An event system without `handBack` counts a crash against all that was read ahead. So the consumer reads one event at a time from
+   * it, until a new one has come, or the user seems to be collecting a batch.
+   */
+  #isCareful: boolean;
+  /** Why nothing more is read. The user hears it after the events that are ready. */
+  #end: 'topic' | { readonly error: unknown } | undefined;
+  /** Why the user gets no more events. */
+  #stop: 'closed' | { readonly error: unknown } | undefined;
+  /** Calls of `receive` that wait for something to change. */
+  readonly #waiting = new Set<() => void>();
+
+  constructor(options: IntakeOptions<T>) {
+    const { subscription, clock, attempts, shares, tell } = options;
+    this.#options = options;
+    this.#ahead = shares ? new ReadAhead() : undefined;
+    this.#isCareful = subscription.handBack === undefined;
+    const begin = (delivery: Delivery): Promise<void> =>
+      tell(() => subscription.begin?.(delivery)).catch((error: unknown) => this.fail(error));
+    this.#suspects = new Suspects({ clock, attempts, begin, changed: () => this.#wake() });
+  }
+
+  get held(): number {
+    return this.#held;
+  }
+
+  /** The next event, if the user may have it now. */
+  next(): StreamEvent<T> | undefined {
+    const event = this.#ready[this.#at];
+    if (event === undefined || this.#stop || !this.#suspects.admits(event, this.#handed)) return undefined;
+    this.#at += 1;
+    this.#handed += 1;
+    event.state = handed;
+    this.#ahead?.took();
+    if (this.#ready.length - this.#at < (this.#ahead?.size ?? this.#options.window()) / 2) this.#read();
+    return event;
+  }
+
+  async receive(signal: AbortSignal | undefined): Promise<StreamEvent<T> | undefined> {
+    for (;;) {
+      if (typeof this.#stop === 'object') throw this.#stop.error;
+      if (this.#stop || signal?.aborted) return undefined;
+      const event = this.next();
+      if (event) return event;
+      if (this.#at === this.#ready.length) {
+        if (typeof this.#end === 'object') throw this.#end.error;
+        if (this.#end && this.#retries.size === 0) return undefined;
+        this.#read();
+      }
+      await this.#change(signal);
+    }
+  }
+
+  /** The next events, whose values may be fetched before their turn. The value of a suspect may be what kills a process. */
+  upcoming(count: number): StreamEvent<T>[] {
+    return this.#ready.slice(this.#at, this.#at + count).filter((event) => !isSuspect(event));
+  }
+
+  /** Records the one decision about an event. It keeps its room in the window until `release`. */
+  settle(event: StreamEvent<T>, stored: Promise<void>, isAcknowledged: boolean = false): void {
+    if (event.state.is === 'handed') this.#handed -= 1;
+    event.state = { is: 'settled', stored, isAcknowledged };
+    this.#suspects.settled(event, stored);
+    this.#wake();
+  }
+
+  /** Resolves when the user has decided about these events. */
+  async decided(events: readonly StreamEvent<T>[]): Promise<void> {
+    while (events.some(({ state }) => state.is === 'handed')) await this.#change(undefined);
+  }
+
+  release(): void {
+    this.#held -= 1;
+    this.#wake();
+  }
+
+  /** Offers a settled event again after `ms`, since its event system has forgotten it. */
+  retry({ arrival, at, attempt }: StreamEvent<T>, ms: number): void {
+    const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, attempt + 1)]);
+    if (this.#stop) return;
+    if (ms <= 0) return offer();
+    const timer = holding(this.#options.clock, ms, () => {
+      this.#retries.delete(timer);
+      offer();
+    });
+    this.#retries.add(timer);
+  }
+
+  /**
+   * Gives back the user's `events` and all that were fetched, without counting an attempt. They come again in their order, and after
+   * what `earlier` gives back. Never rejects: a failure stops the consumer.
+   */
+  handBack(events: readonly StreamEvent<T>[], earlier?: Promise<void>): Promise<void> {
+    if (this.#stop) return Promise.resolve(); // `close` hands them back.
+    const { subscription, handler } = this.#options;
+    const all = events.filter(({ state }) => state.is !== 'settled');
+    if (subscription.handBack === undefined) {
+      for (const event of all) this.settle(event, Promise.resolve());
+      this.#offerFirst(all.map(({ arrival, at, attempt }) => new StreamEvent(handler, arrival, at, attempt)));
+      return Promise.resolve();
+    }
+    const back = [...all, ...this.#ready.splice(this.#at)];
+    if (this.#reading) this.#reading.isOvertaking = true;
+    const stored = this.#return([...new Set(back.map(({ arrival }) => arrival.delivery))], earlier);
+    for (const event of back) this.settle(event, stored);
+    this.#held -= back.length;
+    this.#suspects.stopWaiting();
+    return stored;
+  }
+
+  /** Each further `receive` throws this. */
+  fail(error: unknown): void {
+    this.#halt({ error });
+  }
+
+  close(): void {
+    this.#halt('closed');
+  }
+
+  #halt(why: 'closed' | { readonly error: unknown }): void {
+    this.#stop ??= why;
+    this.#suspects.stopWaiting();
+    for (const timer of this.#retries) timer.cancel();
+    this.#wake();
+  }
+
+  async #return(deliveries: readonly Delivery[], earlier?: Promise<void>): Promise<void> {
+    const { subscription, tell } = this.#options;
+    this.#returning += 1;
+    try {
+      await Promise.all([earlier, deliveries.length > 0 && tell(() => subscription.handBack?.(deliveries))]);
+    } catch (error) {
+      this.fail(error);
+    }
+    this.#returning -= 1;
+    this.#wake();
+  }
+
+  #offerFirst(events: readonly StreamEvent<T>[]): void {
+    this.#ready = [...events.filter(this.#options.sift), ...this.#ready.slice(this.#at)];
+    this.#at = 0;
+    this.#wake();
+  }
+
+  async #change(signal: AbortSignal | undefined): Promise<void> {
+    const { clock } = this.#options;
+    const isHeldUp = this.#isCareful && this.#handed > 0 && !this.#stop;
+    const timer = isHeldUp ? holding(clock, carefulPatience, () => this.#beBold()) : undefined;
+    this.#ahead?.waits(clock.now());
+    await new Promise<void>((resolve) => {
+      const forget = signal && onAbort(signal, () => this.#wake());
+      this.#waiting.add(() => (forget?.(), resolve()));
+    });
+    timer?.cancel();
+    this.#ahead?.resumes(clock.now());
+  }
+
+  #beBold(): void {
+    this.#isCareful = false;
+    this.#wake();
+  }
+
+  #wake(): void {
+    if (this.#waiting.size === 0) return;
+    for (const resolve of this.#waiting) resolve();
+    this.#waiting.clear();
+  }
+
+  /** Reads while there is room in the window. */
+  #read(): void {
+    if (this.#reading || this.#returning > 0 || this.#end || this.#stop) return;
+    const window = this.#options.window();
+    const room = (this.#isCareful ? 1 : window) - this.#held;
+    if (room <= 0) return;
+    this.#ahead?.estimate(this.#options.clock.now(), window);
+    void this.#fetch(Math.min(room, Math.max(1, this.#ahead?.size ?? room)));
+  }
+
+  async #fetch(count: number): Promise<void> {
+    const reading = { isOvertaking: false };
+    this.#reading = reading;
+    try {
+      const deliveries = await this.#options.subscription.read(count);
+      if (this.#stop) return;
+      if (deliveries === undefined) this.#end = 'topic';
+      else if (reading.isOvertaking) void this.#return(deliveries);
+      else this.#take(deliveries);
+    } catch (error) {
+      this.#end = { error };
+    } finally {
+      if (this.#end === 'topic') this.#options.ended();
+      this.#reading = undefined;
+      this.#wake();
+    }
+  }
+
+  #take(deliveries: readonly Delivery[]): void {
+    const { handler, figures, sift, isLast } = this.#options;
+    this.#isCareful &&= !deliveries.some(({ attempt }) => attempt === 1);
+    this.#ready = this.#ready.slice(this.#at);
+    this.#at = 0;
+    for (const delivery of deliveries) {
+      const frame = this.#decoded(delivery);
+      if (frame === undefined) continue;
+      if (isLast(frame)) this.#end = 'topic';
+      const arrival: Arrival = { delivery, frame, left: frame.events.length };
+      this.#held += arrival.left;
+      figures.received.add(arrival.left);
+      for (let at = 0; at < frame.events.length; at += 1) {
+        const event = new StreamEvent<T>(handler, arrival, at, delivery.attempt);
+        if (sift(event)) this.#ready.push(event);
+        else this.#ahead?.took();
+      }
+    }
+  }
+
+  /** Undefined for a message that no producer of ours has sent. @throws ClusterError `version_mismatch` */
+  #decoded(delivery: Delivery): Frame | undefined {
+    try {
+      return decodeFrame(delivery.bytes);
+    } catch (error) {
+      // A later build has sent it, and consumers of that build can read it.
+      if (error instanceof ClusterError && error.code === 'version_mismatch') throw error;
+      this.#held += 1;
+      this.#options.figures.received.add();
+      this.#options.foreign(delivery, error);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,88 @@
+import type { Clock, Timer } from '@muster/base';
+import type { Delivery } from '../events.ts';
+import { holding } from '../pause.ts';
+import type { StreamEvent } from './stream-event.ts';
+
+/** Milliseconds for which the suspects of one crash together may keep other events waiting. */
+const patience = 5_000;
+/** The same for a suspect that has failed before, or has only one attempt: a neighbour's crash could bury it. */
+const longPatience = 60_000;
+
+export interface SuspectsOptions {
+  readonly clock: Clock;
+  readonly attempts: number;
+  /** Resolves when the event system will count a death of this consumer against the message. Never rejects. */
+  begin(delivery: Delivery): Promise<void>;
+  /** `admits` may now answer differently. */
+  changed(): void;
+}
+
+/**
+ * Runs events alone whose last consumer has vanished, so that another crash counts only against the event that has caused it.
+ *
+ * A user who collects a batch asks for more before settling anything, and slow events would stop all others. So the waiting is bounded.
+ * Afterwards suspects run beside others, and a crash does not count against them. Each restart settles the first of them, so an event
+ * that kills its consumer soon comes first.
+ */
+export class Suspects {
+  readonly #options: SuspectsOptions;
+  /** The suspect against which a crash counts. */
+  #trial: { readonly event: StreamEvent<unknown>; isBegun: boolean } | undefined;
+  #waited = 0;
+  #wait: { readonly since: number; readonly timer: Timer } | undefined;
+
+  constructor(options: SuspectsOptions) {
+    this.#options = options;
+  }
+
+  /** Whether the user may get the event now, while holding `handed` others. */
+  admits(event: StreamEvent<unknown>, handed: number): boolean {
+    const trial = this.#trial;
+    if (trial?.event === event) return trial.isBegun;
+    this.stopWaiting();
+    if (trial === undefined && !isSuspect(event)) {
+      this.#waited = 0;
+      return true;
+    }
+    const { clock, changed } = this.#options;
+    const left = Math.max(this.#patienceFor(event), this.#patienceFor(trial?.event)) - this.#waited;
+    if (left <= 0) return true;
+    if (trial || handed > 0) this.#wait = { since: clock.now(), timer: holding(clock, left, changed) };
+    else void this.#begin(event);
+    return false;
+  }
+
+  /** A trial lasts until the event system knows the decision: a crash before that would still count. */
+  settled(event: StreamEvent<unknown>, stored: Promise<void>): void {
+    if (this.#trial?.event !== event) return;
+    const end = (): void => {
+      this.#trial = undefined;
+      this.#options.changed();
+    };
+    stored.then(end, end);
+  }
+
+  stopWaiting(): void {
+    if (this.#wait === undefined) return;
+    this.#waited += this.#options.clock.now() - this.#wait.since;
+    this.#wait.timer.cancel();
+    this.#wait = undefined;
+  }
+
+  #patienceFor(event: StreamEvent<unknown> | undefined): number {
+    if (event === undefined || !isSuspect(event)) return 0;
+    return event.attempt > 1 || this.#options.attempts === 1 ? longPatience : patience;
+  }
+
+  async #begin(event: StreamEvent<unknown>): Promise<void> {
+    const trial = { event, isBegun: false };
+    this.#trial = trial;
+    await this.#options.begin(event.arrival.delivery);
+    trial.isBegun = true;
+    this.#options.changed();
+  }
+}
+
+export function isSuspect({ arrival }: StreamEvent<unknown>): boolean {
+  return arrival.delivery.isSuspect === true;
+}

@@ -1,0 +1,161 @@
+import { pause } from '@muster/base';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import type { Publisher, StreamProducerOptions } from '../index.ts';
+import { Lab, never } from '../testing/lab.ts';
+
+let lab: Lab;
+beforeEach(() => void (lab = new Lab()));
+
+const stored = { inlineUpTo: 0 };
+const cancelled = (text: string) => ({ code: 'cancelled', message: expect.stringContaining(text) });
+const broadcasting: Publisher = { name: 'own', largest: 1e6, publish: async () => [], close: async () => {} };
+
+describe('A send with a signal', () => {
+  it.each<[string, Partial<StreamProducerOptions>]>([
+    ['its batch', {}],
+    ['its batch, with its value in the store', stored],
+    ['other values to aggregate', { aggregate: (values) => values.join('+') }],
+  ])('is withdrawn while it waits for %s', async (_what, options) => {
+    const [producer, stop] = [lab.producer({ batch: { ms: 1_000 }, ...options }), new AbortController()];
+    const [first, second] = [producer.send('t', 1, { signal: stop.signal }), producer.send('t', 2)];
+    await lab.clock.settle();
+    stop.abort();
+    await expect(first).rejects.toMatchObject(cancelled('not published'));
+    await expect(producer.send('t', 3, { signal: stop.signal })).rejects.toMatchObject(cancelled('not published'));
+    await lab.within(0, Promise.all([second, producer.close()]));
+    expect([await lab.rest(), lab.connector.count]).toEqual([['2/1'], 0]);
+  });
+
+  it('ends while the topic is full, and later sends go on', async () => {
+    const [producer, stop] = [lab.producer({ behind: 1 }), new AbortController()];
+    await lab.within(0, producer.send('t', 1));
+    const second = producer.send('t', 2, { signal: stop.signal });
+    await lab.clock.settle();
+    stop.abort();
+    await expect(second).rejects.toMatchObject(cancelled('may still arrive'));
+    const [rest] = await lab.within(0, Promise.all([lab.rest(), producer.send('t', 3), producer.close()]));
+    expect(rest).toEqual(['1/1', '3/1']);
+  });
+
+  it('ends although the broker is deaf to it, and removes its value if the topic was never opened', async () => {
+    Object.assign(lab.events, { open: never, draft: undefined });
+    const [producer, stop] = [lab.producer(stored), new AbortController()];
+    const sent = producer.send('t', 1, { signal: stop.signal });
+    await lab.clock.settle();
+    expect(lab.connector.count).toBe(1);
+    stop.abort();
+    await expect(lab.within(0, sent)).rejects.toMatchObject({ code: 'cancelled' });
+    expect(lab.connector.count).toBe(0);
+  });
+
+  it('is refused if that is no signal', async () => {
+    const signal = new AbortController() as never;
+    await expect(lab.producer().send('t', 1, { signal })).rejects.toMatchObject({ code: 'bad_options' });
+    await expect(lab.producer().close({ signal })).rejects.toMatchObject({ code: 'bad_options' });
+  });
+});
+
+describe('A send that is refused', () => {
+  it('for want of room leaves no value', async () => {
+    const producer = lab.producer({ ...stored, room: 2_500 });
+    const sent = Promise.allSettled([1, 2, 3, 4].map(() => producer.send('t', Buffer.alloc(1_000))));
+    await producer.close();
+    expect((await sent).map(({ status }) => status).join()).toBe('fulfilled,fulfilled,rejected,rejected');
+    expect(lab.connector.count).toBe(2);
+  });
+
+  it('for its metadata leaves no value, and its neighbours are sent', async () => {
+    Object.assign(lab.events, { largest: 1_000 });
+    const producer = lab.producer(stored);
+    const sent = Promise.allSettled([producer.send('t', 1, { metadata: 'x'.repeat(1_000) }), producer.send('t', 2)]);
+    await producer.close();
+    expect(await sent).toMatchObject([{ reason: { code: 'not_serializable' } }, { status: 'fulfilled' }]);
+    expect([await lab.rest(), lab.connector.count]).toEqual([['2/1'], 0]);
+  });
+});
+
+describe('A producer that closes', () => {
+  it.each(['open', 'publish', 'end'])('gives up after its patience if the broker does not answer %s', async (call) => {
+    Object.assign(lab.events, { [call]: never });
+    const producer = lab.producer({ patience: 10_000 });
+    const sent = Promise.allSettled([producer.send('t', 1)]);
+    await expect(lab.within(10_000, producer.close())).rejects.toMatchObject({ code: 'timeout' });
+    expect(await sent).toMatchObject([{ status: call === 'end' ? 'fulfilled' : 'rejected' }]);
+    expect(lab.clock.waiting).toBe(0);
+  });
+
+  it('gives up if the store does not answer', async () => {
+    Object.assign(lab.store, { putEncoded: never });
+    const producer = lab.producer(stored);
+    const over = Promise.allSettled([producer.send('t', 1), producer.close()]);
+    expect(await lab.within(60_000, over)).toMatchObject([
+      { reason: { code: 'timeout' } },
+      { reason: { code: 'timeout' } },
+    ]);
+  });
+
+  it('waits for as long as a slow consumer makes room', async () => {
+    const slowly = async () => {
+      let count = 0;
+      for await (const _ of await lab.consumer()) await pause(50_000, { clock: lab.clock }).then(() => (count += 1));
+      return count;
+    };
+    expect(await lab.within(500_000, Promise.all([slowly(), lab.fill(10, { behind: 2 })]))).toEqual([10, undefined]);
+  });
+
+  it('ends at once with its signal, and a successor can end the topic', async () => {
+    const [producer, stop] = [lab.producer({ behind: 1 }), new AbortController()];
+    await lab.within(0, producer.send('t', 7));
+    const over = Promise.allSettled([producer.send('t', 8), producer.close({ signal: stop.signal })]);
+    await lab.clock.settle();
+    stop.abort();
+    expect(await lab.within(0, over)).toMatchObject([
+      { reason: { code: 'cancelled' } },
+      { reason: { code: 'cancelled' } },
+    ]);
+    expect((await lab.within(0, Promise.all([lab.rest(), lab.fill(1)])))[0]).toEqual(['7/1', '1/1']);
+  });
+
+  it('leaves the topic to its successor with end: false, also when it is disposed of', async () => {
+    const end = vi.spyOn(lab.events, 'end');
+    {
+      await using producer = lab.producer();
+      await Promise.all([producer.send('t', 7), producer.close({ end: false })]);
+      await expect(producer.send('t', 8)).rejects.toMatchObject({ code: 'closed' });
+    }
+    expect(end).not.toHaveBeenCalled();
+    await lab.fill(1);
+    expect(await lab.rest()).toEqual(['7/1', '1/1']);
+  });
+
+  it('ends the topic for a dead producer of its name', async () => {
+    await lab.within(0, lab.producer({ name: 'camera' }).send('t', 7));
+    await lab.fill(1, { name: 'camera' });
+    expect(await lab.within(0, lab.rest())).toEqual(['7/1', '1/1']);
+  });
+
+  it('leaves values to their store if the lease has no end', async () => {
+    await lab.within(0, lab.fill(1, { ...stored, publisher: broadcasting, lease: Infinity }));
+    expect([lab.connector.count, lab.clock.waiting]).toEqual([1, 0]);
+  });
+});
+
+describe('A producer', () => {
+  it('has acknowledged events and their values kept for as long as it says', async () => {
+    await lab.fill(2, { ...stored, keep: { ms: 1_000 } });
+    await lab.rest();
+    expect(await lab.rest(await lab.consumer({ group: 'again', from: 'oldest' }))).toEqual(['1/1', '2/1']);
+    await lab.consumer();
+    await lab.clock.pass(1_000);
+    expect(lab.connector.count).toBe(0);
+  });
+
+  it.each([{}, { ms: -1 }, { ms: '5' }, { bytes: Number.NaN }, { days: 1 }, 5])('refuses keep: %o', (keep) => {
+    expect(() => lab.producer({ keep: keep as never })).toThrow(expect.objectContaining({ code: 'bad_options' }));
+  });
+
+  it('finds its store for a topic that is called constructor', async () => {
+    await lab.within(0, lab.producer({ ...stored, stores: {} }).send('constructor', 1));
+    expect(lab.connector.count).toBe(1);
+  });
+});

@@ -1,0 +1,16 @@
+import { shown } from '@muster/base';
+
+/** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`. */
+export function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+  process.emitWarning(text, 'MusterStreamWarning');
+}
+
+/** The message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message : error);
+  } catch {
+    return shown(error); // It has no `toString`.
+  }
+}
