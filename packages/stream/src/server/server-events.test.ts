@@ -1,10 +1,12 @@
+import { systemClock } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
-import { objectServer, type ObjectServer } from '@muster/store/server';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { objectServer, serverConnector, type ObjectServer } from '@muster/store/server';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { StreamConsumer, StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
-import { messages, take } from '../testing/messages.ts';
+import { bytesOf, messages, take } from '../testing/messages.ts';
 import { serverEvents } from './index.ts';
+import { joined } from './parts.ts';
 
 const settings = { server: `events-${process.pid}`, secret: 'the secret of these tests' };
 
@@ -50,5 +52,70 @@ describe('With an object server,', () => {
     expect(found.filter((n) => n < 100)).toEqual(Array.from({ length: 50 }, (_, n) => n));
     expect(found.filter((n) => n >= 100)).toEqual(Array.from({ length: 50 }, (_, n) => 100 + n));
     for (const events of [one, two, reading]) await events?.close();
+  });
+
+  /** A topic whose messages expire when the test says so. */
+  async function aging(topic: string) {
+    const connector = await serverConnector(settings);
+    onTestFinished(() => connector.close());
+    let passed = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + passed };
+    return {
+      connector,
+      async client() {
+        const events = await serverEvents({ ...settings, clock });
+        onTestFinished(() => events.close());
+        const send = async (first: number, last = first): Promise<void> => {
+          for (let n = first; n <= last; n += 1) await events.publish(topic, messages(n, n), { producer: 'one' });
+        };
+        return { send, subscribe: () => events.subscribe(topic) };
+      },
+      async expire(count: number) {
+        passed += 100_000;
+        for (let at = 1; at <= count; at += 1) await connector.evict(connector.keyFor(`${topic}/${at}`));
+      },
+    };
+  }
+
+  it.each([3, 16, 20])(
+    'keeps a topic whole for old and new clients when its %i messages have expired',
+    async (count) => {
+      const { client, expire } = await aging(`quiet-${count}`);
+      const [early, busy, late] = await Promise.all([client(), client(), client()]);
+      const old = await early.subscribe();
+      await early.send(1);
+      await busy.send(2, count);
+      await take(old, count);
+      await expire(count);
+      const fresh = await late.subscribe();
+      for (const [at, each] of [early, late, busy].entries()) await each.send(101 + at);
+      for (const reader of [old, fresh]) expect(bytesOf(await take(reader, 3))).toEqual([101, 102, 103]);
+    },
+  );
+
+  it('knows the end of a topic after publishers have raced', async () => {
+    const { client, expire } = await aging('raced');
+    const clients = await Promise.all([1, 2, 3, 4].map(client));
+    const reader = await (await client()).subscribe();
+    await Promise.all([...clients, ...clients].map(({ send }) => send(1, 5)));
+    await take(reader, 40);
+    await expire(40);
+    await (await client()).send(99);
+    expect(bytesOf(await take(reader, 1))).toEqual([99]);
+  });
+
+  it('warns a reader whose messages have expired, and goes on with those that are left', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const { client, connector } = await aging('missed');
+    const reader = await (await client()).subscribe();
+    await vi.waitFor(async () => expect((await connector.stats()).waiters).toBe(1), { timeout: 10_000 });
+    // The reader waits for 1. Meanwhile 2 and 3 have come and gone.
+    const set = (at: string, bytes: Uint8Array) => connector.set(connector.keyFor(`missed/${at}`), bytes);
+    await set('end', Buffer.from('4'));
+    await (await client()).send(4);
+    await set('1', joined([Uint8Array.of(1)]));
+    expect(bytesOf(await take(reader, 2))).toEqual([1, 4]);
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('has missed events'), 'MusterStreamWarning');
   });
 });

@@ -1,25 +1,11 @@
-import {
-  backoffDelay,
-  ClusterError,
-  encodeName,
-  hasLoneSurrogate,
-  pause,
-  systemClock,
-  systemEntropy,
-  type Clock,
-} from '@muster/base';
+import { backoffDelay, ClusterError, pause, systemClock, systemEntropy, type Clock } from '@muster/base';
 import { StoreError, type ServerConnector } from '@muster/store';
 import { serverConnector, type ServerConnectorSettings } from '@muster/store/server';
 import type { Message, Publisher, Subscriber, SubscribeOptions, Subscription } from '../events.ts';
 import { Inbox } from '../inbox.ts';
+import { warn } from '../warning.ts';
 import { joined, split } from './parts.ts';
-
-/*
- * The object server has no topics. A topic is a row of objects whose keys follow from its name and their number: each publisher puts its
- * messages at the first number that is free, and readers wait for the next one.
- *
- *     TOPIC/1   TOPIC/2   TOPIC/3   TOPIC/4 (to come)        TOPIC/last: a number from which newcomers go on looking
- */
+import { Places, unless } from './places.ts';
 
 /** Milliseconds for which messages stay: a reader that falls back further misses some. */
 const stay = 60_000;
@@ -37,18 +23,24 @@ export async function serverEvents(settings: ServerConnectorSettings): Promise<P
   return new ServerEvents(await serverConnector(settings), settings.clock ?? systemClock);
 }
 
+/** Half a minute of publishing at one instance of the server. Its messages go with one lease. */
+interface Period {
+  readonly lease: string;
+  readonly instance: string;
+  readonly began: number;
+  /** The number to try next, by topic. A later period cannot trust it: others may have used it for messages that have expired. */
+  readonly next: Map<string, number>;
+}
+
 class ServerEvents implements Publisher, Subscriber {
   readonly name: string;
   readonly largest: number;
   readonly #clock: Clock;
   readonly #connector: ServerConnector;
-  /** The number that this process would try next, by topic. */
-  readonly #next = new Map<string, number>();
   readonly #readers = new Set<Subscription>();
-  /** The server that this process knows. The next one has none of its objects. */
-  #instance = '';
-  /** Messages of half a minute go with one lease. */
-  #lease: { readonly id: Promise<string>; readonly until: number } | undefined;
+  /** The last publish of each topic. One runs at a time, since a failure must leave no gap in the numbers. */
+  readonly #publishing = new Map<string, Promise<unknown>>();
+  #period: Period | undefined;
 
   constructor(connector: ServerConnector, clock: Clock) {
     this.#clock = clock;
@@ -59,28 +51,20 @@ class ServerEvents implements Publisher, Subscriber {
 
   async publish(topic: string, messages: readonly Message[]): Promise<readonly Message[]> {
     const bytes = joined(messages.map((message) => message.bytes));
+    const put = (): Promise<void> => this.#put(topic, bytes);
+    const publishing = this.#publishing.get(topic)?.then(put, put) ?? put();
+    this.#publishing.set(topic, publishing);
     try {
-      this.#meet();
-      for (let at = this.#next.get(topic) ?? (await this.#end(topic)); ; at += 1) {
-        this.#next.set(topic, at + 1);
-        if (await this.#put(topic, at, bytes)) return [];
-      }
+      await publishing;
+      return [];
     } catch (cause) {
-      this.#next.delete(topic);
       if (!(cause instanceof StoreError)) throw cause;
       if (cause.code === 'closed')
         throw new ClusterError('closed', `The event system "${this.name}" was closed.`, { cause });
       throw new ClusterError('unavailable', `The object server did not take an event: ${cause.message}`, { cause });
+    } finally {
+      if (this.#publishing.get(topic) === publishing) this.#publishing.delete(topic);
     }
-  }
-
-  /** Forgets what the server had that has ended. */
-  #meet(): void {
-    const { instance } = this.#connector;
-    if (instance === this.#instance) return;
-    this.#instance = instance;
-    this.#next.clear();
-    this.#lease = undefined;
   }
 
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
@@ -88,14 +72,15 @@ class ServerEvents implements Publisher, Subscriber {
       const text = `The object server has neither groups nor old events: use redisStreams or jetStream for "${topic}".`;
       throw new ClusterError('bad_options', text);
     }
+    const places = new Places(this.#connector, topic);
+    const start = await places.free().catch(unless('server_gone'));
     const leaving = new AbortController();
     const inbox = new Inbox(async () => {
       this.#readers.delete(inbox);
       leaving.abort();
     });
     this.#readers.add(inbox);
-    const start = await this.#end(topic);
-    void this.#follow(topic, start, inbox, leaving.signal);
+    void this.#follow(places, start ?? 1, inbox, leaving.signal);
     return inbox;
   }
 
@@ -104,74 +89,69 @@ class ServerEvents implements Publisher, Subscriber {
     await this.#connector.close();
   }
 
-  /** @returns whether the place was free */
-  async #put(topic: string, at: number, bytes: Uint8Array): Promise<boolean> {
-    const lease = await this.#leased();
-    const key = this.#connector.keyFor(placeOf(topic, at));
-    try {
-      await this.#connector.set(key, bytes);
-    } catch (error) {
-      if (error instanceof StoreError && error.code === 'settled') return false;
-      throw error;
+  async #put(topic: string, bytes: Uint8Array): Promise<void> {
+    const connector = this.#connector;
+    const { lease, instance, began, next } = await this.#currentPeriod();
+    const places = new Places(connector, topic, instance);
+    const isPut = (at: number): Promise<boolean | undefined> =>
+      connector.set(places.keyOf(at), bytes).then(() => true, unless('settled'));
+    let at = next.get(topic) ?? (await places.free());
+    while (!(await isPut(at))) at += 1;
+    next.set(topic, at + 1);
+    if (this.#clock.now() - began >= stay) {
+      // This process has stalled. The number may have expired meanwhile, and then no reader waits for it.
+      await connector.attach((await this.#currentPeriod()).lease, places.keyOf(at));
+      throw new StoreError('timeout', { store: this.name });
     }
-    await Promise.all([this.#connector.attach(lease, key), this.#note(topic, at)]);
-    return true;
+    // The message is out, and a failure would repeat it. Readers also advance the end.
+    const noted = Promise.allSettled([places.advance(at + 1), places.note(at)]);
+    await Promise.all([connector.attach(lease, places.keyOf(at)), noted]);
   }
 
-  async #leased(): Promise<string> {
-    const now = this.#clock.now();
-    if (this.#lease === undefined || this.#lease.until < now)
-      this.#lease = { id: this.#connector.lease(stay + stay / 2), until: now + stay / 2 };
-    return this.#lease.id;
-  }
-
-  /** Remembers a number for newcomers, now and then. */
-  async #note(topic: string, at: number): Promise<void> {
-    if (at % 16 !== 0) return;
-    const key = this.#connector.keyFor(placeOf(topic, 'last'));
-    await this.#connector.evict(key);
-    await this.#connector.set(key, Buffer.from(`${at}`)).catch(() => {}); // Somebody else has said it.
-  }
-
-  /** The first number that is free. */
-  async #end(topic: string): Promise<number> {
-    const last = await this.#connector.get(this.#connector.keyFor(placeOf(topic, 'last')));
-    let at = last === undefined ? 1 : Number(Buffer.from(last).toString());
-    while (await this.#connector.exists(this.#connector.keyFor(placeOf(topic, at)))) at += 1;
-    return at;
+  async #currentPeriod(): Promise<Period> {
+    const [known, began] = [this.#period, this.#clock.now()];
+    if (known?.instance === this.#connector.instance && began - known.began < stay / 2) return known;
+    const lease = await this.#connector.lease(stay + stay / 2);
+    this.#period = { lease, instance: this.#connector.instance, began, next: new Map() };
+    return this.#period;
   }
 
   /** Reads until the consumer leaves, however often the server ends meanwhile. */
-  async #follow(topic: string, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
-    let [at, { instance }] = [start, this.#connector];
+  async #follow(first: Places, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
+    let [places, at] = [first, start];
     for (let failures = 0; !signal.aborted;) {
       try {
-        const key = await this.#connector.promiseFor(placeOf(topic, at), { signal });
+        // The next server begins anew.
+        if (!places.isCurrent) [places, at] = [new Places(this.#connector, places.topic), 1];
+        at = await this.#read(places, at, inbox, signal);
         failures = 0;
-        if (instance !== this.#connector.instance) {
-          // The next server begins anew.
-          [at, { instance }] = [1, this.#connector];
-          continue;
-        }
-        for (const message of split(await this.#connector.wait(key, { signal, timeout: longestWait })))
-          inbox.add(message);
-        at += 1;
       } catch (error) {
-        const code = error instanceof StoreError ? error.code : undefined;
-        if (code === 'timeout') continue;
-        if (code === 'closed') return void inbox.close();
-        if (code === 'evicted') {
-          // It was older than a minute.
-          at = Math.max(at + 1, await this.#end(topic).catch(() => at));
-          continue;
-        }
+        if (error instanceof StoreError && error.code === 'closed') return void inbox.close();
         await pause(backoffDelay(backoff, failures, systemEntropy), { clock: this.#clock, signal, holdsProcess: true });
         failures += 1;
       }
     }
   }
-}
 
-function placeOf(topic: string, at: number | 'last'): string {
-  return hasLoneSurrogate(topic) ? `${encodeName(topic)}/=${at}` : `${topic}/${at}`;
+  /** Waits a while for the messages at a number. @returns the number to read next */
+  async #read(places: Places, at: number, inbox: Inbox, signal: AbortSignal): Promise<number> {
+    const connector = this.#connector;
+    const [key, end] = await Promise.all([connector.promiseFor(places.nameOf(at), { signal }), places.end()]);
+    if (!places.isCurrent) return at;
+    const bytes = await (at < end
+      ? connector.fetch(key, { signal }).catch(unless('pending', 'evicted'))
+      : connector.wait(key, { signal, timeout: longestWait }).catch(unless('timeout', 'evicted')));
+    if (bytes) {
+      for (const message of split(bytes)) inbox.add(message);
+      return at + 1;
+    }
+    if (at < end) {
+      await connector.evict(key); // Nobody will fulfil this future.
+      warn(`A consumer of "${places.topic}" has missed events: it was more than a minute behind the object server.`);
+      return places.stored(at + 1, end);
+    }
+    // Publishers of earlier builds do not advance the end, and others may die before they do.
+    if ((await places.end()) < at) await places.advance(at);
+    return at;
+  }
 }
