@@ -32,6 +32,7 @@ const internal = new Set([
   './rexi/testing',
   './worker/testing',
   './coordinator/testing',
+  './stream/topics',
   './metrics/server',
   './metrics/testing',
 ]);

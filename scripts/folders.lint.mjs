@@ -67,7 +67,7 @@ const mayImport = {
   },
   muster: {
     certs: ['type commands'], // upward: commands
-    commands: ['batches', 'certs', 'dev', 'runs'], // upward: batches, dev, runs
+    commands: ['batches', 'certs', 'dev', 'runs', 'topics'], // upward: batches, dev, runs, topics
     http: [],
     reduce: [],
     bin: ['commands'],
@@ -75,6 +75,7 @@ const mayImport = {
     batches: ['commands'],
     dev: ['commands'],
     runs: ['commands'],
+    topics: ['commands'],
   },
   rexi: {
     deprecated: [],
@@ -107,6 +108,7 @@ const mayImport = {
     server: [],
     consumer: ['producer'],
     dispatch: ['consumer'],
+    topics: ['consumer', 'nats', 'redis'],
   },
   testkit: {
     network: ['type simulation'], // upward: simulation

@@ -1,5 +1,5 @@
 import { ClusterError, type Clock, type Timer } from '@muster/base';
-import type { TopicSettings } from './events.ts';
+import type { DurablePublisher, Subscriber, TopicSettings } from './events.ts';
 import { holding, isRetryable } from './pause.ts';
 
 /** Milliseconds. */
@@ -36,6 +36,22 @@ export function signsOfLife(clock: Clock, send: () => Promise<void>, refused?: (
 /** Milliseconds for which `close` waits for a broker. */
 const closePatience = 3_500;
 
+/** The calls of `open` that are under way. A producer that stops waits for its own, which would otherwise register it afterwards. */
+export class Openings {
+  readonly #running = new Map<Promise<void>, string>();
+
+  add(topic: string, producer: string | undefined, opening: Promise<void>): Promise<void> {
+    this.#running.set(opening, `${producer} ${topic}`);
+    return opening.finally(() => this.#running.delete(opening));
+  }
+
+  async settled(topic: string, producer: string): Promise<void> {
+    await Promise.allSettled(
+      [...this.#running].filter(([, of]) => of === `${producer} ${topic}`).map(([opening]) => opening),
+    );
+  }
+}
+
 /** The limits of acknowledged events that a topic keeps. Both are 0 if it keeps none. */
 export interface Keep {
   readonly ms: number;
@@ -44,7 +60,11 @@ export interface Keep {
 
 export function limitsOf({ ms, bytes }: TopicSettings['keep'] = {}): Keep {
   if (!(ms ?? bytes) || bytes === 0) return { ms: 0, bytes: 0 };
-  return { ms: ms ?? Number.MAX_SAFE_INTEGER, bytes: bytes ?? Number.MAX_SAFE_INTEGER };
+  // JSON has no Infinity.
+  return {
+    ms: Math.min(ms ?? Infinity, Number.MAX_SAFE_INTEGER),
+    bytes: Math.min(bytes ?? Infinity, Number.MAX_SAFE_INTEGER),
+  };
 }
 
 /** What `muster topics` shows of a topic. */
@@ -55,13 +75,14 @@ export interface TopicReport {
   /** Producers that keep it open. */
   readonly producers: number;
   readonly groups: readonly { readonly group: string; readonly behind: number }[];
-  /** It has a layout that can lose events, and `move` changes that. */
-  readonly isOld: boolean;
+  /** It has a layout that can lose events, or its move has not finished. */
+  readonly needsMove: boolean;
 }
 
 /** What brokers offer to `muster topics`. It is not public. */
-export interface Topics {
+export interface Topics extends DurablePublisher, Subscriber {
   list(): Promise<readonly TopicReport[]>;
+  describe(topic: string): Promise<TopicReport | undefined>;
   /** The values that only this group has needed are left to the next consumer of the topic. */
   removeGroup(topic: string, group: string): Promise<'removed' | 'unknown' | 'in use'>;
   /** Returns how many events it has moved; undefined if the topic needs no move. */

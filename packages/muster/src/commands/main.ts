@@ -14,6 +14,7 @@ import { run } from '../runs/run.ts';
 import { runs } from '../runs/runs.ts';
 import { reload } from './reload.ts';
 import { shards } from './shards.ts';
+import { topics } from '../topics/topics.ts';
 import { watch } from './watch.ts';
 
 /** All commands, in the order in which the help lists them. */
@@ -33,6 +34,7 @@ export const commands: Readonly<Record<string, Command>> = {
   run,
   runs,
   batches,
+  topics,
   shards,
   key,
   certs,

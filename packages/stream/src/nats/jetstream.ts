@@ -3,7 +3,7 @@ import { jetStreamRules, riskOf } from '@muster/backends/nats';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
 import { checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
-import { inTime, limitsOf, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
+import { inTime, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
   Draft,
   DurablePublisher,
@@ -89,7 +89,14 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   }
 }
 
-class JetStream implements DurablePublisher, Subscriber, Topics {
+/** For `muster topics`. It makes no stream when it opens: one with the wrong replicas would keep the services from starting. */
+export async function jetStreamTopics(options: NatsEventsOptions): Promise<Topics> {
+  checkOptions(options, connectionRules, { of: 'a JetStream event system' });
+  const nats = await Nats.open(options, true);
+  return new JetStream(nats, new Places(nats, {}), undefined);
+}
+
+class JetStream implements Topics {
   readonly name: string;
   readonly #nats: Nats;
   readonly #places: Places;
@@ -99,6 +106,7 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
   readonly #readers = new Set<JetStreamReader>();
   /** For the topics that this process has published to. */
   readonly #trimmers = new Map<string, Trimmer>();
+  readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
   /** By topic and producer: the numbers of its drafts, and whether their events are still to come. */
   readonly #drafts = new Map<string, Map<number, boolean>>();
@@ -117,7 +125,11 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
     return this.#nats.largest;
   }
 
-  async open(topic: string, { behind, keep, groups = [], producer, name }: OpenOptions = {}): Promise<void> {
+  open(topic: string, options: OpenOptions = {}): Promise<void> {
+    return this.#openings.add(topic, options.producer, this.#open(topic, options));
+  }
+
+  async #open(topic: string, { behind, keep, groups = [], producer, name }: OpenOptions): Promise<void> {
     const stream = await this.#look(topic, behind);
     const opened: Opened = this.#opened.get(topic) ?? {
       created: stream.created,
@@ -157,7 +169,7 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal }: PublishOptions,
+    { producer, signal, onProgress }: PublishOptions,
   ): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
     const unread: Message[] = [];
@@ -171,6 +183,7 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
         known.room = 0; // The stream may be gone.
         throw error;
       });
+      onProgress?.();
       const objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
@@ -214,20 +227,24 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
     for (const [topic, stream] of await this.#places.topics()) {
       // A claim would make this name the owner of a token that an earlier release has used for another one.
       const token = stream.config.name.slice(`${this.#nats.prefix}-events-`.length);
-      const places = new Places(this.#nats, {}, token);
-      const groups = ((await places.consumers(topic)) ?? [])
-        .filter(({ config }) => config.durable_name)
-        .map((one) => ({ group: nameOf(one.name, one.config), behind: one.num_pending + one.num_ack_pending }));
-      const producers = await new Producers(places, topic).count();
-      reports.push({
-        topic,
-        events: stream.state.messages,
-        producers,
-        groups,
-        isOld: !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun()),
-      });
+      reports.push(await this.#report(topic, stream, new Places(this.#nats, {}, token)));
     }
     return reports;
+  }
+
+  async describe(topic: string): Promise<TopicReport | undefined> {
+    await this.#places.claim(topic);
+    const stream = await this.#places.info(topic);
+    return stream && this.#report(topic, stream, this.#places);
+  }
+
+  async #report(topic: string, stream: StreamInfo, places: Places): Promise<TopicReport> {
+    const groups = ((await places.consumers(topic)) ?? [])
+      .filter(({ config }) => config.durable_name)
+      .map((one) => ({ group: nameOf(one.name, one.config), behind: one.num_pending + one.num_ack_pending }));
+    const producers = await new Producers(places, topic).count();
+    const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
+    return { topic, events: stream.state.messages, producers, groups, needsMove };
   }
 
   async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
@@ -248,6 +265,7 @@ class JetStream implements DurablePublisher, Subscriber, Topics {
 
   /** Ends the signs of life of a producer, and forgets the drafts whose events were accepted. */
   async #stop(topic: string, producer: string): Promise<void> {
+    await this.#openings.settled(topic, producer);
     const living = this.#opened.get(topic)?.producers.get(producer);
     living?.beat?.cancel();
     delete living?.beat;

@@ -229,6 +229,7 @@ export class Places {
     if (!isTemporary && (await this.consumer(topic, group))) return;
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
+    const start = startOf(from);
     const add = (pending: number): Promise<ConsumerInfo | undefined> =>
       this.asked(({ consumers }) =>
         consumers.add(this.stream(topic), {
@@ -238,7 +239,7 @@ export class Places {
           ack_policy: 'explicit',
           ack_wait: ackWait * ms,
           max_ack_pending: pending,
-          ...startOf(from),
+          ...start,
         }),
       );
     const made = await add(100_000).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 import { ClusterError, encodeName, systemEntropy, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
-import { badPosition, decodeName, limitsOf, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
+import { badPosition, decodeName, limitsOf, Openings, signsOfLife, type TopicReport, type Topics } from '../brokers.ts';
 import type {
   Draft,
   DurablePublisher,
@@ -44,6 +44,11 @@ interface Opened {
  * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; `unavailable` if no server answers
  */
 export async function redisStreams(options: RedisEventsOptions = {}): Promise<DurablePublisher & Subscriber> {
+  return redisTopics(options);
+}
+
+/** The same, with the calls for `muster topics`. */
+export async function redisTopics(options: RedisEventsOptions): Promise<Topics> {
   const connection = await EventsConnection.open(options, ({ cluster, prefix = '' }) => {
     if (cluster && /^[^{]*\{\}/.test(prefix))
       return `In a Redis Cluster, the prefix "${prefix}" would spread the keys of a topic: leave out "{}".`;
@@ -53,12 +58,13 @@ export async function redisStreams(options: RedisEventsOptions = {}): Promise<Du
   return new RedisStreams(connection);
 }
 
-class RedisStreams implements DurablePublisher, Subscriber, Topics {
+class RedisStreams implements Topics {
   readonly name: string;
   readonly largest: number = 2 ** 29 - 2 ** 16;
   readonly #connection: EventsConnection;
   readonly #ids = new IdSource(systemEntropy);
   readonly #readers = new Set<RedisReader>();
+  readonly #openings = new Openings();
   readonly #opened = new Map<string, Opened>();
 
   constructor(connection: EventsConnection) {
@@ -66,7 +72,11 @@ class RedisStreams implements DurablePublisher, Subscriber, Topics {
     this.#connection = connection;
   }
 
-  async open(topic: string, { behind, keep, groups = [], producer = '', name }: OpenOptions = {}): Promise<void> {
+  open(topic: string, options: OpenOptions = {}): Promise<void> {
+    return this.#openings.add(topic, options.producer, this.#open(topic, options));
+  }
+
+  async #open(topic: string, { behind, keep, groups = [], producer = '', name }: OpenOptions): Promise<void> {
     const key = await this.#key(topic);
     const names = await Promise.all(groups.map((group) => this.#group(topic, group)));
     const { ms, bytes } = limitsOf(keep);
@@ -94,7 +104,7 @@ class RedisStreams implements DurablePublisher, Subscriber, Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal }: PublishOptions,
+    { producer, signal, onProgress }: PublishOptions,
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
@@ -118,6 +128,7 @@ class RedisStreams implements DurablePublisher, Subscriber, Topics {
       const unwanted = new Set(numbers);
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
       left = left.slice(accepted);
+      if (accepted > 0) onProgress?.();
       refusals = accepted > 0 ? 0 : refusals + 1;
       if (left.length > 0) await waitForRoom(refusals, this.#connection.clock, signal);
     }
@@ -139,6 +150,7 @@ class RedisStreams implements DurablePublisher, Subscriber, Topics {
   }
 
   async #stop(topic: string, producer: string, onlyLeaves: '0' | '1'): Promise<void> {
+    await this.#openings.settled(topic, producer);
     const opened = this.#opened.get(`${producer} ${topic}`);
     opened?.beat?.cancel();
     const keys = keysOf(await this.#key(topic), `drafts:${producer}`);
@@ -154,18 +166,26 @@ class RedisStreams implements DurablePublisher, Subscriber, Topics {
       ...(await this.#connection.keys(`${prefix}={`, '}')),
     ];
     for (const key of found) {
-      if (String(await this.#connection.send(key, ['TYPE', key])) !== 'stream') continue;
-      type Report = [events: number, producers: number, ...groups: [name: Buffer, behind: number][]];
-      const [events, producers, ...lags] = await this.#connection.run<Report>(scripts.report, keysOf(key));
       const inner = key.slice(prefix.length + 1, -1);
-      const topic = key[prefix.length] === '=' ? decodeName(inner.slice(1)) : inner;
-      const groups = lags.map(([name, behind]) => ({
-        group: String(name).replace(/^~~(.*)/, (_, rest: string) => decodeName(rest)),
-        behind,
-      }));
-      reports.push({ topic, events, producers, groups, isOld: false });
+      const report = await this.#report(key[prefix.length] === '=' ? decodeName(inner.slice(1)) : inner, key);
+      if (report) reports.push(report);
     }
     return reports;
+  }
+
+  async describe(topic: string): Promise<TopicReport | undefined> {
+    return this.#report(topic, await this.#key(topic));
+  }
+
+  async #report(topic: string, key: string): Promise<TopicReport | undefined> {
+    if (String(await this.#connection.send(key, ['TYPE', key])) !== 'stream') return undefined;
+    type Report = [events: number, producers: number, ...groups: [name: Buffer, behind: number][]];
+    const [events, producers, ...lags] = await this.#connection.run<Report>(scripts.report, keysOf(key));
+    const groups = lags.map(([name, behind]) => ({
+      group: String(name).replace(/^~~(.*)/, (_, encoded: string) => decodeName(encoded)),
+      behind,
+    }));
+    return { topic, events, producers, groups, needsMove: false };
   }
 
   async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {

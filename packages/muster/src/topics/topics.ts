@@ -1,0 +1,203 @@
+import { ClusterError, isObject } from '@muster/base';
+import { badUsage } from '@muster/base/cli';
+import { many, printable, table } from '@muster/base/text';
+import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
+import { pathToFileURL } from 'node:url';
+import { read, type Arguments } from '../commands/arguments.ts';
+import type { Command, Terminal } from '../commands/command.ts';
+import { printJson } from '../commands/looking.ts';
+
+interface Action {
+  /** The words that follow its name. */
+  readonly words: readonly string[];
+  readonly options: readonly string[];
+  run(events: Topics, words: readonly string[], args: Arguments, terminal: Terminal): Promise<number>;
+}
+
+const actions: Readonly<Record<string, Action>> = {
+  list: { words: [], options: ['json'], run: list },
+  'remove-group': { words: ['TOPIC', 'GROUP'], options: [], run: removeGroup },
+  resend: { words: ['TOPIC'], options: ['group', 'limit', 'stores'], run: resend },
+  move: { words: ['TOPIC'], options: [], run: move },
+};
+
+const brokers = ['redis', 'nats', 'events'] as const;
+const ofActions = { json: 'switch', group: 'text', limit: 'text', stores: 'text' } as const;
+
+export const topics: Command = {
+  says: 'shows the topics of streams, removes a group, sends dead letters again',
+  usage: `muster topics: shows the topics of streams, with their groups and how far these are behind, and repairs them.
+
+  muster topics [list] BROKER [--json]
+  muster topics remove-group TOPIC GROUP BROKER
+  muster topics resend TOPIC BROKER [--group NAME] [--limit N] [--stores FILE]
+  muster topics move TOPIC BROKER
+
+  remove-group         forgets a group and the events that only it waits for; stop its consumers first
+  resend               sends the dead letters of TOPIC to TOPIC again, with their ids; every group gets them
+  move                 gives a NATS topic of an earlier release the retention "limits"; stop its producers and consumers first
+
+BROKER is one of the first three:
+  --redis URL          a Redis server, e.g. redis://127.0.0.1:6379
+  --nats A,B           NATS servers, e.g. nats://127.0.0.1:4222
+  --events FILE        a module whose default export is what redisStreams() or jetStream() returns; for logins, TLS, Sentinel, clusters
+  --prefix TEXT        with --redis or --nats: the option "prefix" of the event system
+
+  --group NAME         only the dead letters of this group
+  --limit N            send at most so many
+  --stores FILE        a module that calls registerStore() for the stores of large values, such as your jobs module
+  --json               for scripts: one JSON document
+  --help`,
+  async run(argv, terminal) {
+    const args = read(
+      argv,
+      { redis: 'text', nats: 'text', events: 'text', prefix: 'text', ...ofActions, help: 'switch' },
+      'words',
+    );
+    const [name = 'list', ...words] = args.words;
+    const action = actionOf(name, words, args);
+    const events = await open(args, terminal);
+    try {
+      return await action.run(events, words, args, terminal);
+    } finally {
+      await events.close();
+    }
+  },
+};
+
+function actionOf(name: string, words: readonly string[], args: Arguments): Action {
+  const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
+  if (!action)
+    throw badUsage(`Unknown action ${JSON.stringify(name)}. Actions: ${Object.keys(actions).join(', ')} (see --help).`);
+  if (words.length !== action.words.length)
+    throw badUsage(`Write it as: muster topics ${[name, ...action.words].join(' ')} (see --help).`);
+  const stray = Object.keys(ofActions).find(
+    (option) => !action.options.includes(option) && (args.is(option) || args.text(option)),
+  );
+  if (stray !== undefined) throw badUsage(`--${stray} is no option of ${name} (see --help).`);
+  return action;
+}
+
+async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
+  const [kind, ...more] = brokers.filter((one) => args.text(one) !== undefined);
+  if (kind === undefined || more.length > 0) throw badUsage('Give one of --redis, --nats and --events (see --help).');
+  const [place, prefix] = [args.need(kind), args.text('prefix')];
+  const report = (text: string): void => terminal.err(`muster topics: ${text}\n`);
+  const { jetStreamTopics, redisTopics } = await import('@muster/stream/topics');
+  if (kind === 'redis') return redisTopics({ url: place, prefix, report });
+  if (kind === 'nats') return jetStreamTopics({ servers: place.split(','), prefix, report });
+  if (prefix !== undefined) throw badUsage('--prefix cannot be combined with --events: set it in that module.');
+  const events = await load(place);
+  if (isObject(events) && 'describe' in events) return events as Topics;
+  await (events as Partial<Topics> | undefined)?.close?.();
+  throw badUsage(`The default export of ${place} must be what redisStreams() or jetStream() returns.`);
+}
+
+/** The default export of a module. */
+async function load(path: string): Promise<unknown> {
+  try {
+    return await ((await import(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
+  } catch (error) {
+    if (error instanceof ClusterError) throw error;
+    throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}
+
+async function list(events: Topics, _: readonly string[], args: Arguments, terminal: Terminal): Promise<number> {
+  const all = (await events.list())
+    .map((report) => ({ ...report, groups: report.groups.toSorted((a, b) => (a.group < b.group ? -1 : 1)) }))
+    .sort((a, b) => (a.topic < b.topic ? -1 : 1));
+  if (args.is('json')) printJson(terminal, { topics: all });
+  else terminal.out(`${linesOf(all).join('\n')}\n`);
+  return 0;
+}
+
+function linesOf(all: readonly TopicReport[]): string[] {
+  if (all.length === 0) return ['There are no topics with this prefix.'];
+  const rows = all.flatMap((report) =>
+    (report.groups.length > 0 ? report.groups : [{ group: '-', behind: '-' }]).map((group) => ({
+      ...report,
+      ...group,
+    })),
+  );
+  const lines = table<(typeof rows)[number]>(
+    [
+      { head: 'TOPIC', of: (row) => row.topic },
+      { head: 'STORED', of: (row) => row.events, right: true },
+      { head: 'PRODUCERS', of: (row) => row.producers, right: true },
+      { head: 'GROUP', of: (row) => row.group },
+      { head: 'BEHIND', of: (row) => row.behind, right: true },
+    ],
+    rows,
+  );
+  const old = all.filter(({ needsMove }) => needsMove);
+  return [...lines, ...old.map(({ topic }) => `"${printable(topic)}" needs "muster topics move" (see --help).`)];
+}
+
+async function removeGroup(
+  events: Topics,
+  [topic = '', group = '']: readonly string[],
+  _: Arguments,
+  terminal: Terminal,
+): Promise<number> {
+  const { groups } = await known(events, topic);
+  const outcome = await events.removeGroup(topic, group);
+  const others = groups.map((one) => printable(one.group)).join(', ') || 'none';
+  if (outcome === 'unknown') throw badUsage(`The topic "${topic}" has no group "${group}"; its groups: ${others}.`);
+  if (outcome === 'in use')
+    throw new ClusterError(
+      'unavailable',
+      `The group "${group}" has a consumer: stop it first. One that was killed counts for up to 30 s.`,
+    );
+  terminal.out(`Removed the group "${group}" of "${topic}".\n`);
+  return 0;
+}
+
+async function resend(
+  events: Topics,
+  [topic = '']: readonly string[],
+  args: Arguments,
+  terminal: Terminal,
+): Promise<number> {
+  const [stream, { openStores, StoreError }] = await Promise.all([
+    import('@muster/stream/topics'),
+    import('@muster/store'),
+  ]);
+  const options = { group: args.text('group'), limit: args.whole('limit', 1, 2 ** 31 - 1), signal: terminal.end };
+  await known(events, topic);
+  const tally: Resent = { sent: 0, stayed: new Map() };
+  try {
+    if (args.text('stores') !== undefined) await load(args.need('stores'));
+    await stream.resend(events, topic, tally, options);
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    const hint = error.code === 'closed' ? ' Name a module that does so with --stores.' : '';
+    throw new ClusterError('unavailable', `${error.message}${hint}`, { cause: error });
+  } finally {
+    terminal.out(`Sent ${many(tally.sent, 'dead letter')} to "${topic}" again.\n`);
+    for (const [reason, count] of tally.stayed)
+      terminal.err(`muster topics: ${count} not sent: ${printable(reason)}.\n`);
+    await Promise.allSettled((await openStores()).map((store) => store.close()));
+  }
+  return tally.stayed.size > 0 || terminal.end.aborted ? 1 : 0;
+}
+
+async function move(
+  events: Topics,
+  [topic = '']: readonly string[],
+  _: Arguments,
+  terminal: Terminal,
+): Promise<number> {
+  const moved = await events.move?.(topic);
+  if (moved === undefined) await known(events, topic);
+  terminal.out(
+    moved === undefined ? `"${topic}" needs no move.\n` : `Moved "${topic}" with ${many(moved, 'event')}.\n`,
+  );
+  return 0;
+}
+
+async function known(events: Topics, topic: string): Promise<TopicReport> {
+  const report = await events.describe(topic);
+  if (report) return report;
+  throw badUsage(`There is no topic "${topic}" with this prefix; "muster topics" lists those that exist.`);
+}

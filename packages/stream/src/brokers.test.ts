@@ -1,0 +1,341 @@
+import { ClusterError, systemClock, type Clock } from '@muster/base';
+import { virtualClock } from '@muster/rexi/testing';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { manage, natsServer } from '../../backends/src/testing/nats-servers.ts';
+import { command, userFor } from '../../backends/src/testing/redis-servers.ts';
+import { lacks, poll, startBroker, type TestServer } from '../../store/src/testing/servers.ts';
+import { producerTimes, signsOfLife } from './brokers.ts';
+import type { Delivery, DurablePublisher, Subscriber, Subscription } from './events.ts';
+import { MemoryEvents } from './memory/memory-events.ts';
+import { jetStream } from './nats/index.ts';
+import { Places } from './nats/places.ts';
+import { redisStreams } from './redis/index.ts';
+import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
+
+type Events = DurablePublisher & Subscriber;
+type Program = keyof typeof startBroker;
+
+const producer = 'one';
+const report = (): void => {};
+/** A process with this clock sends no signs of life. */
+const silent: Clock = { ...systemClock, after: () => ({ cancel() {} }) };
+
+const servers = new Map<Program, TestServer>();
+const urls = new Map<Program, string>();
+beforeAll(async () => {
+  for (const program of ['redis-server', 'nats-server'] as const) {
+    if (lacks(program)) continue;
+    const server = await startBroker[program]();
+    servers.set(program, server);
+    urls.set(program, program === 'redis-server' ? await userFor(server, ['redisStreams']) : server.url);
+  }
+});
+afterAll(() => Promise.all([...servers.values()].map((server) => server.stop())));
+
+async function open(kind: Program | 'memory', options: { url?: string; clock?: Clock } = {}): Promise<Events> {
+  const { url = urls.get(kind as Program) ?? '', clock } = options;
+  const events = await {
+    memory: async () => new MemoryEvents(),
+    'redis-server': () => redisStreams({ url, clock, report }),
+    'nats-server': () => jetStream({ servers: [url], clock, report }),
+  }[kind]();
+  onTestFinished(() => events.close());
+  return events;
+}
+
+const factsOf = (all: readonly Delivery[]): string[] =>
+  all.map(({ bytes, attempt, isSuspect }) => `${bytes[0]}: attempt ${attempt}${isSuspect ? ', suspect' : ''}`);
+const upTo = (last: number, first = 1): number[] => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+
+/** Whether the topic is over for a new reader. An event that still reaches the reader shows that it is not. */
+async function isOver(events: Events, topic: string): Promise<boolean> {
+  const reader = await events.subscribe(topic);
+  const reading = reader.read(1);
+  await reader.behind?.();
+  const timer = setTimeout(() => void events.publish(topic, messages(1, 1), { producer: `${Math.random()}` }), 200);
+  const found = await reading.finally(() => clearTimeout(timer));
+  await reader.close();
+  return found === undefined;
+}
+
+/** Resolves with undefined when the topic has ended. */
+async function rest(events: Events, topic: string): Promise<unknown> {
+  return (await events.subscribe(topic)).read(1);
+}
+
+/** Acknowledges, and collects the objects that the reader is told to remove, also later. */
+function remover(
+  reader: Subscription,
+  removed = new Set<number>(),
+): { readonly removed: Set<number>; done(all: Delivery[]): Promise<void> } {
+  reader.onAbandoned?.((over) => bytesOf(over).forEach((n) => removed.add(n)));
+  return { removed, done: async (all) => (await acknowledge(reader, all)).forEach((n) => removed.add(n)) };
+}
+
+for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
+  describe.skipIf(kind !== 'memory' && lacks(kind))(`On ${kind},`, { timeout: 60_000 }, () => {
+    it('a reader without a group takes nothing from a group by looking at its events', async () => {
+      const events = await open(kind);
+      await events.open('look', { groups: ['a'] });
+      await events.publish('look', messages(1, 20, true), { producer });
+      const looking = await events.subscribe('look', { from: 'oldest' });
+      expect(await acknowledge(looking, await take(looking, 12))).toEqual([]);
+      expect(await looking.close()).toEqual([]);
+      const reader = await events.subscribe('look', { group: 'a' });
+      expect(await acknowledge(reader, await take(reader, 20))).toEqual(upTo(20));
+    });
+
+    it('a late group keeps the values that it has not acknowledged', async () => {
+      const events = await open(kind);
+      const early = await events.subscribe('late', { group: 'early' });
+      await events.publish('late', messages(1, 3, true), { producer });
+      const late = await events.subscribe('late', { group: 'late', from: 'oldest' });
+      expect(await acknowledge(early, await take(early, 3))).toEqual([]);
+      expect(await acknowledge(late, await take(late, 3))).toEqual([1, 2, 3]);
+    });
+
+    it('closing counts no attempt and keeps the order, however many events each reader has taken', async () => {
+      const events = await open(kind);
+      await events.open('order', { groups: ['a'] });
+      await events.publish('order', messages(1, 120), { producer });
+      for (const count of [100, 3, 40, 1, 120]) {
+        const reader = await events.subscribe('order', { group: 'a' });
+        expect(factsOf(await take(reader, count))).toEqual(upTo(count).map((n) => `${n}: attempt 1`));
+        await reader.close();
+      }
+    });
+
+    it('a retry counts, and a hand-back or close afterwards keeps that count', async () => {
+      const events = await open(kind);
+      const reader = await events.subscribe('counts', { group: 'a' });
+      await events.publish('counts', messages(1, 3), { producer });
+      const [first, ...others] = await take(reader, 3);
+      await reader.retry?.(first as Delivery, 0);
+      await reader.handBack?.([...(await take(reader, 1)), ...others]);
+      const expected = ['1: attempt 2', '2: attempt 1', '3: attempt 1'];
+      expect(factsOf(await take(reader, 3))).toEqual(expected);
+      await reader.close();
+      expect(factsOf(await take(await events.subscribe('counts', { group: 'a' }), 3))).toEqual(expected);
+    });
+
+    it('a group is behind by one event while it holds the first and has acknowledged the rest', async () => {
+      const events = await open(kind);
+      const reader = await events.subscribe('lag', { group: 'a' });
+      await events.publish('lag', messages(1, 30), { producer });
+      await acknowledge(reader, (await take(reader, 20)).slice(1));
+      expect(await reader.behind?.()).toBe(11);
+      await acknowledge(reader, await take(reader, 10));
+      expect(await reader.behind?.()).toBe(1);
+    });
+
+    it('kept events can be read again with their values, and do not make producers wait', async () => {
+      const events = await open(kind);
+      await events.open('kept', { groups: ['a'], behind: 5, keep: { ms: Infinity } });
+      const reader = await events.subscribe('kept', { group: 'a' });
+      const publishing = events.publish('kept', messages(1, 12, true), { producer });
+      for (let n = 1; n <= 12; n += 1) expect(await acknowledge(reader, await take(reader, 1))).toEqual([]);
+      expect(await publishing).toEqual([]);
+      const again = await events.subscribe('kept', { from: { time: new Date(0) } });
+      const all = await take(again, 12);
+      expect([bytesOf(all), await acknowledge(again, all), await again.close()]).toEqual([upTo(12), [], []]);
+    });
+
+    it('a topic without groups keeps events too', async () => {
+      const events = await open(kind);
+      await events.open('unread', { keep: { bytes: 1e6 } });
+      expect(await events.publish('unread', messages(1, 2, true), { producer })).toEqual([]);
+      expect(bytesOf(await take(await events.subscribe('unread', { from: 'oldest' }), 2))).toEqual([1, 2]);
+    });
+
+    it('the oldest kept events go when there are too many bytes, and no event that a group needs', async () => {
+      const events = await open(kind);
+      await events.open('bytes', { groups: ['a'], keep: { bytes: 35_000 } });
+      const large = messages(1, 10, true).map((one) => ({ ...one, bytes: Buffer.alloc(10_000, one.number) }));
+      await events.publish('bytes', large, { producer });
+      const reader = await events.subscribe('bytes', { group: 'a' });
+      const [{ removed, done }, all] = [remover(reader), await take(reader, 10)];
+      expect(bytesOf(all)).toEqual(upTo(10));
+      await done(all);
+      await poll(() => removed.size >= 7 || undefined);
+      expect(removed).toEqual(new Set(upTo(7)));
+      expect(bytesOf(await take(await events.subscribe('bytes', { from: 'oldest' }), 3))).toEqual([8, 9, 10]);
+    });
+
+    it.for([0, 1])('kept events and their values go when `keep` is cut to %i ms', async (ms) => {
+      const [events, topic] = [await open(kind), `cut${ms}`];
+      await events.open(topic, { groups: ['a'], keep: { ms: 3_600_000 } });
+      await events.publish(topic, messages(1, 3, true), { producer });
+      const reader = await events.subscribe(topic, { group: 'a' });
+      const { removed, done } = remover(reader);
+      await done(await take(reader, 3));
+      await events.open(topic, {});
+      expect(removed.size).toBe(0);
+      await events.open(topic, { keep: { ms } });
+      let number = 3;
+      await poll(async () => {
+        await events.publish(topic, messages((number += 1), number), { producer });
+        await done(await take(reader, 1));
+        // A reader that comes looks for what a producer has deleted.
+        remover(await events.subscribe(topic, { group: 'a' }), removed);
+        return removed.size === 3 || undefined;
+      });
+    });
+
+    it('a later producer succeeds one that has left, and only one', async () => {
+      const events = await open(kind);
+      for (const id of ['a', 'b']) await events.open('left', { producer: id });
+      for (const id of ['a', 'b']) await events.leave?.('left', id);
+      await events.open('left', { producer: 'c' });
+      await events.end('left', 'c');
+      expect(await isOver(events, 'left')).toBe(false);
+      await events.open('left', { producer: 'd' });
+      await events.end('left', 'd');
+      expect(await rest(events, 'left')).toBeUndefined();
+    });
+
+    it('a producer with a name succeeds the last one with that name, and no other', async () => {
+      const events = await open(kind);
+      await events.open('named', { producer: 'a', name: 'camera.1' });
+      await events.open('named', { producer: 'b', name: 'camera.2' });
+      await events.leave?.('named', 'b');
+      await events.open('named', { producer: 'c', name: 'camera.1' });
+      await events.open('named', { producer: 'd' });
+      for (const id of ['c', 'd']) await events.end('named', id);
+      expect(await isOver(events, 'named')).toBe(false);
+      await events.open('named', { producer: 'e', name: 'camera.2' });
+      await events.end('named', 'e');
+      expect(await rest(events, 'named')).toBeUndefined();
+    });
+
+    it('a producer that leaves while it still opens the topic is succeeded', async () => {
+      const events = await open(kind);
+      await Promise.all([events.open('hasty', { producer: 'a' }), events.leave?.('hasty', 'a')]);
+      await events.open('hasty', { producer: 'b' });
+      await events.end('hasty', 'b');
+      expect(await rest(events, 'hasty')).toBeUndefined();
+    });
+
+    it('a publish that waits for room tells of its progress', async () => {
+      const [events, stop] = [await open(kind), new AbortController()];
+      await events.open('progress', { groups: ['a'], behind: 2 });
+      const options = { producer, signal: stop.signal, onProgress: () => stop.abort() };
+      await expect(events.publish('progress', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
+    });
+
+    it('a position of another event system is refused', async () => {
+      const subscribing = (await open(kind)).subscribe('position', { from: { position: 'first' } });
+      await expect(subscribing).rejects.toMatchObject({ code: 'bad_options' });
+    });
+  });
+
+for (const program of ['redis-server', 'nats-server'] as const)
+  describe.skipIf(lacks(program))(`On ${program},`, { timeout: 60_000 }, () => {
+    const server = (): TestServer => servers.get(program) as TestServer;
+
+    /** A reader takes events, does `work`, and is not heard of again. The broker is made to notice that at once. */
+    async function die(
+      topic: string,
+      count: number,
+      work?: (reader: Subscription, all: Delivery[]) => Promise<unknown>,
+    ): Promise<string[]> {
+      const wait = (ms: number): Promise<unknown> =>
+        manage([server()], ({ consumers }) => consumers.update(`muster-events-${topic}`, 'a', { ack_wait: ms * 1e6 }));
+      const reader = await (await open(program, { clock: silent })).subscribe(topic, { group: 'a' });
+      const all = await take(reader, count);
+      await work?.(reader, all);
+      if (program === 'nats-server') await wait(500);
+      else await command(server(), 'DEL', ...(await command<string[]>(server(), 'KEYS', `muster:{${topic}}:alive:*`)));
+      return factsOf(all);
+    }
+
+    it('a death counts only for the event that its reader had begun', async () => {
+      const events = await open(program);
+      await events.open('deaths', { groups: ['a'] });
+      await events.publish('deaths', messages(1, 2), { producer });
+      const begin = async (reader: Subscription, [first]: Delivery[]): Promise<void> =>
+        reader.begin?.(first as Delivery);
+      expect(await die('deaths', 2)).toEqual(['1: attempt 1', '2: attempt 1']);
+      expect((await die('deaths', 2, begin)).toSorted()).toEqual(['1: attempt 1, suspect', '2: attempt 1, suspect']);
+      const reader = await events.subscribe('deaths', { group: 'a' });
+      const found = factsOf(await take(reader, 2));
+      expect(found.filter((one) => one.endsWith('attempt 2, suspect'))).toHaveLength(1);
+      expect(found.filter((one) => one.endsWith('attempt 1, suspect'))).toHaveLength(1);
+    });
+
+    it('a later producer succeeds one that has been silent for 30 s', async () => {
+      const [dead, events] = [await open(program, { clock: silent }), await open(program)];
+      await dead.open('silent', { producer: 'a' });
+      await events.open('silent', { producer: 'b' });
+      await events.end('silent', 'b');
+      expect(await isOver(events, 'silent')).toBe(false);
+      if (program === 'redis-server')
+        for (const field of ['h:a', 'opened'])
+          await command(server(), 'HINCRBY', 'muster:{silent}:topic', field, -31_000);
+      const time = vi.spyOn(Places.prototype, 'serverTime').mockImplementation(async () => Date.now() + 31_000);
+      onTestFinished(() => time.mockRestore());
+      expect(await rest(events, 'silent')).toBeUndefined();
+    });
+
+    it('closing ends while the broker is silent, and says that a group was not removed', async () => {
+      const own = await startBroker[program]();
+      onTestFinished(() => own.stop());
+      // Waits are twenty times shorter once the broker is frozen.
+      const speed = { factor: 1 };
+      const clock: Clock = { ...systemClock, after: (ms, fire) => systemClock.after(ms / speed.factor, fire) };
+      const events = await open(program, { url: own.url, clock });
+      const [one, two] = [await events.subscribe('t', { group: 'a' }), await events.subscribe('t', { group: 'b' })];
+      await events.publish('t', messages(1, 2), { producer });
+      await take(one, 2);
+      const reading = one.read(1);
+      await own.freeze();
+      speed.factor = 20;
+      await expect(two.close({ removeGroup: true })).rejects.toMatchObject({ code: 'unavailable' });
+      await events.close();
+      expect(await reading).toBeUndefined();
+      own.thaw();
+    });
+
+    it('a producer makes the groups that it has seen again when the broker has lost the topic', async () => {
+      const clock = { ...systemClock, ahead: 0, now: (): number => systemClock.now() + clock.ahead };
+      const events = await open(program, { clock });
+      await (await events.subscribe('empty', { group: 'away' })).close();
+      await events.open('empty', { producer, keep: { ms: 3_600_000 } });
+      if (program === 'redis-server') await command(server(), 'DEL', 'muster:{empty}', 'muster:{empty}:topic');
+      else await manage([server()], ({ streams }) => streams.delete('muster-events-empty'));
+      clock.ahead = 2_000;
+      expect(await events.publish('empty', messages(1, 2, true), { producer })).toEqual([]);
+      const reader = await events.subscribe('empty', { group: 'away' });
+      const all = await take(reader, 2);
+      expect([bytesOf(all), await acknowledge(reader, all)]).toEqual([[1, 2], []]);
+    });
+  });
+
+it.skipIf(lacks('nats-server'))(
+  'Topics with emoji stay apart on NATS when a restart forgets who owns their token',
+  async () => {
+    const server = await natsServer();
+    await (await jetStream({ servers: [server.url], storage: 'memory', report })).close();
+    const before = await open('nats-server', { url: server.url });
+    for (const [at, topic] of ['x📦', 'x🚚'].entries()) {
+      await before.open(topic, { groups: ['a'] });
+      await before.publish(topic, messages(at + 1, at + 1), { producer });
+    }
+    await before.close();
+    await server.kill('SIGTERM');
+    await server.revive();
+    const after = await open('nats-server', { url: server.url });
+    expect(bytesOf(await take(await after.subscribe('x🚚', { group: 'a' }), 1))).toEqual([2]);
+    expect(bytesOf(await take(await after.subscribe('x📦', { group: 'a' }), 1))).toEqual([1]);
+  },
+);
+
+it('A producer repeats a sign of life soon if the broker was away, and sends none after its end', async () => {
+  const [clock, times] = [virtualClock(), [] as number[]];
+  const { beat, hurry } = producerTimes;
+  const signs = signsOfLife(clock, async () => {
+    if (times.push(clock.now()) === 4) signs.cancel();
+    if (times.length !== 2) throw new ClusterError('unavailable', 'The broker is away.');
+  });
+  await clock.pass(10 * beat);
+  expect(times).toEqual([beat, beat + hurry, 2 * beat + hurry, 2 * beat + 2 * hurry]);
+});
