@@ -119,14 +119,14 @@ export class DeadLetters {
     const { publisher, clock } = this.#options;
     const producer =
       this.#producers.get(store) ??
-      // The consumer's window bounds what waits here. A limit of the topic would stop the group until somebody reads its dead letters.
-      new StreamProducer({ publisher, store, clock, groups: [deadLetterGroup], room: Infinity, behind: unlimited });
+      new StreamProducer({ publisher, store, clock, groups: [deadLetterGroup], ...unlimited });
     this.#producers.set(store, producer);
     return producer;
   }
 }
 
-const unlimited = Number.MAX_SAFE_INTEGER;
+/** Dead letters may stay unread for long. That must neither stop their group nor end their values. */
+const unlimited = { room: Infinity, behind: Number.MAX_SAFE_INTEGER, lease: Infinity };
 
 /** The store that the key of the event's value names. */
 async function storeOf({ ref }: StreamEvent<unknown>): Promise<Store | undefined> {

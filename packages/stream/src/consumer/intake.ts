@@ -23,6 +23,8 @@ export interface IntakeOptions<T> {
   isLast(frame: Frame): boolean;
   /** Takes a message that no producer of ours has sent. It counts as held until `release`. */
   foreign(delivery: Delivery, error: unknown): void;
+  /** Takes a message without events. */
+  empty(delivery: Delivery): void;
   /** Calls the event system, for no longer than the consumer is open. */
   tell(call: () => Promise<void> | undefined): Promise<void>;
   /** Nothing more will be read. */
@@ -256,6 +258,7 @@ export class Intake<T> {
       const frame = this.#decoded(delivery);
       if (frame === undefined) continue;
       if (isLast(frame)) this.#end = 'topic';
+      if (frame.events.length === 0) this.#options.empty(delivery);
       const arrival: Arrival = { delivery, frame, left: frame.events.length };
       this.#held += arrival.left;
       figures.received.add(arrival.left);

@@ -212,6 +212,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       sift: (event) => this.#sift(event),
       isLast: (frame) => (own === undefined || frame.isEnd) && producers.hear(frame),
       foreign: (delivery, error) => this.#watch(this.#releasing(this.#decisions.buryForeign(delivery, error))),
+      empty: (delivery) => this.#watch(this.#decisions.acknowledge({ delivery, left: 1 })),
       tell: (call) => this.#decisions.tell(call),
       ended: () => removeConsumer(this),
     });
