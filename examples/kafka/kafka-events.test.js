@@ -5,7 +5,7 @@ import { eventsSuite } from 'muster/stream/testing';
 import { connect } from './connect.js';
 
 // Side by side, since each consumer waits for seconds to join its group.
-const together = (name, body) => describe(name, { concurrency: true }, body);
+const together = (name, body) => void describe(name, { concurrency: true }, body);
 
 eventsSuite({ describe: together, it }, 'Kafka', {
   isDurable: false,
@@ -34,7 +34,7 @@ async function rest(consumer) {
 }
 
 together('On Kafka,', () => {
-  it('a group continues at its first event that was not acknowledged', async (test) => {
+  void it('a group continues at its first event that was not acknowledged', async (test) => {
     const { open } = await filled(test, [1, 2, 3, 4]);
     const consumer = await open();
     for (const isDone of [true, false, true]) {
@@ -45,7 +45,7 @@ together('On Kafka,', () => {
     assert.deepEqual(await rest(await open()), [2, 3, 4]);
   });
 
-  it('a group that has reached the end goes on with the next producer', async (test) => {
+  void it('a group that has reached the end goes on with the next producer', async (test) => {
     const { events, topic, open } = await filled(test, [1]);
     assert.deepEqual(await rest(await open()), [1]);
     const producer = new StreamProducer({ publisher: events });
@@ -53,7 +53,7 @@ together('On Kafka,', () => {
     assert.deepEqual(await rest(await open()), [2]);
   });
 
-  it('a reader without a group skips old events, unless it asks for them', async (test) => {
+  void it('a reader without a group skips old events, unless it asks for them', async (test) => {
     const { events, topic, open } = await filled(test, [1]);
     const [fresh, all] = await Promise.all(['new', 'oldest'].map((from) => open({ group: undefined, from })));
     assert.deepEqual(await rest(all), [1]);
@@ -62,7 +62,7 @@ together('On Kafka,', () => {
     assert.deepEqual(await rest(fresh), [2]);
   });
 
-  it('an event goes to the dead letters after its attempts', async (test) => {
+  void it('an event goes to the dead letters after its attempts', async (test) => {
     const { events, topic, open } = await filled(test, ['bad']);
     const consumer = await open({ attempts: 2, deadLetters: events });
     for await (const event of consumer) await event.retry({ error: 'no' });

@@ -1,9 +1,10 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { openStore } from '@muster/store';
 import { StreamConsumer } from '@muster/stream';
 import { jetStream } from '@muster/stream/nats';
@@ -62,4 +63,21 @@ describe('If a producer is killed between storing a value and sending its event,
     expect(objects()).toBe(0);
     await Promise.all([events.close(), store.close(), server.stop()]);
   });
+});
+
+it('A process lives until its awaited sends are accepted, and no longer than its work', async () => {
+  const program = `
+    import { MemoryEvents, StreamProducer } from '@muster/stream';
+    const publisher = new MemoryEvents();
+    for (const aggregate of [undefined, String]) {
+      await new StreamProducer({ publisher, aggregate, batch: { ms: 50 } }).send('alarms', 1);
+      const late = new StreamProducer({ publisher, aggregate, batch: { ms: 3_600_000 } });
+      const stop = new AbortController();
+      const sent = late.send('alarms', 2, { signal: stop.signal });
+      stop.abort();
+      console.log(await sent.catch(({ code }) => code));
+    }`;
+  const options = { cwd: import.meta.dirname, timeout: 30_000 };
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options);
+  expect(stdout).toBe('cancelled\ncancelled\n');
 });

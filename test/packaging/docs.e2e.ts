@@ -41,7 +41,6 @@ const runBelow = [
   'docs/guides/run-in-steps.md: resource-jobs.mjs',
   'docs/guides/streams.md: archive.mjs',
   'docs/guides/streams.md: camera.mjs',
-  'docs/guides/streams.md: kafka.mjs',
   'docs/guides/write-a-connector.md: bucket.test.mjs',
   'docs/guides/write-a-job.md: images.mjs',
   'docs/guides/write-a-job.md: limited.mjs',
@@ -147,7 +146,6 @@ describe('The program in', () => {
       'write-a-job/limited',
       'write-a-job/prices',
       'nodes-that-join-and-leave/redis-nodes',
-      'streams/kafka',
       'run-in-steps/backup',
       'run-in-steps/resource-jobs',
     ].map((path) => {

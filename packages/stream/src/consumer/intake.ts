@@ -38,6 +38,8 @@ const handed: EventState = { is: 'handed' };
 
 /** Fetches the events of a consumer, and hands them to the user in order. */
 export class Intake<T> {
+  /** Calls of `dispatch` that run. They settle each event without waiting for further ones. */
+  dispatches = 0;
   readonly #options: IntakeOptions<T>;
   readonly #suspects: Suspects;
   readonly #ahead: ReadAhead | undefined;
@@ -72,7 +74,8 @@ export class Intake<T> {
     this.#isCareful = subscription.handBack === undefined;
     const begin = (delivery: Delivery): Promise<void> =>
       tell(() => subscription.begin?.(delivery)).catch((error: unknown) => this.fail(error));
-    this.#suspects = new Suspects({ clock, attempts, begin, changed: () => this.#wake() });
+    const settlesEach = (): boolean => this.dispatches > 0;
+    this.#suspects = new Suspects({ clock, attempts, settlesEach, begin, changed: () => this.#wake() });
   }
 
   get held(): number {

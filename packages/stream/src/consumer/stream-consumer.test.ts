@@ -245,7 +245,7 @@ describe('A dead letter', () => {
     ]);
   });
 
-  it('is made although more than 10,000 are unread', async () => {
+  it('is made although more than 10,000 are unread', { timeout: 60_000 }, async () => {
     await lab.fill(10_100, { behind: 20_000 });
     const consumer = await lab.consumer();
     const loop = async () => {

@@ -121,6 +121,8 @@ class Producers {
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
+  /** Says that a dispatch takes the events, until the returned function is called. */
+  enter(): () => void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
   expect(work: Promise<unknown>): void;
   /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
@@ -218,6 +220,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     });
     controls.set(this, {
       closing: this.#leaving.signal,
+      enter: () => {
+        this.#intake.dispatches += 1;
+        return () => void (this.#intake.dispatches -= 1);
+      },
       expect: (work) => this.#decisions.expect(work),
       handBack: (events) => this.#intake.handBack(events),
     } satisfies Controls<T>);

@@ -11,6 +11,8 @@ const longPatience = 60_000;
 export interface SuspectsOptions {
   readonly clock: Clock;
   readonly attempts: number;
+  /** The user settles each event without waiting for further ones. */
+  settlesEach(): boolean;
   /** Resolves when the event system will count a death of this consumer against the message. Never rejects. */
   begin(delivery: Delivery): Promise<void>;
   /** `admits` may now answer differently. */
@@ -22,14 +24,14 @@ export interface SuspectsOptions {
  *
  * A user who collects a batch asks for more before settling anything, and slow events would stop all others. So the waiting is bounded.
  * Afterwards suspects run beside others, and a crash does not count against them. Each restart settles the first of them, so an event
- * that kills its consumer soon comes first.
+ * that kills its consumer soon comes first. A last attempt stays alone to its end if the user is known to collect no batch.
  */
 export class Suspects {
   readonly #options: SuspectsOptions;
   /** The suspect against which a crash counts. */
   #trial: { readonly event: StreamEvent<unknown>; isBegun: boolean } | undefined;
   #waited = 0;
-  #wait: { readonly since: number; readonly timer: Timer } | undefined;
+  #wait: { readonly since: number; readonly timer: Timer | undefined } | undefined;
 
   constructor(options: SuspectsOptions) {
     this.#options = options;
@@ -44,7 +46,11 @@ export class Suspects {
       this.#waited = 0;
       return true;
     }
-    const { clock, changed } = this.#options;
+    const { clock, changed, attempts, settlesEach } = this.#options;
+    if (trial && trial.event.attempt >= attempts && settlesEach()) {
+      this.#wait = { since: clock.now(), timer: undefined };
+      return false;
+    }
     const left = Math.max(this.#patienceFor(event), this.#patienceFor(trial?.event)) - this.#waited;
     if (left <= 0) return true;
     if (trial || handed > 0) this.#wait = { since: clock.now(), timer: holding(clock, left, changed) };
@@ -65,7 +71,7 @@ export class Suspects {
   stopWaiting(): void {
     if (this.#wait === undefined) return;
     this.#waited += this.#options.clock.now() - this.#wait.since;
-    this.#wait.timer.cancel();
+    this.#wait.timer?.cancel();
     this.#wait = undefined;
   }
 

@@ -4,7 +4,7 @@ import { virtualClock } from '@muster/rexi/testing';
 import { isObjectRef, MemoryConnector, Store, type ObjectRef } from '@muster/store';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
-import type { DispatchProgress, StreamEvent } from '../index.ts';
+import type { Delivery, DispatchProgress, StreamEvent } from '../index.ts';
 import { Lab, never } from '../testing/lab.ts';
 
 async function lab(window = 64) {
@@ -228,6 +228,19 @@ describe('In virtual time, dispatch', () => {
     });
     await expect(at.within(60_000, over)).rejects.toThrow(TypeError);
     expect(await at.rest()).toEqual(['2/2', '3/1']);
+  });
+
+  it('runs the last attempt of a slow suspect alone, and then the other suspects side by side', async () => {
+    await at.fill(3);
+    const begun: string[] = [];
+    const stream = await at.consumer({ attempts: 1 }, (real) => ({
+      read: async (most: number) => (await real.read(most))?.map((each) => ({ ...each, isSuspect: true })),
+      begin: async ({ position }: Delivery) => void begun.push(position),
+    }));
+    const starts: number[] = [];
+    const job = () => (starts.push(at.clock.now()), sleep(600_000));
+    await at.within(1_200_000, dispatch(stream, job, { clock: at.clock }));
+    expect([begun, starts]).toEqual([['1'], [0, 600_000, 600_000]]);
   });
 
   it('obeys a decision of onResult', async () => {

@@ -147,6 +147,7 @@ class Dispatch<T, Args, Result> {
     // Events that wait here are missed by other consumers of the group. Only where keys decide, later events may overtake.
     if (key === undefined) stream.window = Math.min(window, 4 * this.#queue.concurrency);
     const undo = [
+      this.#controls.enter(),
       whenAborted(signal, () => this.#abort(signal?.reason)),
       whenAborted(this.#controls.closing, () => this.#controls.expect(this.#drain())),
     ];

@@ -3,6 +3,7 @@ import { badPosition, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
   Delivery,
+  Draft,
   DurablePublisher,
   From,
   Message,
@@ -79,6 +80,11 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     return unread;
   }
 
+  async draft(name: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
+    const topic = this.#topic(name);
+    for (const draft of drafts) topic.draft(producer, draft);
+  }
+
   async end(name: string, producer: string): Promise<void> {
     const topic = this.#topic(name);
     topic.end(producer);
@@ -86,7 +92,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   }
 
   async leave(name: string, producer: string): Promise<void> {
-    this.#topic(name).leave(producer);
+    const topic = this.#topic(name);
+    topic.leave(producer);
+    this.#changed(topic);
   }
 
   async subscribe(name: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {

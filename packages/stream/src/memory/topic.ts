@@ -1,6 +1,6 @@
 import type { StoredMessage } from './group.ts';
 import { limitsOf, type Keep } from '../brokers.ts';
-import type { Message } from '../events.ts';
+import type { Delivery, Draft, Message } from '../events.ts';
 import { Group } from './group.ts';
 
 /**
@@ -14,7 +14,7 @@ export class Topic {
   behind = 10_000;
   keep: Keep = limitsOf();
   /** Deleted entries whose objects wait for a reader that removes them. */
-  readonly spent: StoredMessage[] = [];
+  readonly spent: Delivery[] = [];
   readonly #entries = new Map<number, StoredMessage>();
   /** The positions of entries that are stored only because of `keep`. */
   readonly #kept = new Set<number>();
@@ -24,6 +24,8 @@ export class Topic {
   #wasEnded = false;
   /** The number of the last message of each producer. */
   readonly #last = new Map<string, number>();
+  /** By producer and number: the drafts whose messages have not come. */
+  readonly #drafts = new Map<string, Map<number, Uint8Array>>();
   #end = 0;
 
   get isFull(): boolean {
@@ -47,19 +49,31 @@ export class Topic {
   end(producer: string): void {
     this.#wasEnded = true;
     this.#producers.delete(producer);
-    this.#last.delete(producer);
+    this.#forget(producer);
   }
 
   leave(producer: string): void {
     const registered = this.#producers.get(producer);
     if (registered) registered.hasLeft = true;
+    this.#forget(producer);
+  }
+
+  draft(producer: string, { number, bytes }: Draft): void {
+    this.#drafts.set(producer, (this.#drafts.get(producer) ?? new Map()).set(number, bytes));
+  }
+
+  #forget(producer: string): void {
+    for (const bytes of this.#drafts.get(producer)?.values() ?? [])
+      this.spent.push({ bytes, position: '', attempt: 1 });
+    this.#drafts.delete(producer);
     this.#last.delete(producer);
   }
 
   /** Stores a message if somebody may read it. @returns whether that is so */
-  accept({ bytes, number, hasObject }: Message, producer: string, time: number, came: number): boolean {
+  accept({ bytes, number, hasObject, draft }: Message, producer: string, time: number, came: number): boolean {
     if (number <= (this.#last.get(producer) ?? 0)) return true;
     this.#last.set(producer, number);
+    if (draft !== undefined) this.#drafts.get(producer)?.delete(draft);
     const at = (this.#end += 1);
     this.#entries.set(at, { at, bytes, hasObject, time, came, position: `${at}`, attempt: 1 });
     this.release(at);

@@ -26,15 +26,15 @@ describe('A send with a signal', () => {
     expect([await lab.rest(), lab.connector.count]).toEqual([['2/1'], 0]);
   });
 
-  it('ends while the topic is full, and later sends go on', async () => {
-    const [producer, stop] = [lab.producer({ behind: 1 }), new AbortController()];
+  it('ends while the topic is full, later sends go on, and its value is removed', async () => {
+    const [producer, stop] = [lab.producer({ behind: 1, ...stored }), new AbortController()];
     await lab.within(0, producer.send('t', 1));
     const second = producer.send('t', 2, { signal: stop.signal });
     await lab.clock.settle();
     stop.abort();
     await expect(second).rejects.toMatchObject(cancelled('may still arrive'));
     const [rest] = await lab.within(0, Promise.all([lab.rest(), producer.send('t', 3), producer.close()]));
-    expect(rest).toEqual(['1/1', '3/1']);
+    expect([rest, lab.connector.count]).toEqual([['1/1', '3/1'], 0]);
   });
 
   it('ends although the broker is deaf to it, and removes its value if the topic was never opened', async () => {
