@@ -21,7 +21,7 @@ export function nakAfter(ms: number): string {
 }
 
 /** The server counts answers in order, but later than it answers a flush. So the last one asks for a reply. */
-export async function answerAll(nats: Nats, all: readonly Held[], answer: string): Promise<void> {
+export async function answerAll(nats: Nats, all: readonly Pick<Held, 'reply'>[], answer: string): Promise<void> {
   const last = all.at(-1);
   if (last === undefined) return;
   for (const { reply } of all.slice(0, -1)) nats.connection.send(reply, answer);

@@ -7,8 +7,9 @@ import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
+import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, noteOf, type Held } from './held.ts';
-import { ackWait, isLog, trusted, type Places } from './places.ts';
+import { ackWait, hasLeader, isLog, trusted, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -43,6 +44,7 @@ export class JetStreamReader implements Subscription {
   readonly #held = new Map<string, Held>();
   #waiting: Held[] = [];
   readonly #attempts: Attempts;
+  readonly #gaps = new Gaps();
   /** Redeliveries in `waiting` whose attempts are not known yet. */
   readonly #unjudged = new Set<Held>();
   /** The places of held messages that are being acknowledged or given back. */
@@ -111,6 +113,7 @@ export class JetStreamReader implements Subscription {
       this.#mayMiss = true;
       this.#trimmer?.forget();
       this.#attempts.doubt();
+      this.#gaps.broke();
       this.#doubt();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
@@ -122,12 +125,13 @@ export class JetStreamReader implements Subscription {
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#closing) {
-      if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !this.#mayGather) {
+      if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !this.#mayGather && !this.#gaps.isOvertaken) {
         const found = this.#waiting.slice(0, most);
         this.#waiting = this.#waiting.slice(found.length);
         return found;
       }
       try {
+        if (this.#gaps.isOpen) await this.#closeGap();
         if (this.#unjudged.size > 0) await this.#judge();
         if (this.#mayGather) await this.#gather();
         if (this.#waiting.length > 0) continue;
@@ -135,6 +139,7 @@ export class JetStreamReader implements Subscription {
         if (this.#mayMiss) await this.#recall();
         if (this.#waiting.length > 0) continue;
         if (this.#mayBeOver && (await this.#isOver())) return undefined;
+        if (this.#gaps.isOpen) continue;
         if (!this.#closing) this.#ask(most);
         if (this.#waiting.length === 0 && !this.#mayBeOver && !this.#closing) await this.#change();
       } catch (error) {
@@ -145,6 +150,20 @@ export class JetStreamReader implements Subscription {
       }
     }
     return undefined;
+  }
+
+  /** Has the server send again what was lost with the connection, before later messages are handed out. */
+  async #closeGap(): Promise<void> {
+    const { nats, places, topic, group } = this.#options;
+    const { delivered = { consumer_seq: 0, stream_seq: 0 } } = (await places.consumer(topic, group)) ?? {};
+    const lost = this.#gaps.close(delivered).filter((place) => !this.#held.has(`${place}`));
+    const front = `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1`;
+    await answerAll(
+      nats,
+      lost.map((place) => ({ reply: `${front}.${place}.${delivered.consumer_seq}.0.0` })),
+      nakAfter(0),
+    );
+    if (lost.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
   /** Finds out which attempts the redeliveries are, and puts them in their order. */
@@ -208,7 +227,7 @@ export class JetStreamReader implements Subscription {
     ]);
     for (const one of own) this.#release(one);
     for (const { place, deliveries: count } of held) if (count > 1) this.#attempts.drop(place);
-    if (this.#trimmer) return this.#trim(this.#trimmer, held);
+    if (this.#trimmer) return this.#trimmer.takeAfter(held, this.#losses);
     const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
     return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
   }
@@ -243,16 +262,6 @@ export class JetStreamReader implements Subscription {
       attempts += 1;
       if (attempts === 1 || (await inPlace(places, topic, [held], () => this.#losses)).length > 0) await call();
     });
-  }
-
-  /** Objects go at once. Other messages wait a moment, and go together. */
-  async #trim(trimmer: Trimmer, acknowledged: readonly Held[]): Promise<readonly Delivery[]> {
-    for (const held of acknowledged)
-      if (held.losses === this.#losses) trimmer.done(held.place, held.hasObject ? held : undefined);
-    const objects = acknowledged.filter(({ hasObject }) => hasObject);
-    if (objects.length > 0) return trimmer.take(objects);
-    trimmer.soon();
-    return [];
   }
 
   onAbandoned(remove: (deliveries: readonly Delivery[]) => void): void {
@@ -326,7 +335,7 @@ export class JetStreamReader implements Subscription {
       if (removeGroup && !this.#trimmer) return this.#leave();
       await (removeGroup ? this.#options.places.removeGroup(topic, this.#options.group) : this.#handBackAll());
       state.isDone = true;
-      return this.#trimmer ? this.#trimLast(this.#trimmer) : [];
+      return this.#trimmer?.takeLast() ?? [];
     };
     const closed = closing();
     try {
@@ -362,16 +371,6 @@ export class JetStreamReader implements Subscription {
       'handed back',
       0,
     );
-  }
-
-  async #trimLast(trimmer: Trimmer): Promise<readonly Delivery[]> {
-    const { places, topic } = this.#options;
-    await trimmer.stop();
-    const taken = await trimmer.take();
-    const spent = await places.spent(topic).catch(() => []);
-    // Two passes may have met the same message.
-    const recorded = new Set(spent.map(({ place }) => place));
-    return [...taken.filter(({ place }) => !recorded.has(place)), ...spent].sort((a, b) => a.place - b.place);
   }
 
   /** Reads the rest, forgets the group, and finds what the server has deleted with it. */
@@ -457,6 +456,7 @@ export class JetStreamReader implements Subscription {
     const { nats, share } = this.#options;
     const maxBytes = this.#config?.max_bytes;
     this.#asked += request.batch;
+    this.#gaps.expect(request.batch);
     this.#isServed = false;
     const bytes = Math.min(Math.max(share(), nats.largest + 8_192), maxBytes || Infinity);
     nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: bytes }), { reply: this.#inbox });
@@ -471,28 +471,18 @@ export class JetStreamReader implements Subscription {
     if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
     this.#isServed = true;
-    const { sequence: place, attempt: deliveries, time } = factsOf(message);
+    const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
+    this.#gaps.hear(count, place);
     this.#last = Math.max(this.#last ?? 0, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
-    const [losses, came] = [this.#losses, this.#options.nats.clock.now()];
-    const held = {
-      reply,
-      place,
-      position: `${place}`,
-      bytes: data,
-      attempt: 1,
-      deliveries,
-      hasObject,
-      time,
-      losses,
-      came,
-    };
+    const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };
+    const held = { place, position: `${place}`, bytes: data, attempt: 1, hasObject, time, ...arrival };
     this.#isLastFresh = deliveries === 1;
     const earlier = this.#heldAs(held);
     if (earlier && !this.#settling.has(place)) {
       // The server has not heard this reader for a while. The caller has the message already, or will get it.
-      this.#held.set(held.position, { ...earlier, reply, deliveries, losses, came });
+      this.#held.set(held.position, { ...earlier, ...arrival });
       return this.#wake?.();
     }
     if (deliveries > 1) this.#unjudged.add(held);
@@ -504,6 +494,7 @@ export class JetStreamReader implements Subscription {
     const { code, description = '' } = headers ?? {};
     this.#endings += 1;
     const unsent = Number(headers?.get('Nats-Pending-Messages') || Infinity);
+    this.#gaps.expect(-unsent);
     const isFull = /exceeds maxbytes|batch completed/i.test(description);
     const { max_bytes: maxBytes = 0 } = this.#config ?? {};
     const isStuck = isFull && !this.#isServed && maxBytes > 0 && maxBytes <= nats.largest && unsent >= this.#asked;
@@ -527,17 +518,9 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic } = this.#options;
     this.#mayMiss = false;
     if (this.#trimmer) return;
+    const arrival = { reply: '', attempt: 1, deliveries: 1, losses: this.#losses, came: nats.clock.now() };
     for (const message of await places.forgotten(topic))
-      if (!this.#held.has(`${message.place}`))
-        this.#offer({
-          ...message,
-          reply: '',
-          position: `${message.place}`,
-          attempt: 1,
-          deliveries: 1,
-          losses: this.#losses,
-          came: nats.clock.now(),
-        });
+      if (!this.#held.has(`${message.place}`)) this.#offer({ ...message, position: `${message.place}`, ...arrival });
   }
 
   /** So many of the messages that were asked for will not come. They are asked for again, unless the topic is over. */
@@ -559,7 +542,7 @@ export class JetStreamReader implements Subscription {
     this.#mayBeOver = false;
     if (!(await new Producers(places, topic).areOver())) return false;
     const info = await places.consumer(topic, group);
-    if (info?.num_pending === 0 && info.num_ack_pending === 0) {
+    if (info?.num_pending === 0 && info.num_ack_pending === 0 && hasLeader(info)) {
       if (this.#losses > 0) await this.#recall();
       return this.#waiting.length === 0;
     }

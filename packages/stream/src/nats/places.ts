@@ -435,6 +435,7 @@ export class Places {
     const info = await this.asked(({ streams }) =>
       streams.info(this.#registry, { subjects_filter: `${front}${pattern}` }),
     );
+    if (info && !hasLeader(info)) throw this.#nats.failure('unreachable', `the stream ${this.#registry} has no leader`);
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
   }
 
@@ -511,7 +512,7 @@ class MessageId {
 }
 
 /** Without a leader, any replica answers with what it knows. */
-function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
+export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
   return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
 

@@ -2,6 +2,7 @@ import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { ClusterError, wallClock, type Timer } from '@muster/base';
 import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
+import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
 import { positionOf, timeOf, type Places, type Stored, type Survey } from './places.ts';
 
@@ -58,9 +59,28 @@ export class Trimmer {
     this.#created = created;
   }
 
-  /** The own consumer has acknowledged a message. */
-  done(place: number, object: Stored | undefined): void {
-    this.#done.set(place, object);
+  /**
+   * The own consumer has acknowledged messages; `losses` is how often its connection has broken by now. Objects go at once, and are
+   * returned as by `take`. Other messages wait a moment, and go together.
+   */
+  async takeAfter(acknowledged: readonly Held[], losses: number): Promise<readonly Stored[]> {
+    for (const held of acknowledged)
+      if (held.losses === losses) this.#done.set(held.place, held.hasObject ? held : undefined);
+    const objects = acknowledged.filter(({ hasObject }) => hasObject);
+    if (objects.length > 0) return this.take(objects);
+    this.soon();
+    return [];
+  }
+
+  /** The last pass of a reader. It also returns the objects that producers have left to readers. */
+  async takeLast(): Promise<readonly Stored[]> {
+    const { places, topic } = this.#options;
+    await this.stop();
+    const taken = await this.take();
+    const spent = await places.spent(topic).catch(() => []);
+    // Two passes may have met the same message.
+    const recorded = new Set(spent.map(({ place }) => place));
+    return [...taken.filter(({ place }) => !recorded.has(place)), ...spent].sort((a, b) => a.place - b.place);
   }
 
   /** The server was away. It may have lost acknowledgements, or given the same places to other messages. */
