@@ -161,16 +161,19 @@ describe.concurrent('Work that goes on after its job', () => {
     }
   });
 
-  it('ends if it is an unreferenced connection to its server that brings messages', async (test) => {
-    const { cluster } = await start(test);
-    let peer: Socket | undefined;
-    test.onTestFinished(() => void peer?.destroy());
-    const onProgress = (port: unknown): void => {
-      peer = connect(port as number, '127.0.0.1').on('error', () => undefined);
-    };
-    const pid = await cluster.call('acceptsUnreferenced', undefined, { onProgress });
-    await until('the process has ended', () => (peer?.write('ping'), hasEnded(pid)));
-  });
+  it.for(['TCP', 'HTTP'])(
+    'ends if an unreferenced connection to its server brings messages of %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      let peer: Socket | undefined;
+      test.onTestFinished(() => void peer?.destroy());
+      const onProgress = (port: unknown): void => {
+        peer = connect(port as number, '127.0.0.1').on('error', () => undefined);
+      };
+      const pid = await cluster.call('acceptsUnreferenced', kind, { onProgress });
+      await until('the process has ended', () => (peer?.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n'), hasEnded(pid)));
+    },
+  );
 
   it('ends although other jobs keep coming to that process', async (test) => {
     const { cluster } = await start(test);
@@ -414,6 +417,34 @@ describe('A shared process with a cancelled job', () => {
       expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
     },
   );
+
+  it.for(['promise', 'microtask', 'tick'])(
+    'is killed if that job loops for ever, each time with a %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      const neighbour = cluster.stream('readsFiles');
+      const { value: pid } = await neighbour.next();
+      for await (const _ of cluster.stream('loopsWithoutEvents', { kind })) break;
+      await expect(neighbour.next()).rejects.toMatchObject({
+        code: 'executor_lost',
+        message: expect.stringContaining('blocked event loop') as string,
+      });
+      await until('its process has ended', () => hasEnded(pid));
+    },
+  );
+
+  it.for([
+    { jobs: 60, steps: 1, ms: 20 },
+    { jobs: 7, steps: 1, ms: 100 },
+    { jobs: 4, steps: 100, ms: 2 },
+  ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
+    const { cluster } = await start(test);
+    const leaving = new AbortController();
+    const stay = Array.from({ length: work.jobs - 1 }, () => cluster.call('computesWithOthers', work));
+    const leaves = cluster.call('computesWithOthers', work, { signal: leaving.signal, onLog: () => leaving.abort() });
+    await leaves.catch(() => undefined);
+    expect(new Set(await Promise.all(stay)).size).toBe(1);
+  });
 
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
     const { cluster } = await start(test);
