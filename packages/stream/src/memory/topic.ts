@@ -118,6 +118,8 @@ export class Topic {
 
   /** Deletes the oldest kept entries that `keep` no longer covers. @returns milliseconds until the next one is too old */
   expire(now: number): number {
+    // Even the first entry of a map takes long to find behind many deleted ones.
+    if (this.#kept.size === 0) return Infinity;
     const { ms, bytes } = this.keep;
     for (const entry of this.#entries.values()) {
       if (this.#kept.size === 0) break;
