@@ -157,7 +157,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** What the filter has thrown. The user hears it when it is the event's turn. */
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
-  readonly #looping = new Set<StreamEvent<T>>();
+  readonly #looping: StreamEvent<T>[] = [];
   #hasWarned = false;
   /** The last promise that `#watch` has seen. */
   #watched: Promise<void> | undefined;
@@ -251,11 +251,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     for (let event = await this.receive(); event; event = this.#next() ?? (await this.receive())) {
       let isDone = false;
       try {
-        this.#looping.add(event);
+        this.#looping.push(event);
         yield event;
         isDone = true;
       } finally {
-        this.#looping.delete(event);
+        takeOut(this.#looping, event);
         if (!isDone) await this.#leave(event, 'the loop over the consumer was left');
       }
       this.#watch(this.#acknowledge(event));
@@ -294,11 +294,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       if (signal.aborted) continue;
       let isDone = false;
       try {
-        this.#looping.add(event);
+        this.#looping.push(event);
         yield value;
         isDone = true;
       } finally {
-        this.#looping.delete(event);
+        takeOut(this.#looping, event);
         if (!isDone) await this.#leave(event, 'the loop over the values was left');
       }
       this.#watch(this.#acknowledge(event));
@@ -329,7 +329,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     removeConsumer(this);
     this.#intake.close();
     this.#leaving.abort();
-    if (this.#looping.size > 0)
+    if (this.#looping.length > 0)
       this.#decisions.expect(endsWithin(this.#intake.decided([...this.#looping]), loopPatience, this.#clock));
     await this.#decisions.close();
     const letters = this.#deadLetters?.close();
@@ -482,6 +482,12 @@ async function subscribed(options: StreamConsumerOptions): Promise<Subscription>
   if (await endsWithin(subscribing, 1_000, clock)) return subscribing;
   subscribing.then((late) => late.close()).catch(() => {}); // The event system forgets a silent reader.
   throw cancelledBy(signal, wasAborted);
+}
+
+/** Without regard to order. A set would allocate for each event. */
+function takeOut<V>(list: V[], item: V): void {
+  const last = list.pop() as V;
+  if (last !== item) list[list.indexOf(item)] = last;
 }
 
 /** The store has failed, and not the event. */

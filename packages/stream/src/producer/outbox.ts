@@ -159,7 +159,7 @@ export class Outbox {
     const stop = new AbortController();
     this.#flight = { events: taken, wanted: left.length, stop };
     try {
-      const events = left.flatMap(({ event }) => event ?? []);
+      const events = left.map(({ event }) => event as PackedEvent);
       await (left.length > 0 && untilAborted(this.#options.publish(events, stop.signal), stop.signal));
       for (const { resolve } of left) resolve();
     } catch (error) {
