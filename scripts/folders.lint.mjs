@@ -67,7 +67,7 @@ const mayImport = {
   },
   muster: {
     certs: ['type commands'], // upward: commands
-    commands: ['actors', 'batches', 'certs', 'dev', 'runs'], // upward: actors, batches, dev, runs
+    commands: ['actors', 'batches', 'certs', 'dev', 'runs', 'topics'], // upward: actors, batches, dev, runs, topics
     http: [],
     reduce: [],
     bin: ['commands'],
@@ -76,6 +76,7 @@ const mayImport = {
     batches: ['commands'],
     dev: ['commands'],
     runs: ['commands'],
+    topics: ['commands'],
   },
   rexi: {
     deprecated: [],
@@ -108,6 +109,7 @@ const mayImport = {
     server: [],
     consumer: ['producer'],
     dispatch: ['consumer'],
+    topics: ['consumer', 'nats', 'redis'],
   },
   testkit: {
     network: ['type simulation'], // upward: simulation

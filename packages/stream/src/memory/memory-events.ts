@@ -1,15 +1,17 @@
-import { ClusterError, onAbort, systemClock, wallClock, type Clock } from '@muster/base';
+import { ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
+import { badPosition, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
   Delivery,
+  Draft,
   DurablePublisher,
   From,
   Message,
+  OpenOptions,
   PublishOptions,
   Subscriber,
   SubscribeOptions,
   Subscription,
-  TopicSettings,
 } from '../events.ts';
 import { holding } from '../pause.ts';
 import type { StoredMessage, Group } from './group.ts';
@@ -35,6 +37,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   readonly #topics = new Map<string, Topic>();
   /** Who waits for something to change, by topic. */
   readonly #waiting = new Map<Topic, Set<() => void>>();
+  /** The readers that remove objects whose `keep` is over. */
+  readonly #removers = new Map<Topic, Map<object, (deliveries: readonly Delivery[]) => void>>();
+  readonly #expiries = new Map<Topic, Timer>();
   #isClosed = false;
 
   constructor({ name = 'memory', clock = systemClock }: MemoryEventsOptions = {}) {
@@ -42,32 +47,42 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#clock = clock;
   }
 
-  async open(
-    name: string,
-    { groups = [], behind, producer }: TopicSettings & { readonly producer?: string | undefined } = {},
-  ): Promise<void> {
+  async open(name: string, { groups = [], behind, keep, producer, name: role }: OpenOptions = {}): Promise<void> {
     const topic = this.#topic(name);
     if (behind !== undefined) topic.behind = behind;
     for (const group of groups) if (!topic.groups.has(group)) topic.join(group);
-    if (producer !== undefined) topic.register(producer);
+    if (producer !== undefined) topic.register(producer, role);
+    if (keep !== undefined) topic.keep = limitsOf(keep);
+    this.#changed(topic);
   }
 
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal }: PublishOptions,
+    { producer, signal, onProgress }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
+    let hasNews = false;
     for (const message of messages) {
-      while (topic.size >= topic.behind) {
+      while (topic.isFull) {
+        // Readers must hear of what was accepted so far. Other publishers need not: they would wake each other for ever.
+        if (hasNews) this.#changed(topic);
+        if (hasNews) onProgress?.();
+        hasNews = false;
         await this.#change(topic, signal);
         this.#mustBeOpen();
       }
-      if (!topic.accept(message, producer, wallClock())) unread.push(message);
+      if (!topic.accept(message, producer, wallClock(), this.#clock.now())) unread.push(message);
+      hasNews = true;
     }
     this.#changed(topic);
     return unread;
+  }
+
+  async draft(name: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {
+    const topic = this.#topic(name);
+    for (const draft of drafts) topic.draft(producer, draft);
   }
 
   async end(name: string, producer: string): Promise<void> {
@@ -76,9 +91,15 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     this.#changed(topic);
   }
 
+  async leave(name: string, producer: string): Promise<void> {
+    const topic = this.#topic(name);
+    topic.leave(producer);
+    this.#changed(topic);
+  }
+
   async subscribe(name: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const topic = this.#topic(name);
-    const own = group ?? `reader ${this.#clock.now()} ${topic.groups.size}`;
+    const own = group ?? Symbol('reader');
     const joined = topic.groups.get(own) ?? topic.join(own, cursorOf(topic, from));
     return this.#subscription(topic, joined, own, group === undefined);
   }
@@ -88,7 +109,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     for (const topic of this.#topics.values()) this.#changed(topic);
   }
 
-  #subscription(topic: Topic, group: Group, name: string, isTemporary: boolean): Subscription {
+  #subscription(topic: Topic, group: Group, name: string | symbol, isTemporary: boolean): Subscription {
     const reader = { isClosed: false };
     return {
       read: async (most) => {
@@ -103,23 +124,33 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       acknowledge: async (deliveries) => {
         const over = deliveries.flatMap(({ position }) => {
           const at = Number(position);
-          return (group.acknowledge(at) && topic.release(group, at)) || [];
+          return (group.acknowledge(at) && topic.release(at)) || [];
         });
         this.#changed(topic);
         return over;
       },
       retry: async ({ position }, ms) => {
-        group.retry(Number(position), this.#clock.now() + ms);
+        group.handBack(Number(position), reader, this.#clock.now() + ms, 1);
         this.#changed(topic);
       },
+      handBack: async (deliveries, ms = 0) => {
+        const due = this.#clock.now() + ms;
+        for (const { position } of deliveries) group.handBack(Number(position), reader, due, 0);
+        this.#changed(topic);
+      },
+      onAbandoned: (remove) => {
+        this.#removers.set(topic, (this.#removers.get(topic) ?? new Map()).set(reader, remove));
+        this.#expire(topic);
+      },
       behind: async () => topic.behindOf(group),
-      close: async ({ removeGroup = isTemporary }: CloseOptions = {}): Promise<readonly Delivery[]> => {
+      close: async ({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> => {
         if (reader.isClosed) return [];
         reader.isClosed = true;
         group.leave(reader, this.#clock.now());
-        const over = removeGroup ? topic.leave(name) : [];
+        const over = removeGroup || isTemporary ? topic.remove(name) : [];
+        this.#removers.get(topic)?.delete(reader);
         this.#changed(topic);
-        return over;
+        return [...over, ...topic.spent.splice(0)];
       },
     };
   }
@@ -147,7 +178,20 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     if (this.#isClosed) throw new ClusterError('closed', `The event system "${this.name}" was closed.`);
   }
 
+  #expire(topic: Topic): void {
+    this.#expiries.get(topic)?.cancel();
+    const ms = topic.expire(this.#clock.now());
+    if (ms < Infinity && !this.#isClosed)
+      this.#expiries.set(
+        topic,
+        this.#clock.after(Math.min(ms, 2 ** 30), () => this.#expire(topic)),
+      );
+    const [remove] = this.#removers.get(topic)?.values() ?? [];
+    if (remove && topic.spent.length > 0) remove(topic.spent.splice(0));
+  }
+
   #changed(topic: Topic): void {
+    this.#expire(topic);
     const waiting = this.#waiting.get(topic);
     if (waiting === undefined) return;
     this.#waiting.delete(topic);
@@ -177,6 +221,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
 function cursorOf(topic: Topic, from: From): number | undefined {
   if (from === 'new') return undefined;
   if (from === 'oldest') return topic.before(() => true);
+  if ('position' in from && !/^\d+$/.test(from.position)) throw badPosition(from.position);
   if ('position' in from) return topic.before(({ at }) => at >= Number(from.position));
   return topic.before(({ time }) => time >= from.time.getTime());
 }

@@ -96,7 +96,24 @@ export class EventsConnection {
 
   /** Waits until the replicas have all of this topic. */
   async confirm(keys: readonly Argument[]): Promise<void> {
-    if (this.#options.replicas) await this.write(scripts.open, keys, '', '');
+    if (this.#options.replicas) await this.write(scripts.touch, keys);
+  }
+
+  /** The keys that begin with `front` and end with `back`. */
+  async keys(front: string, back: string): Promise<string[]> {
+    const found = new Set<string>();
+    try {
+      for await (const keys of this.#redis.scan(front)) for (const key of keys) found.add(String(key));
+    } catch (error) {
+      this.#fail(error);
+    }
+    return [...found].filter((key) => key.endsWith(back));
+  }
+
+  warn(text: string): void {
+    // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+    if (this.#options.report === undefined) process.emitWarning(text, 'MusterStreamWarning');
+    else this.#options.report(text);
   }
 
   listen(channel: string, listener: Listener): () => void {
