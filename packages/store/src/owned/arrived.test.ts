@@ -32,6 +32,18 @@ async function setup() {
 }
 
 describe('ownership that travels in a message', () => {
+  it('can be sent again for a minute if the receiver has refused the message', async () => {
+    const { clock, travels, owners, objects } = await setup();
+    const sent = await owners.put({ n: 1 });
+    await travels(sent).refused();
+    await clock.pass(59_000);
+    const again = travels(sent);
+    expect(await again.get()).toEqual({ n: 1 });
+    await again.refused();
+    await clock.pass(61_000);
+    expect(objects()).toBe(0);
+  });
+
   it('ends at the sender and starts at the receiver, whose drop removes the object', async () => {
     const { travels, owners, objects } = await setup();
     const sent = await owners.put({ n: 1 });

@@ -11,7 +11,10 @@ import { Owned } from './owned.ts';
  * The hook of a codec that also transfers ownership and borrows. Encoding an `Owned` or `Borrowed` gives it away, and
  * decoding creates it in the store with that name in the receiving process. `told` is called for each received one.
  */
-export function holdingHook(refs: RefHook, told?: (held: Disposable & { disposed(): Promise<void> }) => void): RefHook {
+export function holdingHook(
+  refs: RefHook,
+  told?: (held: Disposable & { disposed(): Promise<void>; refused(): Promise<void> }) => void,
+): RefHook {
   return {
     ...refs,
     encode: (value) => refs.encode(value) ?? (isHolding(value) ? carry(value) : undefined),

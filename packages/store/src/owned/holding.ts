@@ -82,6 +82,11 @@ export abstract class Holding<T> implements Disposable {
     if (!this.hasEnded()) await this.end().catch(() => this.letGo('it was let go'));
   }
 
+  /** Its message has arrived, but was refused. @internal */
+  refused(): Promise<void> {
+    return this.disposed();
+  }
+
   /**
    * Encodes the hold for a codec. It ends here, and belongs to whoever decodes the text, as long as that process lives.
    * The receiver has a minute, because jobs may have to wait.

@@ -59,7 +59,7 @@ async function runPacked(
 
 describe('what is owned is let go', () => {
   it('when it comes with arguments that cannot be read', async () => {
-    const letGo = vi.spyOn(owned().constructor.prototype as { disposed(): Promise<void> }, 'disposed');
+    const letGo = vi.spyOn(owned().constructor.prototype as { refused(): Promise<void> }, 'refused');
     const texts = [ownership, 'no key at all'];
     const refs = { encode: () => texts.shift(), decode: () => undefined };
     const args = new ValueCodec({ refs }).pack([new ObjectRef('muster:x'), new ObjectRef('muster:y')]);

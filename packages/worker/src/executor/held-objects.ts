@@ -2,6 +2,7 @@ import { asNoJob } from './job-contexts.ts';
 
 interface Held {
   disposed(): Promise<void>;
+  refused(): Promise<void>;
 }
 
 /** Objects that jobs own or have borrowed through their arguments. They are released when the job ends. */
@@ -28,12 +29,12 @@ export class HeldObjects {
     }
   }
 
-  /** Releases the objects that the task has not passed on. */
-  end(task: number): void {
+  /** Releases the objects that the task has not passed on. `refused`: its code has not run, so its caller keeps what it owned. */
+  end(task: number, how: keyof Held = 'disposed'): void {
     const held = this.#byTask.size === 0 ? undefined : this.#byTask.get(task);
     if (held === undefined) return;
     this.#byTask.delete(task);
     this.#releases += held.length;
-    for (const one of held) void asNoJob(() => one.disposed().finally(() => (this.#releases -= 1)));
+    for (const one of held) void asNoJob(() => one[how]().finally(() => (this.#releases -= 1)));
   }
 }
