@@ -446,6 +446,21 @@ describe('A shared process with a cancelled job', () => {
     expect(new Set(await Promise.all(stay)).size).toBe(1);
   });
 
+  it.concurrent.for(['a kept client', 'timers after many rows'])(
+    'lives while another job works through %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      const neighbour = cluster.stream('worksQuietly', { kind });
+      let pid: unknown = 0;
+      while (pid === 0) ({ value: pid } = await neighbour.next());
+      for await (const _ of cluster.stream('ignoresItsSignal')) break;
+      await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+      expect(hasEnded(pid)).toBe(false);
+      await neighbour.return();
+      await until('its process has ended', () => hasEnded(pid));
+    },
+  );
+
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
     const { cluster } = await start(test);
     const neighbour = cluster.stream('readsFiles');

@@ -22,6 +22,8 @@ export interface Crowd {
   readonly cpuMs: () => number;
   /** The job that the running code belongs to, if it has not ended. */
   readonly current: HostedTask | undefined;
+  /** Whether the running code, which belongs to no running job, may work for one: a kept client does, and a job that is not tracked. */
+  readonly mayBeForJobs: boolean;
 }
 
 /**
@@ -75,7 +77,7 @@ export class BusySigns {
     const isFirst = task !== undefined && !this.#stepped.has(task);
     if (isFirst) this.#stepped.add(task);
     this.#last = task;
-    this.#hasProgress ||= task !== undefined && task.state !== 'aborting';
+    this.#hasProgress ||= task === undefined ? this.#crowd.mayBeForJobs : task.state !== 'aborting';
     const now = this.#clock.now();
     if (now - this.#signAt < signMs) return;
     this.#signAt = now;

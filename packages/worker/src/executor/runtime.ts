@@ -245,6 +245,13 @@ export class Runtime implements Host, Tenants, Crowd {
     return owner instanceof RunningTask && !owner.isOver ? owner : undefined;
   }
 
+  get mayBeForJobs(): boolean {
+    const { owner } = this.contexts;
+    return owner === undefined
+      ? this.#untracked?.state === 'open'
+      : owner === noJob || (owner instanceof RunningTask && owner.isOver);
+  }
+
   step(task?: HostedTask): void {
     this.#signs.step(task);
   }
@@ -331,7 +338,7 @@ export class Runtime implements Host, Tenants, Crowd {
     const checked = await Promise.race([validated, checking.failed]);
     this.#validations.delete(message.task);
     if (checking.isAborted) {
-      this.#heldObjects.end(message.task);
+      this.#heldObjects.end(message.task, 'refused');
       this.send({ type: 'stopped', task: message.task });
     } else if ('code' in checked) this.#refuse(message, checked);
     else this.#take({ ...order, args: checked.value });
@@ -380,7 +387,7 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   #refuse({ task, alone }: RunMessage, failed: Failure): void {
-    this.#heldObjects.end(task);
+    this.#heldObjects.end(task, 'refused');
     this.send({ type: 'failed', task, ...failed });
     if (alone) this.send({ type: 'fit', verdict: 'clean', why: '' });
   }
