@@ -125,7 +125,9 @@ export class BackedLogs implements LogStore {
   /** Neither the pause before a retry nor the wait for another process has a socket that would keep this one alive. */
   #busy(is: boolean): void {
     this.#release?.();
-    this.#release = is && this.reach !== 'process' ? holdProcess() : undefined;
+    // Under virtual time, the call of a simulated process that was killed never ends.
+    const isReal = this.reach !== 'process' && this.#clock === systemClock;
+    this.#release = is && isReal ? holdProcess() : undefined;
     this.#backend.busy?.(is);
   }
 
