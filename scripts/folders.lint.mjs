@@ -120,7 +120,7 @@ const mayImport = {
     checker: ['history', 'scenario', 'simulation'],
     seeds: ['checker', 'faults', 'planted'],
     variants: ['checker', 'faults', 'machines', 'planted'],
-    chaos: ['checker', 'history', 'simulation'],
+    chaos: ['checker', 'history', 'type scenario', 'simulation'],
     differ: ['chaos', 'simulation'],
     bin: ['chaos', 'differ', 'faults', 'planted', 'seeds', 'variants'],
   },

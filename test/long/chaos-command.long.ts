@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { jobsFile } from '../harness/worker.ts';
 
 const command = fileURLToPath(new URL('../../packages/testkit/dist/bin/muster-chaos.js', import.meta.url));
@@ -72,6 +73,13 @@ describe('The command', () => {
     expect(planted.out).toContain('batch-catalog-killed (seed 7): caught: the catalog forgets');
     expect(planted.out).toContain('after it had acknowledged it');
     expect(planted.code).toBe(0);
+  });
+
+  it('finds all money of a bank on each log store', { timeout: 450_000 }, async () => {
+    const stores = ['lmdb', ...['redis', 'nats'].filter((store) => !lacks(`${store}-server`))];
+    const { code, out } = await chaos('--scenario', stores.map((store) => `bank-${store}`).join(), '--beside', '3');
+    expect(out).toMatch(new RegExp(String.raw`${stores.length} runs in \d+ s, 0 failed, 0 not run`));
+    expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
   });
 
   it('refuses a scenario that it does not know', async () => {

@@ -11,6 +11,7 @@ import type { History } from './history/history.ts';
 import { Random } from './simulation/random.ts';
 import { objects } from './scenario/objects.ts';
 import { actors } from './scenario/actors.ts';
+import { audit, bank } from './scenario/bank.ts';
 import { crowded } from './scenario/crowded.ts';
 import { durable } from './scenario/durable.ts';
 import { nested } from './scenario/nested.ts';
@@ -37,6 +38,7 @@ export type ScenarioName =
   | 'sharded'
   | 'nested'
   | 'durable'
+  | 'bank'
   | 'crowded';
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
@@ -53,6 +55,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   sharded,
   nested,
   durable,
+  bank,
   crowded,
 };
 
@@ -124,6 +127,9 @@ export interface SimulationResult {
 /** Longer than all time limits: a lease, its margins, and a guardian that must wait for it. */
 const aftermath = 16_000;
 
+/** Time in ms for all accounts of a bank to answer after the faults. */
+const auditMs = 90_000;
+
 /** Runs a whole cluster under virtual time, ends it, and checks its history. */
 export async function simulate(options: SimulateOptions): Promise<SimulationResult> {
   const { seed, duration = 60_000, mode = 'safety' } = options;
@@ -143,6 +149,7 @@ export async function simulate(options: SimulateOptions): Promise<SimulationResu
     if (mode === 'liveness') await demandLife(world, injector);
     world.quieten();
     injector.heal();
+    if (world.hasBank) await auditBank(world);
     await end(world, options.ending);
   } catch (error) {
     world.thrown(error); // The run did not finish. Its history is checked anyway.
@@ -170,6 +177,11 @@ function newWorld(options: SimulateOptions): World {
   const rests = options.rests ?? (scenario === undefined && new Random(`${seed}/sessions rest`).chance(0.1));
   const jobs = rests ? withoutActors(options.jobs ?? simJobs) : options.jobs;
   const second = rival ?? (!own && new Random(`${seed}/rival`).chance(0.3));
+  const special = (['sharded', 'nested', 'durable', 'crowded'] as const).find((name) =>
+    new Random(`${seed}/${name}`).chance(0.1),
+  );
+  const mayBank = scenario === undefined && special === undefined && jobs === undefined;
+  if (scenario === 'bank' || (mayBank && new Random(`${seed}/bank`).chance(0.12))) return bankWorld(options);
   const world = new World({
     seed,
     nodes: nodes ?? 2 + (typeof seed === 'number' ? seed % 3 : 1),
@@ -195,11 +207,39 @@ function newWorld(options: SimulateOptions): World {
     brittle: 1,
     supervised: 1,
   });
-  const drawn =
-    (['sharded', 'nested', 'durable', 'crowded'] as const).find((name) => new Random(`${seed}/${name}`).chance(0.1)) ??
-    others;
+  const drawn = special ?? others;
   const chosen = typeof scenario === 'function' ? scenario : scenarios[scenario ?? (rests ? 'sparse' : drawn)];
   return world;
+}
+
+/** Builds are not mixed by default, because the first release knows neither rosters nor requests of jobs. */
+function bankWorld(options: SimulateOptions): World {
+  const { seed, nodes, constants, jobs, rival, mixed = false, lists, failpoints, dials = false } = options;
+  const random = new Random(`${seed}/kind of bank`);
+  const [isShared, hasRival, hasLists] = [random.chance(0.35), random.chance(0.6), random.chance(0.6)];
+  return new World({
+    seed,
+    // Two lists that each lack a node must have one in common, which tells of the others.
+    nodes: nodes ?? 3 + random.int(2),
+    scenario: bank,
+    bank: isShared ? 'shared' : 'on the nodes',
+    ...(constants && { constants }),
+    ...(jobs && { jobs }),
+    ...(failpoints && { failpoints }),
+    ...((rival ?? hasRival) && { rival: bank }),
+    lists: lists ?? (hasLists && options.mode !== 'liveness'),
+    dials,
+    mixed,
+  });
+}
+
+async function auditBank(world: World): Promise<void> {
+  const { coordinator, history } = world;
+  if (coordinator === undefined) return;
+  const note = history.observer('auditor');
+  // Transfers that are under way end first.
+  await world.pass(aftermath);
+  await world.settled(audit(coordinator, note), auditMs);
 }
 
 function withoutActors(jobs: Readonly<Record<string, Script>>): Readonly<Record<string, Script>> {

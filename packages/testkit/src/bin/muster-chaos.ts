@@ -12,7 +12,8 @@ import type { RunReport } from '../chaos/runs/run.ts';
 import { runAll } from '../chaos/runs/run-all.ts';
 import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
-import { lacking, scenarios, skipped } from '../chaos/runs/table.ts';
+import { lacking } from '../chaos/runs/needs.ts';
+import { scenarios, skipped } from '../chaos/runs/table.ts';
 import { orRefuse, wholeNumber } from './wrong-use.ts';
 
 const usage = `muster-chaos [--runs 30] [--seed 1] [--scenario name,name] [--beside 2] [--report file.html]

@@ -27,6 +27,13 @@ const fault = (ms: number, kind: string, hits: readonly string[], lasts = 0): Li
   'fault',
   { kind, hits, ms: lasts },
 ];
+const transferred: Line = [1_000, 'caller', 'transferred', { id: 't1', from: 'a', to: 'b', amount: 5 }];
+const statement = (account: string, ...bookings: [string, number][]): Line => [
+  2_000,
+  'auditor',
+  'statement',
+  { account, bookings: bookings.map(([id, amount]) => ({ id, amount })) },
+];
 const end: Line = [120_000, 'world', 'over', { peak: 0 }];
 const asked = (facts: Readonly<Record<string, unknown>> = {}): Line => [
   1_000,
@@ -359,6 +366,18 @@ const cases: Readonly<Record<string, Case>> = {
   newestLifeWrites: {
     holds: history(life(1_000, 'w1'), entry(1_010, 'w1'), life(1_020, 'w2'), entry(1_030, 'w2', { ref: 'c-2' })),
     breaks: history(life(1_000, 'w1'), life(1_020, 'w2'), entry(1_030, 'w1')),
+  },
+  moneyIsConserved: {
+    holds: history(statement('a', ['t1', -5], ['t2', -3]), statement('b', ['t1', 5])),
+    breaks: history(statement('a', ['t1', -5]), statement('b', ['t1', 5], ['t2', 3])),
+  },
+  acknowledgedTransfersStay: {
+    holds: history(transferred, statement('a', ['t1', -5]), statement('b', ['t1', 5])),
+    breaks: history(transferred, statement('a', ['t1', -5]), statement('b')),
+  },
+  accountsAnswer: {
+    holds: history([1_500, 'auditor', 'audit', { account: 'a' }], statement('a')),
+    breaks: history([1_500, 'auditor', 'audit', { account: 'b' }], statement('a')),
   },
   coreLives: {
     holds: history([2_000, 'world', 'canary', { node: 'w1', how: 'complete' }]),

@@ -1,6 +1,7 @@
 import type { Constants } from '@muster/rexi';
 import type { HistoryEvent } from '../history/history.ts';
 import * as actors from './actors.ts';
+import * as bank from './bank.ts';
 import * as blame from './blame.ts';
 import * as causes from './causes.ts';
 import { Chronicle } from './chronicle.ts';
@@ -38,6 +39,7 @@ export const invariants: Readonly<Record<string, Invariant>> = {
   ...lanes,
   ...actors,
   ...durable,
+  ...bank,
   ...supervision,
   ...shards,
   ...nested,

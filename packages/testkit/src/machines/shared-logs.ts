@@ -15,13 +15,15 @@ const lost = 0.03;
 /** Timeout of a node's request in ms. */
 const timeout = 3_000;
 
-/** Logs of durable actors that survive all processes and are shared by all nodes. Each node has its own client. */
+/** Logs of durable actors that survive all processes. All nodes share them, each with its own client, unless they are on a disk. */
 export class SharedLogs {
   readonly #memory: MemoryBackend = new MemoryBackend();
   readonly #random: Random;
-  readonly #history: History;
+  readonly #history: History | undefined;
+  readonly #names: Set<string> = new Set();
 
-  constructor(random: Random, history: History) {
+  /** Without a history, they are on the disk of one node. Their entries move, so the rules about entries do not apply. */
+  constructor(random: Random, history?: History) {
     this.#random = random;
     this.#history = history;
   }
@@ -31,12 +33,13 @@ export class SharedLogs {
     const memory = this.#memory;
     const passed = (): Promise<void> =>
       new Promise((resolve) => void clock.after(this.#random.pick(underWay), resolve));
-    const note = this.#history.observer(node);
+    const note = this.#history?.observer(node);
     const backend = {
       append: async (...[log, record, span]: Parameters<MemoryBackend['append']>): Promise<boolean> => {
         await passed();
         const isWritten = await memory.append(log, record, span);
-        if (isWritten) for (const entry of readRecord(record).values) note('log-entry', { log, ...factsOf(entry) });
+        if (isWritten) this.#names.add(log);
+        if (isWritten) for (const entry of readRecord(record).values) note?.('log-entry', { log, ...factsOf(entry) });
         await passed();
         if (this.#random.chance(lost)) throw new LogError('unavailable', { detail: 'the answer was lost' });
         return isWritten;
@@ -44,11 +47,14 @@ export class SharedLogs {
       newest: async (log: string) => (await passed(), memory.newest(log)),
       read: (log: string, after: number) => memory.read(log, after),
       trim: (log: string, upTo: number) => memory.trim(log, upTo),
-      remove: (log: string) => memory.remove(log),
+      remove: (log: string) => (this.#names.delete(log), memory.remove(log)),
       watch: (log: string, wake: () => void) => memory.watch(log, wake),
       close: () => Promise.resolve(), // Others use it.
     };
-    return new BackedLogs({ name: 'shared', reach: 'network', backend, clock, entropy, timeout });
+    if (note !== undefined)
+      return new BackedLogs({ name: 'shared', reach: 'network', backend, clock, entropy, timeout });
+    const own = new BackedLogs({ name: 'disk', reach: 'machine', backend, clock, entropy, timeout });
+    return Object.assign(own, { names: () => [...this.#names] });
   }
 }
 

@@ -2,7 +2,7 @@ import type { Build, Constants, Entropy } from '@muster/rexi';
 import { newIdentity } from '@muster/rexi';
 import { Agent } from '@muster/worker';
 import type { Script } from '@muster/worker/testing';
-import { ActorLogs } from '@muster/worker/testing';
+import { ActorLogs, NodeDisk } from '@muster/worker/testing';
 import type { History } from '../history/history.ts';
 import type { Network } from '../network/network.ts';
 import type { EventLoop } from '../simulation/event-loop.ts';
@@ -25,8 +25,12 @@ export interface Surroundings {
   readonly network: Network;
   readonly history: History;
   readonly entropy: Entropy;
-  /** The logs of durable actors. */
-  readonly logs: SharedLogs;
+  /** The logs of durable actors that a node uses. */
+  readonly logsOf: (node: string) => SharedLogs;
+  /** Whether nodes remember their log store, and keep a roster. */
+  readonly remembers: boolean;
+  /** The jobs of a node's next process. Undefined: its usual ones. */
+  readonly nextJobs: (node: string, life: number) => Readonly<Record<string, Script>> | undefined;
   readonly constants: Constants;
   readonly secret: Uint8Array;
   /** Whether nobody can dial the nodes. Then a guardian gets its connections from its coordinator, and no others after the death of that. */
@@ -54,6 +58,8 @@ export class SimNode {
   readonly #in: Surroundings;
   readonly #scripts: Readonly<Record<string, Script>>;
   readonly #note: (event: string, facts?: Record<string, unknown>) => void;
+  readonly #logs: SharedLogs;
+  readonly #memory: NodeDisk['memory'] | undefined;
   #executors: SimExecutors | undefined;
   #lives = 0;
   /** References of jobs and actors that run on this machine, even if no agent knows them. */
@@ -65,6 +71,8 @@ export class SimNode {
     this.address = `ws://${machine.name}:7101`;
     this.#in = surroundings;
     this.#scripts = scripts;
+    this.#logs = surroundings.logsOf(this.id);
+    this.#memory = surroundings.remembers ? new NodeDisk().memory : undefined;
     this.#note = surroundings.history.observer(machine.name);
   }
 
@@ -84,7 +92,7 @@ export class SimNode {
     const executors = new SimExecutors({
       clock: host.clock,
       agent: process,
-      scripts: this.#scripts,
+      scripts: this.#in.nextJobs(this.id, life) ?? this.#scripts,
       starts: random.between(0, 3),
       dies: random.between(1, 20),
       most: 24,
@@ -111,7 +119,7 @@ export class SimNode {
       executors,
       lanes: simLanes({ clock, entropy, scripts: this.#scripts, agent: () => agent, note }),
       objects,
-      logs: new ActorLogs(this.id, this.#in.logs.open(this.id, clock, entropy)),
+      logs: new ActorLogs(this.id, this.#logs.open(this.id, clock, entropy), { memory: this.#memory, entropy }),
       note,
       renewed: ({ incarnation, number }, leaseEnd) =>
         note('renewed', { incarnation, session: number, left: leaseEnd - clock.now() }),

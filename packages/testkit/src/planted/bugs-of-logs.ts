@@ -1,7 +1,23 @@
+import { internals as coordinator } from '@muster/coordinator/testing';
 import { MemoryBackend, readRecord } from '@muster/log/testing';
 import { internals } from '@muster/worker/testing';
 import type { Planted } from './breaking.ts';
 import { fix, swap } from './breaking.ts';
+
+const { Rosters } = coordinator;
+const showsIn = { scenario: 'bank' } as const;
+
+/** The search for a log ignores the nodes that are in doubt for this reason. */
+function noDoubt(reason: string): () => void {
+  return swap(
+    Rosters.prototype,
+    'doubts',
+    (real) =>
+      function doubts(this: InstanceType<typeof Rosters>, kind, heard) {
+        return real.call(this, kind, heard).filter(({ why }) => why !== reason);
+      },
+  );
+}
 
 /** Bugs in the logs of durable actors. */
 export const bugsOfLogs: readonly Planted[] = [
@@ -24,5 +40,39 @@ export const bugsOfLogs: readonly Planted[] = [
     name: 'reply-before-the-log',
     breaks: 'A durable actor replies only after the log has stored all its earlier records.',
     plant: () => fix(internals.Journal.prototype, 'isSaved', () => true),
+  },
+  {
+    name: 'call-before-the-log',
+    breaks: 'A request of a durable actor leaves only after the log has stored all its earlier records.',
+    showsIn,
+    plant: () => swap(internals.Journal.prototype, 'whenOwned', () => (run) => run()),
+  },
+  {
+    name: 'unlisted-node-has-no-logs',
+    breaks: 'An actor does not begin anew while a node that may have its log is missing from the list.',
+    showsIn,
+    plant: () => noDoubt('unlisted'),
+  },
+  {
+    name: 'silent-node-has-no-logs',
+    breaks: 'An actor does not begin anew while a node that may have its log does not answer.',
+    showsIn,
+    plant: () => noDoubt('silent'),
+  },
+  {
+    name: 'rolled-back-node-has-no-logs',
+    breaks: 'A node answers for its logs, even if its jobs no longer have their kind.',
+    showsIn,
+    plant: () =>
+      swap(
+        Rosters.prototype,
+        'ask',
+        (real) =>
+          async function ask(this: InstanceType<typeof Rosters>, order, name, node, args) {
+            const heard = await real.call(this, order, name, node, args);
+            const hasKind = [...node.jobs.keys()].some((job) => job.startsWith(`${name.kind}.`));
+            return heard.reason === 'here' && !hasKind ? { ...heard, reason: 'none' } : heard;
+          },
+      ),
   },
 ];

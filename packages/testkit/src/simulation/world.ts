@@ -14,6 +14,7 @@ import type { Surroundings } from '../machines/sim-node.ts';
 import { SimNode } from '../machines/sim-node.ts';
 import { killAsOperator } from '../machines/sim-operator.ts';
 import { Network } from '../network/network.ts';
+import { bankJobs } from '../scenario/bank.ts';
 import { simJobs } from '../scenario/jobs.ts';
 import type { Life, Scenario } from '../scenario/workload.ts';
 import { drift } from './drift.ts';
@@ -41,6 +42,11 @@ export interface WorldOptions {
   readonly dials?: boolean;
   /** Whether to mix builds: each node and coordinator announces this build or the first release. */
   readonly mixed?: boolean;
+  /**
+   * Where the logs of a bank are. Nodes then have its jobs too, unless they come back rolled back, and later coordinators may
+   * start while a node is unlisted. Absent: there is no bank.
+   */
+  readonly bank?: 'shared' | 'on the nodes';
 }
 
 /** A whole simulated cluster: machines, network, processes and callers. Only the code under test is real. */
@@ -56,6 +62,7 @@ export class World {
   readonly constants: Constants;
   readonly failpoints: Failpoints;
   readonly store: SharedStore;
+  readonly hasBank: boolean;
   coordinator: SimCoordinator | undefined;
   /** A second coordinator with the same nodes. */
   rival: SimCoordinator | undefined;
@@ -87,6 +94,7 @@ export class World {
     rests = false,
     dials = false,
     failpoints,
+    bank,
   }: WorldOptions) {
     const random = (this.random = new Random(seed));
     const loop = (this.loop = new EventLoop((error) => this.thrown(error)));
@@ -99,6 +107,9 @@ export class World {
       this.history.observer(on)('unannounced', { process: name, tag }),
     );
     this.#mixed = mixed;
+    this.hasBank = bank !== undefined;
+    const logs = new SharedLogs(new Random(`${seed}/logs`), this.history);
+    const rollbacks = new Random(`${seed}/rollbacks`);
     this.#lists = lists ? new Random(`${seed}/lists`) : undefined;
     this.#rest = rests && new Random(`${seed}/rest`).pick([1_000, 3_000]);
     const builds = new Random(`${seed}/builds`);
@@ -109,7 +120,14 @@ export class World {
       network: this.network,
       history: this.history,
       entropy,
-      logs: new SharedLogs(new Random(`${seed}/logs`), this.history),
+      logsOf: (node) => (bank === 'on the nodes' ? new SharedLogs(new Random(`${seed}/logs of ${node}`)) : logs),
+      remembers: this.hasBank,
+      nextJobs: (node, life) => {
+        // One node always has the accounts, so that they can be audited.
+        if (!this.hasBank || life === 1 || node === 'w1' || !rollbacks.chance(0.4)) return undefined;
+        this.history.observer(node)('rolled-back');
+        return jobs;
+      },
       constants: this.constants,
       secret: Buffer.from('a secret of some length'),
       nodesDial: dials,
@@ -126,7 +144,8 @@ export class World {
     this.desk = machine('o1');
     if (rival !== undefined) this.#rivals = { home: machine('c2'), scenario: rival };
     const ids = Array.from({ length: nodes }, (_, i) => `w${i + 1}`);
-    this.nodes = ids.map((id) => new SimNode(machine(id), jobs, this.#in));
+    const all = this.hasBank ? { ...jobs, ...bankJobs } : jobs;
+    this.nodes = ids.map((id) => new SimNode(machine(id), all, this.#in));
     this.#scenario = scenario;
     this.#callers = random.fork('callers');
   }
@@ -183,6 +202,8 @@ export class World {
         clock,
         random,
         nodes: this.nodes,
+        beginsPartial: this.hasBank && life > 1 && random.chance(0.6),
+        isHealed: () => this.hasBank && !this.#open,
         listed: (nodes) => note('listed', { life, nodes }),
         absent: (node, ms) => faults('fault', { kind: 'unlisted', hits: [node], ms }),
       });

@@ -9,6 +9,8 @@ const codec = new ValueCodec({ refs: errorHook({ encode: () => undefined, decode
 export interface ChildOrder {
   readonly verb?: ChildBegin['verb'];
   readonly job: string;
+  /** With the verb `actor.call`, where `job` is its handler. */
+  readonly actor?: ChildBegin['actor'];
   readonly args?: unknown;
   readonly options?: ChildBegin['options'];
 }
@@ -18,9 +20,9 @@ export interface ChildOrder {
  * continues at once.
  */
 export function asksFor(order: ChildOrder, next?: (answer: ChildAnswer, body: Uint8Array) => readonly Step[]): Step {
-  const { verb = 'call', job, args, options = {} } = order;
+  const { verb = 'call', job, actor, args, options = {} } = order;
   const news = { progress: false, log: false };
-  const ask: ChildAsk = { do: 'begin', request: 1, verb, job, options, news, explain: false };
+  const ask: ChildAsk = { do: 'begin', request: 1, verb, job, ...(actor && { actor }), options, news, explain: false };
   const payload = joinAsk({ head: codec.pack(ask), body: codec.pack(args) });
   const onAnswer = ({ ok, payload: answer }: StoreAnswer): readonly Step[] => {
     if (!ok) return [{ do: 'fail', message: Buffer.from(answer).toString() }];

@@ -44,6 +44,8 @@ export interface ScriptCall {
   readonly ref: string;
   readonly args: unknown;
   readonly shard: unknown;
+  /** For a message to an actor that `replays`: the packed lists of events that this life has read or recorded. */
+  readonly recorded: readonly Uint8Array[];
 }
 
 /** A job as data: its steps, and how it reacts to an abort. It ends normally after its last step. */
@@ -56,6 +58,8 @@ export interface Script {
   readonly limits?: JobLimits;
   /** The job is a message to an actor. The actor itself is the script with the name of its kind. */
   readonly actor?: ActorRole;
+  /** The job is a durable actor that reads its log before it is ready. */
+  readonly replays?: boolean;
   readonly idempotent?: boolean;
   readonly resumable?: boolean;
   readonly ranged?: boolean;

@@ -191,9 +191,10 @@ export class ScriptedExecutor implements Executor {
     };
     const die = (): void => void this.#end('it died', 'died');
     const leave = (ms: number): void => void clock.after(ms, () => this.#fail(task));
+    const recorded = this.#runs.get(task.actor ?? -1)?.recorded;
     this.#runs.set(
       task.id,
-      new ScriptedRun({ clock, task, script, events: this.#read(events), over, die, ask, leave }),
+      new ScriptedRun({ clock, task, script, events: this.#read(events), recorded, over, die, ask, leave }),
     );
   }
 

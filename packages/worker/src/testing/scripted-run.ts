@@ -1,5 +1,6 @@
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
+import { entryKinds, readPage } from '../actor/journal-entry.ts';
 import type { ExecutorEvents, Task, Totals } from '../executor/executor.ts';
 import { Notices } from '../executor/notices.ts';
 import { isObjectRef, ObjectRef } from '@muster/store';
@@ -16,6 +17,8 @@ export interface ScriptedRunOptions {
   readonly task: Task;
   readonly script: Script;
   readonly events: ExecutorEvents;
+  /** The state of its actor, if that replays. */
+  readonly recorded: Uint8Array[] | undefined;
   /** The run has ended by itself or after an abort. */
   readonly over: () => void;
   /** Sends a request to the node's store. */
@@ -31,6 +34,7 @@ export class ScriptedRun {
   readonly task: Task;
   readonly events: ExecutorEvents;
   readonly notices: Notices;
+  readonly recorded: Uint8Array[] | undefined;
   readonly #options: ScriptedRunOptions;
   /** The remaining steps. */
   readonly #steps: Step[];
@@ -46,13 +50,14 @@ export class ScriptedRun {
     this.task = task;
     this.events = options.events;
     this.#options = options;
+    this.recorded = script.replays === true ? [] : options.recorded;
     this.notices = new Notices({
       codec,
       send: (notice) => this.events.notice(task.id, notice),
       atEnd: (run) => clock.soon(() => this.#over || run()),
     });
-    this.#steps = [...stepsOf(script, task)];
-    later(clock, script.takes, () => this.#taken());
+    this.#steps = [...stepsOf(script, task, this.recorded)];
+    later(clock, script.takes, () => (script.replays === true ? this.#replay() : this.#taken()));
   }
 
   start(window: Totals): void {
@@ -82,6 +87,17 @@ export class ScriptedRun {
   /** Its executor has ended, so it sends nothing more. */
   lost(): void {
     this.#over = true;
+  }
+
+  #replay(): void {
+    if (this.#over) return;
+    this.#options.ask('replay', new Uint8Array(0), ({ ok, payload }) => {
+      if (!ok) return this.#finish({ do: 'fail', message: 'its log cannot be read' });
+      if (payload.length === 0) return this.#taken();
+      const lists = readPage(payload).values.filter(([kind]) => kind === entryKinds.events);
+      this.recorded?.push(...lists.map((value) => value.subarray(1)));
+      this.#replay();
+    });
   }
 
   #taken(): void {
@@ -129,6 +145,7 @@ export class ScriptedRun {
         this.events.printed(this.task.id, step.lines);
         return true;
       case 'ask':
+        if (step.operation === 'record') this.recorded?.push(step.payload);
         this.#options.ask(step.operation, step.payload, (answer) => {
           if (step.aside === true) return;
           this.#steps.unshift(...step.next(answer));
@@ -202,9 +219,9 @@ function later(clock: Clock, ms: number | undefined, run: () => void): void {
   else if (ms !== Infinity) clock.after(ms, run);
 }
 
-function stepsOf({ steps }: Script, { ref, args, shard }: Task): readonly Step[] {
+function stepsOf({ steps }: Script, { ref, args, shard }: Task, recorded: readonly Uint8Array[] = []): readonly Step[] {
   if (typeof steps !== 'function') return steps;
-  return steps({ ref, args: unpacked(args), shard: unpacked(shard) });
+  return steps({ ref, args: unpacked(args), shard: unpacked(shard), recorded });
 }
 
 function unpacked(bytes: Uint8Array): unknown {

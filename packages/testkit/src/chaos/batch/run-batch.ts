@@ -62,7 +62,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
   };
 }
 
-function storyOf(lab: ChaosLab, { services }: Pipeline, blow: number): Story {
+export function storyOf(lab: ChaosLab, { services }: Pick<Pipeline, 'services'>, blow: number): Story {
   const to = now();
   const life = (party: string, pid: number, from: number, end = to): Story['lives'][number] => {
     return { party, what: `process ${pid}`, from, to: end };

@@ -1,6 +1,13 @@
 import type { RunOrder, RunReport } from './run.ts';
+import { runBank } from '../bank/run-bank.ts';
 import { runBatch } from '../batch/run-batch.ts';
 import { runScenario } from './run.ts';
+
+function runOne(order: RunOrder): Promise<RunReport> {
+  const { bank, strikes } = order.scenario;
+  if (bank !== undefined) return runBank(order, bank);
+  return strikes === undefined ? runScenario(order) : runBatch(order);
+}
 
 /**
  * Runs several scenarios at a time, each on its own cluster. If a run was late while others used the processors, it proves
@@ -11,8 +18,7 @@ export async function runAll(
   beside: number,
   heard: (report: RunReport) => void,
   putOff: (report: RunReport) => void = () => undefined,
-  run: (order: RunOrder) => Promise<RunReport> = (order) =>
-    order.scenario.strikes === undefined ? runScenario(order) : runBatch(order),
+  run: (order: RunOrder) => Promise<RunReport> = runOne,
 ): Promise<RunReport[]> {
   const reports: RunReport[] = [];
   const again: RunOrder[] = [];

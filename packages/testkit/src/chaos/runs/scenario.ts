@@ -65,6 +65,9 @@ export type JobName =
  */
 export type Strike = 'producer' | 'consumer' | 'catalog' | 'unit' | 'node' | 'disk';
 
+/** What happens to a node of a bank. `unlist`: a service starts without it. `roll-back`: it returns with jobs that lack the accounts. */
+export type BankStrike = 'kill' | 'drain' | 'unlist' | 'roll-back' | 'partition';
+
 /** The expected results. Times are in ms after the step with `blow`, or after the first fault. */
 export interface Expectation {
   /** Whose jobs must be dead: `all`, those of the chosen `node`, or `none`. With `none`, all must be alive. */
@@ -90,7 +93,8 @@ export interface Expectation {
 }
 
 /** Requirements of a scenario that not all machines meet. */
-export type Need = 'prlimit' | 'mount' | 'namespaces' | 'freezer' | 'memory' | 'pids' | 'faketime';
+export type Need =
+  'prlimit' | 'mount' | 'namespaces' | 'freezer' | 'memory' | 'pids' | 'faketime' | 'lmdb' | 'redis' | 'nats';
 
 /** One scenario of the table. */
 export interface Scenario {
@@ -113,6 +117,8 @@ export interface Scenario {
   readonly expect: Expectation;
   /** The scenario runs a batch in place of jobs. Each of these happens once, in random order. */
   readonly strikes?: readonly Strike[];
+  /** The scenario runs a bank in place of jobs, with its logs in this store. */
+  readonly bank?: 'lmdb' | 'redis' | 'nats';
   /** A bug that can be planted, so that the run must fail. */
   readonly bug?: string;
 }

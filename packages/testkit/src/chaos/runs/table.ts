@@ -1,12 +1,8 @@
 import { constants } from '@muster/rexi';
-import { canMount } from '../process/disk.ts';
-import { hasLimits } from '../process/limits.ts';
-import { hasCgroup } from '../process/cgroup.ts';
-import { hasNamespaces } from '../process/namespaces.ts';
-import { faketime } from '../process/wall-clock.ts';
+import { bankRows } from './bank-rows.ts';
 import { batchRows } from './batch-rows.ts';
 import { nestedRows } from './nested-rows.ts';
-import type { Need, Scenario, Skipped } from './scenario.ts';
+import type { Scenario, Skipped } from './scenario.ts';
 
 /** Shortened protocol times, so that leases expire during a run. Their proportions are those of the defaults. */
 export const times = { lease: 1_500, heartbeat: 300, vouch: 2_000, connect: 1_000 } as const;
@@ -205,6 +201,7 @@ export const scenarios: readonly Scenario[] = [
     expect: { dead: 'node', within: reaperKills, codes: [...lost], told: surelyDown, moved: surelyDown + 1_000 },
   },
   ...batchRows,
+  ...bankRows,
   ...nestedRows({ guardianFences, reaperKills, surelyDown, lost }),
   {
     name: 'overloaded',
@@ -471,33 +468,6 @@ export const scenarios: readonly Scenario[] = [
     expect: { dead: 'nobody', within: 0 },
   },
 ];
-
-const has: Readonly<Record<Need, () => boolean>> = {
-  prlimit: hasLimits,
-  mount: canMount,
-  namespaces: hasNamespaces,
-  freezer: () => hasCgroup('freezer'),
-  memory: () => hasCgroup('memory'),
-  pids: () => hasCgroup('pids'),
-  faketime: () => faketime() !== undefined,
-};
-const reasons: Readonly<Record<Need, string>> = {
-  prlimit: 'the command "prlimit" is missing',
-  mount: 'only root can mount a small file system',
-  namespaces: 'only root can create network namespaces, and the commands "ip" and "nsenter" are required',
-  freezer: 'only root can create a control group that can be frozen, if the kernel supports it',
-  memory: 'only root can create a control group with a memory limit, if the kernel supports it',
-  pids: 'only root can create a control group with a process limit, if the kernel supports it',
-  faketime: 'libfaketime is not installed; if it is in an unusual place, set MUSTER_FAKETIME to its path',
-};
-const known = new Map<Need, boolean>();
-
-/** Why this machine cannot run a scenario. Undefined: it can. */
-export function lacking({ needs }: Scenario): string | undefined {
-  if (needs === undefined) return undefined;
-  if (!known.has(needs)) known.set(needs, has[needs]());
-  return known.get(needs) === true ? undefined : reasons[needs];
-}
 
 /** Faults without a scenario, because something else tests them better. */
 export const skipped: readonly Skipped[] = [
