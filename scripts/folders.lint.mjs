@@ -109,6 +109,7 @@ const mayImport = {
     consumer: ['producer'],
     dispatch: ['consumer'],
     topics: ['consumer', 'nats', 'redis'],
+    model: ['nats', 'redis'],
   },
   testkit: {
     network: ['type simulation'], // upward: simulation

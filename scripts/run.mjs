@@ -1,10 +1,11 @@
-// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ and fuzz on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz and streams on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [task = 'start', ...args] = process.argv.slice(2);
@@ -82,6 +83,13 @@ async function pack() {
   console.log(`npm install ${root}dist/${packed}`);
 }
 
+/** Random programs against the model of streams. They are a unit test, which takes its options from the environment. */
+function streams() {
+  const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
+  const env = { MUSTER_STREAMS: JSON.stringify(parseArgs({ args, options }).values) };
+  return run('npx', ['vitest', 'run', '--project=unit', 'packages/stream/src/model'], { env });
+}
+
 checkNode();
 // npm 10 prepares a package that it packs even if it was told to ignore scripts: then everything is built already, and may be in use.
 const { npm_command: command, npm_config_ignore_scripts: ignored } = process.env;
@@ -94,7 +102,8 @@ if (task !== 'prepare' && !isBuilt) await install();
 // on asks anybody beyond this machine. But benchmarks install what they compare with.
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
 const isTest = task === 'test' || task === 'test:long';
-if (task !== 'check' && task !== 'pack' && !isBuilt) await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
+if (!['check', 'pack', 'streams'].includes(task) && !isBuilt)
+  await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.
 if (task === 'start') await run('node', [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
 else if (task === 'test') await run('npx', ['vitest', 'run', ...args]);
@@ -116,9 +125,10 @@ else if (task === 'chaos' || task === 'soak')
   );
 else if (task === 'differ') await run('node', ['packages/testkit/dist/bin/muster-differ.js', ...args]);
 else if (task === 'fuzz') await run('node', ['test/fuzz/main.mjs', ...args]);
+else if (task === 'streams') await streams();
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ and fuzz.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz and streams.`,
   );
   process.exit(2);
 }
