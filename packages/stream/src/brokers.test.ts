@@ -7,6 +7,7 @@ import { lacks, poll, startBroker, type TestServer } from '../../store/src/testi
 import { producerTimes, signsOfLife } from './brokers.ts';
 import type { Delivery, DurablePublisher, Subscriber, Subscription } from './events.ts';
 import { MemoryEvents } from './memory/memory-events.ts';
+import { Attempts } from './nats/attempts.ts';
 import { jetStream } from './nats/index.ts';
 import { Places } from './nats/places.ts';
 import { redisStreams } from './redis/index.ts';
@@ -326,6 +327,26 @@ it.skipIf(lacks('nats-server'))(
     const after = await open('nats-server', { url: server.url });
     expect(bytesOf(await take(await after.subscribe('x🚚', { group: 'a' }), 1))).toEqual([2]);
     expect(bytesOf(await take(await after.subscribe('x📦', { group: 'a' }), 1))).toEqual([1]);
+  },
+);
+
+it.skipIf(lacks('nats-server')).for(['handBack', 'retry'] as const)(
+  'On nats-server, a message that arrives during %s does not overtake the one that goes back',
+  async (call) => {
+    const events = await open('nats-server');
+    const reader = await events.subscribe(call, { group: 'a' });
+    await events.publish(call, messages(1, 1), { producer });
+    // The server still owes this request a second message.
+    const [first] = (await reader.read(2)) as [Delivery];
+    const write = vi.spyOn(Attempts.prototype, 'write');
+    onTestFinished(() => write.mockRestore());
+    write.mockImplementationOnce(async function (this: Attempts, note) {
+      await events.publish(call, messages(2, 2), { producer });
+      await reader.behind?.();
+      return this.write(note);
+    });
+    await (call === 'retry' ? reader.retry?.(first, 0) : reader.handBack?.([first]));
+    expect(bytesOf(await take(reader, 2))).toEqual([1, 2]);
   },
 );
 

@@ -311,6 +311,8 @@ export class JetStreamReader implements Subscription {
     }
     // Without the answer the server delivers them again later.
     await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
+    // A request that was still open may have brought later messages meanwhile.
+    if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
   async behind(): Promise<number> {
