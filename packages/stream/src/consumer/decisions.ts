@@ -88,7 +88,7 @@ export class Decisions {
     if (!isDone || this.#unburied > 0)
       warn(`A consumer of "${topic}" has closed before all its decisions were stored. Those events will come again.`);
     const text = `The consumer of "${topic}" was closed before this decision was stored. Its group gets the event again.`;
-    this.#stop.abort(new ClusterError('closed', text, { detail: topic }));
+    this.#stop.abort(new ClusterError('unavailable', text, { detail: topic }));
   }
 
   /**

@@ -169,7 +169,7 @@ describe('A consumer that closes', () => {
     isAway = true;
     const decided = Promise.allSettled([second?.acknowledge(), third?.reject('bad')]);
     await lab.within(20_000, consumer.close());
-    expect((await decided)[0]).toMatchObject({ reason: { code: 'closed' } });
+    expect((await decided)[0]).toMatchObject({ reason: { code: 'unavailable' } });
     expect(warnings.join()).toMatch(/before all its decisions.*without handing back.*stay in their store/);
     expect(lab.clock.waiting).toBe(0);
   });
