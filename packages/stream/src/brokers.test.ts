@@ -1,5 +1,6 @@
 import { ClusterError, systemClock, type Clock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
+import type { JetStreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { manage, natsServer } from '../../backends/src/testing/nats-servers.ts';
 import { command, userFor } from '../../backends/src/testing/redis-servers.ts';
@@ -9,7 +10,7 @@ import type { Delivery, DurablePublisher, Subscriber, Subscription } from './eve
 import { MemoryEvents } from './memory/memory-events.ts';
 import { Attempts } from './nats/attempts.ts';
 import { jetStream } from './nats/index.ts';
-import { Places } from './nats/places.ts';
+import { ackWait, Places } from './nats/places.ts';
 import { redisStreams } from './redis/index.ts';
 import { acknowledge, bytesOf, messages, take } from './testing/messages.ts';
 
@@ -103,6 +104,22 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
         const reader = await events.subscribe('order', { group: 'a' });
         expect(factsOf(await take(reader, count))).toEqual(upTo(count).map((n) => `${n}: attempt 1`));
         await reader.close();
+      }
+    });
+
+    it('a reader that closes while it waits for more leaves order, attempts and lag as they were', async () => {
+      const events = await open(kind);
+      await events.open('waiting', { groups: ['a'] });
+      await events.publish('waiting', messages(1, 4), { producer });
+      for (const attempt of [1, 2, 3]) {
+        const reader = await events.subscribe('waiting', { group: 'a' });
+        expect(await reader.behind?.()).toBe(4);
+        const all: Delivery[] = [];
+        while (all.length < 4) all.push(...((await reader.read(16)) ?? []));
+        expect(factsOf(all)).toEqual(['1: attempt 1', '2: attempt 1', '3: attempt 1', `4: attempt ${attempt}`]);
+        await reader.retry?.(all[3] as Delivery, 0);
+        await reader.read(16);
+        await Promise.all([reader.read(16), reader.behind?.().then(() => reader.close())]);
       }
     });
 
@@ -223,6 +240,20 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       await expect(events.publish('progress', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
     });
 
+    it('a publish that is cancelled while it waits for room names the messages that were not accepted', async () => {
+      const [events, stop, unsent] = [await open(kind), new AbortController(), [] as number[]];
+      await events.open('unsent', { groups: ['a'], behind: 2 });
+      const publishing = events.publish('unsent', messages(1, 5), {
+        producer,
+        signal: stop.signal,
+        onProgress: () => stop.abort(),
+        onUnsent: (left) => unsent.push(...left.map(({ number }) => number)),
+      });
+      await expect(publishing).rejects.toMatchObject({ code: 'cancelled' });
+      const reader = await events.subscribe('unsent', { group: 'a' });
+      expect([unsent, await reader.behind?.()]).toEqual([[3, 4, 5], 2]);
+    });
+
     it('a position of another event system is refused', async () => {
       const subscribing = (await open(kind)).subscribe('position', { from: { position: 'first' } });
       await expect(subscribing).rejects.toMatchObject({ code: 'bad_options' });
@@ -310,6 +341,55 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect([bytesOf(all), await acknowledge(reader, all)]).toEqual([[1, 2], []]);
     });
   });
+
+describe.skipIf(lacks('nats-server'))(
+  'On NATS, a reader without a group that has not read yet',
+  { timeout: 60_000 },
+  () => {
+    const ask = <T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T> =>
+      manage([servers.get('nats-server') as TestServer], question);
+    const consumerOf = async (stream: string): Promise<string | undefined> =>
+      (await ask(({ consumers }) => consumers.list(stream).next()))[0]?.name;
+
+    it('does not expire', async () => {
+      const clock: Clock = {
+        ...systemClock,
+        after: (ms, fire) => systemClock.after(ms === ackWait / 3 ? 50 : ms, fire),
+      };
+      const events = await open('nats-server', { clock });
+      await events.subscribe('idle');
+      const [stream, limit] = ['muster-events-idle', { inactive_threshold: 2e9 }];
+      const name = (await consumerOf(stream)) ?? '';
+      await ask(async ({ consumers }) => {
+        const { config } = await consumers.info(stream, name);
+        await consumers.delete(stream, name);
+        await consumers.add(stream, { ...config, ...limit });
+        await consumers.add(stream, { ...config, name: 'unused', inactive_threshold: 3.2e9 });
+      });
+      const count = async (): Promise<number> =>
+        (await ask(({ streams }) => streams.info(stream))).state.consumer_count;
+      await poll(async () => (await count()) < 2 || undefined);
+      expect([await count(), await consumerOf(stream)]).toEqual([1, name]);
+    });
+
+    it.for(['kept', 'deleted'])(
+      'misses nothing in silence if the server has forgotten it, and events were %s',
+      async (fate) => {
+        const [events, topic] = [await open('nats-server'), `forgotten-${fate}`];
+        const stream = `muster-events-${topic}`;
+        await events.open(topic, { keep: { ms: Infinity } });
+        await events.publish(topic, messages(1, 1), { producer });
+        const reader = await events.subscribe(topic);
+        const name = (await consumerOf(stream)) ?? '';
+        await ask(({ consumers }) => consumers.delete(stream, name));
+        await events.publish(topic, messages(2, 3), { producer });
+        if (fate === 'deleted') await ask(({ streams }) => streams.purge(stream));
+        const found = await take(reader, 2).then(bytesOf, (error: ClusterError) => error.code);
+        expect(found).toEqual(fate === 'kept' ? [2, 3] : 'fenced');
+      },
+    );
+  },
+);
 
 it.skipIf(lacks('nats-server'))(
   'Topics with emoji stay apart on NATS when a restart forgets who owns their token',

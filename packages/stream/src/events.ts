@@ -27,6 +27,8 @@ export interface PublishOptions {
   readonly signal?: AbortSignal | undefined;
   /** Call it when some of the messages were accepted and others wait for room. A producer that closes then goes on waiting. */
   readonly onProgress?: (() => void) | undefined;
+  /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
+  readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   type Clock,
   type Timer,
 } from '@muster/base';
+import type { Message, PublishOptions } from './events.ts';
 
 /** A timer that keeps the process alive, since something is going to happen then. */
 export function holding(clock: Clock, ms: number, fire: () => void): Timer {
@@ -42,4 +43,18 @@ export function retryWhileAway<T>(
 
 export function isRetryable(error: unknown): boolean {
   return error instanceof ClusterError && error.retryable;
+}
+
+/** Waits for room. If the signal ends that, the producer hears which messages are left. */
+export async function orUnsent(
+  room: Promise<void>,
+  left: readonly Message[],
+  { signal, onUnsent }: Pick<PublishOptions, 'signal' | 'onUnsent'>,
+): Promise<void> {
+  try {
+    await room;
+  } catch (error) {
+    if (signal?.aborted) onUnsent?.(left);
+    throw error;
+  }
 }

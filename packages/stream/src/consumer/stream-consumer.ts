@@ -22,7 +22,8 @@ import {
   type Subscriber,
   type Subscription,
 } from '../events.ts';
-import { keysIn, type Frame } from '../frame.ts';
+import { keysIn } from '../frame.ts';
+import { HeardProducers } from '../heard-producers.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
@@ -96,26 +97,6 @@ const loopPatience = 1_000;
 const leavePatience = 5_000;
 /** Why an event is among the dead letters that was delivered too often. */
 const unfinished = 'its consumers have ended before they acknowledged it';
-
-/**
- * Decides when a topic that is only broadcast has ended: when at least `count` producers have ended it, and so has each one that was
- * heard. Event systems that store messages know their producers, and decide that themselves.
- */
-class Producers {
-  readonly #count: number;
-  /** True: it has ended the topic. */
-  readonly #heard = new Map<string, boolean>();
-
-  constructor(count: number) {
-    this.#count = count;
-  }
-
-  /** @returns whether the topic ends with this frame */
-  hear({ producer, isEnd }: Frame): boolean {
-    if (isEnd || !this.#heard.get(producer)) this.#heard.set(producer, isEnd);
-    return isEnd && this.#heard.size >= this.#count && [...this.#heard.values()].every(Boolean);
-  }
-}
 
 /** What `dispatch` needs of a consumer, and users do not. */
 export interface Controls<T> {
@@ -202,7 +183,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       over: (deliveries) => this.#remove(deliveries),
       fail: (error) => this.#intake.fail(error),
     });
-    const producers = new Producers(options.producers ?? 1);
+    const producers = new HeardProducers(options.producers ?? 1);
     this.#intake = new Intake<T>({
       subscription,
       handler: this.#handler(),

@@ -13,7 +13,7 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { holding } from '../pause.ts';
+import { holding, orUnsent } from '../pause.ts';
 import type { StoredMessage, Group } from './group.ts';
 import { Topic } from './topic.ts';
 
@@ -59,7 +59,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal, onProgress }: PublishOptions,
+    { producer, signal, onProgress, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
@@ -70,7 +70,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
         if (hasNews) this.#changed(topic);
         if (hasNews) onProgress?.();
         hasNews = false;
-        await this.#change(topic, signal);
+        await orUnsent(this.#change(topic, signal), messages.slice(messages.indexOf(message)), { signal, onUnsent });
         this.#mustBeOpen();
       }
       if (!topic.accept(message, producer, wallClock(), this.#clock.now())) unread.push(message);

@@ -3,7 +3,7 @@ import { ClusterError, pause, type Timer } from '@muster/base';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
 import { inTime, notHandedBack } from '../brokers.ts';
-import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
+import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
@@ -19,7 +19,8 @@ export interface JetStreamReaderOptions {
   readonly topic: string;
   readonly stream: StreamInfo;
   readonly group: string;
-  readonly from: From;
+  /** The place after which a new consumer begins. */
+  readonly start: number;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
   /** Bytes that it may ask for at a time. */
@@ -69,7 +70,7 @@ export class JetStreamReader implements Subscription {
   #config: ConsumerConfig | undefined;
   /** When the stream was made, and the last place that it has delivered. */
   #created: string;
-  #last: number | undefined;
+  #last: number;
   /** Since when the group is missing from its stream. */
   #missing: number | undefined;
   /** Why the last request has ended, if it has failed or was refused. */
@@ -91,6 +92,7 @@ export class JetStreamReader implements Subscription {
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
+    this.#last = options.start;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const trimming = { nats, places, topic, group, remover: () => this.#remove };
     this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
@@ -157,10 +159,9 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic, group } = this.#options;
     const { delivered = { consumer_seq: 0, stream_seq: 0 } } = (await places.consumer(topic, group)) ?? {};
     const lost = this.#gaps.close(delivered).filter((place) => !this.#held.has(`${place}`));
-    const front = `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1`;
     await answerAll(
       nats,
-      lost.map((place) => ({ reply: `${front}.${place}.${delivered.consumer_seq}.0.0` })),
+      lost.map((place) => ({ reply: this.#replyTo(place, delivered.consumer_seq) })),
       nakAfter(0),
     );
     if (lost.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
@@ -363,10 +364,13 @@ export class JetStreamReader implements Subscription {
   }
 
   async #handBackAll(): Promise<void> {
-    const { nats } = this.#options;
+    const { nats, places, topic, group } = this.#options;
     // Messages that are on their way must go back too, and none may come back to this reader.
     await this.#retrying(() => nats.flush());
     await this.#drain?.().catch(() => {}); // Nothing is on its way on a broken connection.
+    // This question makes the server drop the requests that nobody hears any more. If a server of 2.9 finds only such a request for a
+    // redelivery, it puts that off for `ackWait`, and delivers its newest message again as if for the first time.
+    await this.#retrying(() => places.consumer(topic, group));
     await this.#judge();
     await this.#giveBack(
       [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
@@ -400,6 +404,12 @@ export class JetStreamReader implements Subscription {
     return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
   }
 
+  /** The subject on which the consumer takes answers about a place. */
+  #replyTo(place: number, count: number): string {
+    const { places, topic, group } = this.#options;
+    return `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1.${place}.${count}.0.0`;
+  }
+
   /** Throws why the last request has failed, or sees that the consumer is there. */
   async #prepare(): Promise<void> {
     const { places, topic, group } = this.#options;
@@ -417,7 +427,7 @@ export class JetStreamReader implements Subscription {
 
   /** Makes the consumer again if the server has lost the topic, or it has expired. A group that somebody has removed stays so. */
   async #restore(): Promise<never> {
-    const { nats, places, topic, group, from, isTemporary } = this.#options;
+    const { nats, places, topic, group, isTemporary } = this.#options;
     const away = nats.failure('unreachable', `the group "${group}" is away`);
     // This reader may just have removed it.
     if (this.#closing) throw away;
@@ -429,12 +439,12 @@ export class JetStreamReader implements Subscription {
       this.#waiting = [];
       await places.haveGroup(topic, group, 'oldest', isTemporary);
       [this.#created, this.#last] = [created, 0];
-    } else if (isTemporary && this.#last !== undefined && state.first_seq > this.#last + 1) {
+    } else if (isTemporary && state.first_seq > this.#last + 1) {
       const text =
         'This consumer without a group was away for so long that it has missed events: open a new one, with a group to keep its place.';
       throw new ClusterError('fenced', text);
     } else if (isTemporary) {
-      await places.haveGroup(topic, group, this.#last === undefined ? from : { position: `${this.#last + 1}` }, true);
+      await places.haveGroup(topic, group, { position: `${this.#last + 1}` }, true);
     } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
       // Not at once: a server that starts may know the stream before its consumers.
       throw nats.failure(
@@ -475,7 +485,7 @@ export class JetStreamReader implements Subscription {
     this.#isServed = true;
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
-    this.#last = Math.max(this.#last ?? 0, place);
+    this.#last = Math.max(this.#last, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
     const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };
@@ -569,9 +579,11 @@ export class JetStreamReader implements Subscription {
 
   /** Says that what this reader has is in work, before the server gives it to another one. */
   #live(): void {
-    const { nats } = this.#options;
+    const { nats, isTemporary } = this.#options;
     this.#beat = nats.clock.after(ackWait / 3, () => {
       for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.send(reply, '+WPI');
+      // Any answer keeps a consumer from expiring while its reader does not read, also one about no message.
+      if (isTemporary) nats.connection.send(this.#replyTo(0, 0), '+WPI');
       this.#live();
     });
   }

@@ -14,7 +14,7 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { waitForRoom } from '../pause.ts';
+import { orUnsent, waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
@@ -169,12 +169,12 @@ class JetStream implements Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal, onProgress }: PublishOptions,
+    { producer, signal, onProgress, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
     const unread: Message[] = [];
     for (let left = messages; left.length > 0;) {
-      await this.#room(topic, known, signal);
+      await orUnsent(this.#room(topic, known, signal), left, { signal, onUnsent });
       // A full stream may refuse one message and take the next, which would then be ahead of it.
       const fitting = left.slice(0, isBounded(known.stream) ? 1 : known.room);
       known.room -= fitting.length;
@@ -281,13 +281,13 @@ class JetStream implements Topics {
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const stream = await this.#look(topic);
     const consumer = group ?? this.#ids.next();
-    await this.#places.haveGroup(topic, consumer, from, group === undefined);
+    const { delivered } = await this.#places.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
       nats: this.#nats,
       places: this.#places,
       topic,
       stream,
-      from,
+      start: delivered.stream_seq,
       group: consumer,
       isTemporary: group === undefined,
       share: () => Math.floor(readBytes / Math.max(4, this.#readers.size)),

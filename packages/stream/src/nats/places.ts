@@ -223,10 +223,11 @@ export class Places {
   }
 
   /** Makes the consumer of a group if there is none. */
-  async haveGroup(topic: string, group: string, from: From, isTemporary: boolean = false): Promise<void> {
+  async haveGroup(topic: string, group: string, from: From, isTemporary: boolean = false): Promise<ConsumerInfo> {
     await this.claim(topic, group);
     const name = this.group(topic, group);
-    if (!isTemporary && (await this.consumer(topic, group))) return;
+    const known = isTemporary ? undefined : await this.consumer(topic, group);
+    if (known) return known;
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     const start = startOf(from);
@@ -248,6 +249,7 @@ export class Places {
       throw error;
     });
     if (!made) throw this.#nats.failure('unreachable', `the stream ${this.stream(topic)} is away`);
+    return made;
   }
 
   /**

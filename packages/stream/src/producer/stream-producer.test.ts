@@ -1,4 +1,4 @@
-import { pause } from '@muster/base';
+import { ClusterError, pause } from '@muster/base';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Publisher, StreamProducerOptions } from '../index.ts';
 import { Lab, never } from '../testing/lab.ts';
@@ -33,8 +33,25 @@ describe('A send with a signal', () => {
     await lab.clock.settle();
     stop.abort();
     await expect(second).rejects.toMatchObject(cancelled('may still arrive'));
+    await lab.clock.settle();
+    expect(lab.connector.count).toBe(1);
     const [rest] = await lab.within(0, Promise.all([lab.rest(), producer.send('t', 3), producer.close()]));
     expect([rest, lab.connector.count]).toEqual([['1/1', '3/1'], 0]);
+  });
+
+  it('keeps its value if the topic is full after a publish whose answer was lost', async () => {
+    const publish = lab.events.publish.bind(lab.events);
+    vi.spyOn(lab.events, 'publish').mockImplementationOnce(async (...args) => {
+      await publish(...args);
+      throw new ClusterError('unavailable', 'The answer was lost.');
+    });
+    const [producer, stop] = [lab.producer({ behind: 1, ...stored }), new AbortController()];
+    const sent = producer.send('t', 1, { signal: stop.signal });
+    await lab.clock.pass(1_000);
+    stop.abort();
+    await expect(sent).rejects.toMatchObject(cancelled('may still arrive'));
+    await lab.within(0, producer.close());
+    expect(await lab.rest()).toEqual(['1/1']);
   });
 
   it('ends although the broker is deaf to it, and removes its value if the topic was never opened', async () => {

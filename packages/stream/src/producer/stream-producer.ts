@@ -16,8 +16,16 @@ import {
   type Timer,
 } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
-import { isDurable, type Draft, type Message, type Publisher, type TopicSettings } from '../events.ts';
+import {
+  isDurable,
+  type Draft,
+  type Message,
+  type Publisher,
+  type PublishOptions,
+  type TopicSettings,
+} from '../events.ts';
 import { encodeFrame, eventBytes, frameBytes, keysOf, type PackedEvent } from '../frame.ts';
+import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
@@ -33,7 +41,7 @@ export interface StreamProducerOptions extends TopicSettings {
   readonly publisher: Publisher;
   /**
    * The producer succeeds the last one with this name, which then no longer keeps a topic open. Default: it succeeds one without a name
-   * that has left, or has been dead for 30 s.
+   * that has left, or has been dead for 30 s; where events are only broadcast, it succeeds nobody.
    */
   readonly name?: string | undefined;
   /** Keeps the values that are too large for an event. Without a store all values travel in events. */
@@ -170,7 +178,7 @@ export class StreamProducer implements AsyncDisposable {
       throw new ClusterError('bad_options', 'keep of a StreamProducer needs ms, bytes or both; got neither.');
     this.#options = options;
     this.#clock = clock;
-    this.#id = new IdSource(entropy).next();
+    this.#id = idWithName(new IdSource(entropy).next(), isDurable(publisher) ? undefined : options.name);
     this.#largest = publisher.largest - frameBytes(this.#id);
     this.#inlineUpTo = inlineUpTo;
     this.#batch = {
@@ -438,8 +446,13 @@ export class StreamProducer implements AsyncDisposable {
     // Also if it fails: some may have been accepted, and their numbers must not be used again.
     sending.next += events.length;
     let unread: ReadonlySet<Message> = new Set();
+    const onUnsent = ({ length }: readonly Message[]): void => {
+      if (isDurable(publisher)) this.#discard(topic, sending.drafts, events.slice(events.length - length));
+    };
     try {
-      unread = new Set(await this.#measured(sending.figures, () => this.#accepted(topic, sending, messages, signal)));
+      unread = new Set(
+        await this.#measured(sending.figures, () => this.#accepted(topic, sending, messages, signal, onUnsent)),
+      );
     } finally {
       // After a failure, readers may have the events. Where events are stored, their drafts stay for that reason.
       if (!isDurable(publisher)) this.#removeLater(topic, events, unread.size > 0 ? 0 : lease);
@@ -468,9 +481,14 @@ export class StreamProducer implements AsyncDisposable {
     sending: Sending,
     messages: readonly Message[],
     signal: AbortSignal,
+    onUnsent?: PublishOptions['onUnsent'],
   ): Promise<readonly Message[]> {
     const options = { producer: this.#id, signal, onProgress: () => sending.progressed?.() };
-    return this.#retrying(() => this.#options.publisher.publish(topic, messages, options), signal);
+    let calls = 0;
+    // A later call cannot know what an earlier one has left with the event system.
+    const publish = (): Promise<readonly Message[]> =>
+      this.#options.publisher.publish(topic, messages, (calls += 1) === 1 ? { ...options, onUnsent } : options);
+    return this.#retrying(publish, signal);
   }
 
   /** Retries until the event system is back, or for as long as `patience` says. */

@@ -12,7 +12,7 @@ import type {
   SubscribeOptions,
   Subscription,
 } from '../events.ts';
-import { waitForRoom } from '../pause.ts';
+import { orUnsent, waitForRoom } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
 import { longestBlock, RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
@@ -104,7 +104,7 @@ class RedisStreams implements Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal, onProgress }: PublishOptions,
+    { producer, signal, onProgress, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
@@ -130,7 +130,8 @@ class RedisStreams implements Topics {
       left = left.slice(accepted);
       if (accepted > 0) onProgress?.();
       refusals = accepted > 0 ? 0 : refusals + 1;
-      if (left.length > 0) await waitForRoom(refusals, this.#connection.clock, signal);
+      if (left.length > 0)
+        await orUnsent(waitForRoom(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
     }
     return unread;
   }
