@@ -14,9 +14,9 @@ const given = JSON.parse(process.env['MUSTER_STREAMS'] ?? '{}') as Record<string
 const minutes = Number(given['minutes'] ?? 0);
 const first = Number(given['seed'] ?? (minutes > 0 ? randomInt(2 ** 30) : 1));
 
-/** `together`: programs mostly wait, so several run at a time. */
+/** `together`: programs on brokers mostly wait, so several run at a time. Those in memory would starve them. */
 const kinds: { kind: Kind; needs?: string; programs: number; together: number }[] = [
-  { kind: 'memory', programs: rounds(16), together: 4 },
+  { kind: 'memory', programs: rounds(16), together: 1 },
   { kind: 'redis', needs: 'redis-server', programs: rounds(4), together: 4 },
   { kind: 'jetstream', needs: 'nats-server', programs: rounds(3), together: 4 },
   { kind: 'jetstream-3', needs: 'nats-server', programs: rounds(1), together: 2 },

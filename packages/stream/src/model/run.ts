@@ -10,7 +10,9 @@ import { insist, isRetryable, valueOf, World, type Kind, type Process } from './
 
 const topic = 't';
 /** Milliseconds. Only for what hangs: a broker may need a minute to forget a reader. */
-const patience = { program: 240_000, removal: 90_000 };
+const patience = { silence: 150_000, removal: 90_000, producer: 600_000 };
+/** Lines of history. A program that has more goes round in circles. */
+const endless = 20_000;
 /** Milliseconds after which a `close` may have given up on something. A loop gets no more for its event. */
 const slowClose = 1_000;
 
@@ -70,6 +72,8 @@ class Run {
   readonly #over = new AbortController();
   #last: { readonly n: number; readonly position: string } | undefined;
   #names = 0;
+  /** When something has last happened. */
+  #heard = performance.now();
   /** How often broker or store have gone or come back. */
   #changes = 0;
   #hasBrokerFailed = false;
@@ -87,7 +91,7 @@ class Run {
     void this.#noting(this.#run()).then(() => (state.isDone = true));
     while (!state.isDone && broken.length === 0) {
       await sleep(25);
-      if (performance.now() - this.#began < patience.program) continue;
+      if (performance.now() - this.#heard < patience.silence && this.#history.length < endless) continue;
       const owed = [...this.#groups.values()].map((group) => `${group} owes [${this.#model.owed(group).join()}]`);
       broken.push(`The program does not end: ${owed.join(', ')}.`);
     }
@@ -168,7 +172,7 @@ class Run {
       batch,
       name: place === 0 ? 'first' : undefined,
       keep: keeps ? { ms: 3_600_000 } : undefined,
-      patience: patience.program,
+      patience: patience.producer,
       filter: (_, metadata) => metadata !== undefined,
     });
     await producer.open(topic);
@@ -405,6 +409,7 @@ class Run {
   }
 
   #log(text: string): void {
-    this.#history.push(`${Math.round(performance.now() - this.#began)} ${text}`);
+    this.#heard = performance.now();
+    this.#history.push(`${Math.round(this.#heard - this.#began)} ${text}`);
   }
 }
