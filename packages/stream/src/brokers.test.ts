@@ -123,6 +123,18 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       }
     });
 
+    it('closing keeps the order of more bytes than a reader fetches at once', async () => {
+      const events = await open(kind);
+      await events.open('heavy', { groups: ['a'] });
+      const large = messages(1, 12).map((one) => ({ ...one, bytes: Buffer.alloc(500_000, one.number) }));
+      await events.publish('heavy', large, { producer });
+      for (let round = 0; round < 2; round += 1) {
+        const reader = await events.subscribe('heavy', { group: 'a' });
+        expect(factsOf(await take(reader, 12))).toEqual(upTo(12).map((n) => `${n}: attempt 1`));
+        await reader.close();
+      }
+    });
+
     it('a retry counts, and a hand-back or close afterwards keeps that count', async () => {
       const events = await open(kind);
       const reader = await events.subscribe('counts', { group: 'a' });

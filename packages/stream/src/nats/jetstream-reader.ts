@@ -1,6 +1,6 @@
 import { factsOf } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
-import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
+import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
 import { inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
@@ -19,8 +19,8 @@ export interface JetStreamReaderOptions {
   readonly topic: string;
   readonly stream: StreamInfo;
   readonly group: string;
-  /** The place after which a new consumer begins. */
-  readonly start: number;
+  /** As it was when this reader came. */
+  readonly consumer: ConsumerInfo;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
   /** Bytes that it may ask for at a time. */
@@ -59,6 +59,8 @@ export class JetStreamReader implements Subscription {
   #closing: Promise<readonly Delivery[]> | undefined;
   /** Messages that the server was asked for and has not sent. */
   #asked = 0;
+  /** Bytes that the next messages may have: those of the largest, which count less with each message after it. */
+  #size: number;
   #timeout: Timer | undefined;
   #beat: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -88,11 +90,12 @@ export class JetStreamReader implements Subscription {
   #remove: ((deliveries: readonly Delivery[]) => void) | undefined;
 
   constructor(options: JetStreamReaderOptions) {
-    const { nats, places, topic, group, stream } = options;
+    const { nats, places, topic, group, stream, consumer } = options;
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
-    this.#last = options.start;
+    this.#last = consumer.delivered.stream_seq;
+    this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const trimming = { nats, places, topic, group, remover: () => this.#remove };
     this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
@@ -192,7 +195,7 @@ export class JetStreamReader implements Subscription {
     const pending = this.#isLastFresh ? 0 : ((await places.consumer(topic, group))?.num_ack_pending ?? 0);
     const bytes = this.#waiting.reduce((sum, held) => sum + held.bytes.length, 0);
     const [size, endings] = [this.#held.size, this.#endings];
-    const batch = Math.min(pending - size, gathering.batch, this.#config?.max_batch || Infinity);
+    const batch = Math.min(pending - size, gathering.batch, this.#maxBatch);
     if (batch > 0 && bytes < gathering.bytes && !this.#isLastFresh && !this.#closing) {
       const goal = this.#waiting.length + batch;
       this.#request({ batch, no_wait: true });
@@ -455,9 +458,20 @@ export class JetStreamReader implements Subscription {
     throw away;
   }
 
+  get #maxBytes(): number {
+    const { nats, share } = this.#options;
+    return Math.min(Math.max(share(), nats.largest + 8_192), this.#config?.max_bytes || Infinity);
+  }
+
+  /** A request should end by its count. A server of 2.9 puts off a redelivery for `ackWait` that exceeds the bytes of a request. */
+  get #maxBatch(): number {
+    const fitting = Math.floor(this.#maxBytes / (1.25 * this.#size + 1_024));
+    return Math.min(Math.max(1, fitting), this.#config?.max_batch || Infinity);
+  }
+
   #ask(most: number): void {
-    const { max_batch: maxBatch, max_expires: maxExpires } = this.#config ?? {};
-    const wanted = Math.min(most, maxBatch || Infinity);
+    const maxExpires = this.#config?.max_expires;
+    const wanted = Math.min(most, this.#maxBatch);
     const batch = wanted - this.#asked;
     // Each request has a bound of bytes of its own, so there must be few of them.
     if (batch <= 0 || batch < wanted / 2) return;
@@ -465,13 +479,11 @@ export class JetStreamReader implements Subscription {
   }
 
   #request(request: { readonly batch: number; readonly expires?: number; readonly no_wait?: true }): void {
-    const { nats, share } = this.#options;
-    const maxBytes = this.#config?.max_bytes;
+    const { nats } = this.#options;
     this.#asked += request.batch;
     this.#gaps.expect(request.batch);
     this.#isServed = false;
-    const bytes = Math.min(Math.max(share(), nats.largest + 8_192), maxBytes || Infinity);
-    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: bytes }), { reply: this.#inbox });
+    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: this.#maxBytes }), { reply: this.#inbox });
     this.#timeout?.cancel();
     // The consumer's server may be away, or have forgotten the request.
     this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
@@ -483,6 +495,7 @@ export class JetStreamReader implements Subscription {
     if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
     this.#isServed = true;
+    this.#size = Math.max(data.length, 0.95 * this.#size);
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
     this.#last = Math.max(this.#last, place);

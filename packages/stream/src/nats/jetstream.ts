@@ -281,13 +281,13 @@ class JetStream implements Topics {
   async subscribe(topic: string, { group, from = 'new' }: SubscribeOptions = {}): Promise<Subscription> {
     const stream = await this.#look(topic);
     const consumer = group ?? this.#ids.next();
-    const { delivered } = await this.#places.haveGroup(topic, consumer, from, group === undefined);
+    const info = await this.#places.haveGroup(topic, consumer, from, group === undefined);
     const reader = new JetStreamReader({
       nats: this.#nats,
       places: this.#places,
       topic,
       stream,
-      start: delivered.stream_seq,
+      consumer: info,
       group: consumer,
       isTemporary: group === undefined,
       share: () => Math.floor(readBytes / Math.max(4, this.#readers.size)),
