@@ -1,9 +1,9 @@
 import { factsOf } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
-import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
+import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
 import { inTime, notHandedBack } from '../brokers.ts';
-import type { CloseOptions, Delivery, From, Subscription } from '../events.ts';
+import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
@@ -19,7 +19,8 @@ export interface JetStreamReaderOptions {
   readonly topic: string;
   readonly stream: StreamInfo;
   readonly group: string;
-  readonly from: From;
+  /** As it was when this reader came. */
+  readonly consumer: ConsumerInfo;
   /** The group has only this reader, and ends with it. */
   readonly isTemporary: boolean;
   /** Bytes that it may ask for at a time. */
@@ -58,6 +59,8 @@ export class JetStreamReader implements Subscription {
   #closing: Promise<readonly Delivery[]> | undefined;
   /** Messages that the server was asked for and has not sent. */
   #asked = 0;
+  /** Bytes that the next messages may have: those of the largest, which count less with each message after it. */
+  #size: number;
   #timeout: Timer | undefined;
   #beat: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -69,7 +72,7 @@ export class JetStreamReader implements Subscription {
   #config: ConsumerConfig | undefined;
   /** When the stream was made, and the last place that it has delivered. */
   #created: string;
-  #last: number | undefined;
+  #last: number;
   /** Since when the group is missing from its stream. */
   #missing: number | undefined;
   /** Why the last request has ended, if it has failed or was refused. */
@@ -87,10 +90,12 @@ export class JetStreamReader implements Subscription {
   #remove: ((deliveries: readonly Delivery[]) => void) | undefined;
 
   constructor(options: JetStreamReaderOptions) {
-    const { nats, places, topic, group, stream } = options;
+    const { nats, places, topic, group, stream, consumer } = options;
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
+    this.#last = consumer.delivered.stream_seq;
+    this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const trimming = { nats, places, topic, group, remover: () => this.#remove };
     this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
@@ -157,10 +162,9 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic, group } = this.#options;
     const { delivered = { consumer_seq: 0, stream_seq: 0 } } = (await places.consumer(topic, group)) ?? {};
     const lost = this.#gaps.close(delivered).filter((place) => !this.#held.has(`${place}`));
-    const front = `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1`;
     await answerAll(
       nats,
-      lost.map((place) => ({ reply: `${front}.${place}.${delivered.consumer_seq}.0.0` })),
+      lost.map((place) => ({ reply: this.#replyTo(place, delivered.consumer_seq) })),
       nakAfter(0),
     );
     if (lost.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
@@ -191,7 +195,7 @@ export class JetStreamReader implements Subscription {
     const pending = this.#isLastFresh ? 0 : ((await places.consumer(topic, group))?.num_ack_pending ?? 0);
     const bytes = this.#waiting.reduce((sum, held) => sum + held.bytes.length, 0);
     const [size, endings] = [this.#held.size, this.#endings];
-    const batch = Math.min(pending - size, gathering.batch, this.#config?.max_batch || Infinity);
+    const batch = Math.min(pending - size, gathering.batch, this.#maxBatch);
     if (batch > 0 && bytes < gathering.bytes && !this.#isLastFresh && !this.#closing) {
       const goal = this.#waiting.length + batch;
       this.#request({ batch, no_wait: true });
@@ -311,6 +315,8 @@ export class JetStreamReader implements Subscription {
     }
     // Without the answer the server delivers them again later.
     await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
+    // A request that was still open may have brought later messages meanwhile.
+    if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
   async behind(): Promise<number> {
@@ -361,10 +367,13 @@ export class JetStreamReader implements Subscription {
   }
 
   async #handBackAll(): Promise<void> {
-    const { nats } = this.#options;
+    const { nats, places, topic, group } = this.#options;
     // Messages that are on their way must go back too, and none may come back to this reader.
     await this.#retrying(() => nats.flush());
     await this.#drain?.().catch(() => {}); // Nothing is on its way on a broken connection.
+    // This question makes the server drop the requests that nobody hears any more. If a server of 2.9 finds only such a request for a
+    // redelivery, it puts that off for `ackWait`, and delivers its newest message again as if for the first time.
+    await this.#retrying(() => places.consumer(topic, group));
     await this.#judge();
     await this.#giveBack(
       [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
@@ -398,6 +407,12 @@ export class JetStreamReader implements Subscription {
     return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
   }
 
+  /** The subject on which the consumer takes answers about a place. */
+  #replyTo(place: number, count: number): string {
+    const { places, topic, group } = this.#options;
+    return `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1.${place}.${count}.0.0`;
+  }
+
   /** Throws why the last request has failed, or sees that the consumer is there. */
   async #prepare(): Promise<void> {
     const { places, topic, group } = this.#options;
@@ -415,7 +430,7 @@ export class JetStreamReader implements Subscription {
 
   /** Makes the consumer again if the server has lost the topic, or it has expired. A group that somebody has removed stays so. */
   async #restore(): Promise<never> {
-    const { nats, places, topic, group, from, isTemporary } = this.#options;
+    const { nats, places, topic, group, isTemporary } = this.#options;
     const away = nats.failure('unreachable', `the group "${group}" is away`);
     // This reader may just have removed it.
     if (this.#closing) throw away;
@@ -427,12 +442,12 @@ export class JetStreamReader implements Subscription {
       this.#waiting = [];
       await places.haveGroup(topic, group, 'oldest', isTemporary);
       [this.#created, this.#last] = [created, 0];
-    } else if (isTemporary && this.#last !== undefined && state.first_seq > this.#last + 1) {
+    } else if (isTemporary && state.first_seq > this.#last + 1) {
       const text =
         'This consumer without a group was away for so long that it has missed events: open a new one, with a group to keep its place.';
       throw new ClusterError('fenced', text);
     } else if (isTemporary) {
-      await places.haveGroup(topic, group, this.#last === undefined ? from : { position: `${this.#last + 1}` }, true);
+      await places.haveGroup(topic, group, { position: `${this.#last + 1}` }, true);
     } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
       // Not at once: a server that starts may know the stream before its consumers.
       throw nats.failure(
@@ -443,9 +458,20 @@ export class JetStreamReader implements Subscription {
     throw away;
   }
 
+  get #maxBytes(): number {
+    const { nats, share } = this.#options;
+    return Math.min(Math.max(share(), nats.largest + 8_192), this.#config?.max_bytes || Infinity);
+  }
+
+  /** A request should end by its count. A server of 2.9 puts off a redelivery for `ackWait` that exceeds the bytes of a request. */
+  get #maxBatch(): number {
+    const fitting = Math.floor(this.#maxBytes / (1.25 * this.#size + 1_024));
+    return Math.min(Math.max(1, fitting), this.#config?.max_batch || Infinity);
+  }
+
   #ask(most: number): void {
-    const { max_batch: maxBatch, max_expires: maxExpires } = this.#config ?? {};
-    const wanted = Math.min(most, maxBatch || Infinity);
+    const maxExpires = this.#config?.max_expires;
+    const wanted = Math.min(most, this.#maxBatch);
     const batch = wanted - this.#asked;
     // Each request has a bound of bytes of its own, so there must be few of them.
     if (batch <= 0 || batch < wanted / 2) return;
@@ -453,13 +479,11 @@ export class JetStreamReader implements Subscription {
   }
 
   #request(request: { readonly batch: number; readonly expires?: number; readonly no_wait?: true }): void {
-    const { nats, share } = this.#options;
-    const maxBytes = this.#config?.max_bytes;
+    const { nats } = this.#options;
     this.#asked += request.batch;
     this.#gaps.expect(request.batch);
     this.#isServed = false;
-    const bytes = Math.min(Math.max(share(), nats.largest + 8_192), maxBytes || Infinity);
-    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: bytes }), { reply: this.#inbox });
+    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: this.#maxBytes }), { reply: this.#inbox });
     this.#timeout?.cancel();
     // The consumer's server may be away, or have forgotten the request.
     this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
@@ -471,9 +495,10 @@ export class JetStreamReader implements Subscription {
     if (reply === undefined || reply === '') return this.#ended(message);
     this.#asked = Math.max(0, this.#asked - 1);
     this.#isServed = true;
+    this.#size = Math.max(data.length, 0.95 * this.#size);
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
-    this.#last = Math.max(this.#last ?? 0, place);
+    this.#last = Math.max(this.#last, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
     const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };
@@ -567,9 +592,11 @@ export class JetStreamReader implements Subscription {
 
   /** Says that what this reader has is in work, before the server gives it to another one. */
   #live(): void {
-    const { nats } = this.#options;
+    const { nats, isTemporary } = this.#options;
     this.#beat = nats.clock.after(ackWait / 3, () => {
       for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.send(reply, '+WPI');
+      // Any answer keeps a consumer from expiring while its reader does not read, also one about no message.
+      if (isTemporary) nats.connection.send(this.#replyTo(0, 0), '+WPI');
       this.#live();
     });
   }
