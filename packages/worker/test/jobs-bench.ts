@@ -70,6 +70,7 @@ export class JobsBench {
         hurry: () => void this.hurried.push(this.sent.length),
         forget: (_session, counter) => void this.forgotten.push(counter),
         waiting: () => this.waiting,
+        sessions: () => [],
         gone: ({ number }, killed) => void this.gone.push({ session: number, killed }),
         adopt: () => undefined,
         release: (task) => void this.released.push(task),

@@ -18,6 +18,8 @@ export interface HoldersOptions extends RostersOptions {
 
 /** Logs that are moved at a time. */
 const maxMoves = 8;
+/** How often the logs of a draining node are gone through while some of them fail to move. */
+const maxPasses = 3;
 /** How often all nodes are asked for one log, while their answers are outdated by what others do. */
 const maxRounds = 8;
 
@@ -57,23 +59,35 @@ export class Holders {
   async drained(node: ActorHost): Promise<void> {
     const isNew = knowsRosters(node);
     if (!hasActors(node) && !this.rosters.entries.some((entry) => entry.node === node.name)) return;
-    let hasStore = false;
-    for await (const names of isNew ? this.#heldBy(node) : this.#keysOf(node)) {
-      const move = async (): Promise<void> => {
-        for (let name = names.shift(); name !== undefined; name = names.shift())
-          await this.locate(name).catch(() => undefined);
-      };
-      await Promise.all(Array.from({ length: maxMoves }, move));
-      hasStore = true;
-    }
-    if (!isNew || !hasStore) return;
+    let outcome = await this.#moveAll(node);
+    for (let pass = 1; outcome === 'failed' && pass < maxPasses && node.state === 'draining'; pass += 1)
+      outcome = await this.#moveAll(node);
+    if (!isNew || outcome === 'no store') return;
+    // The node waits for this, also if logs are left.
     await this.rosters.ask('roster', noActor, node, { leave: true });
     await this.rosters.spread();
   }
 
-  async *#heldBy(node: ActorHost): AsyncGenerator<ActorName[]> {
+  /** `failed`: another pass may move more. */
+  async #moveAll(node: ActorHost): Promise<'done' | 'failed' | 'no store'> {
+    let [hasStore, hasFailed] = [false, false];
+    // With `drain`, no other node can take the log.
+    const failed = (error?: { readonly detail?: string }): void => void (hasFailed ||= error?.detail !== 'drain');
+    for await (const names of knowsRosters(node) ? this.#heldBy(node, failed) : this.#keysOf(node)) {
+      const move = async (): Promise<void> => {
+        for (let name = names.shift(); name !== undefined; name = names.shift()) await this.locate(name).catch(failed);
+      };
+      await Promise.all(Array.from({ length: maxMoves }, move));
+      hasStore = true;
+    }
+    if (hasFailed) return 'failed';
+    return hasStore ? 'done' : 'no store';
+  }
+
+  async *#heldBy(node: ActorHost, failed: () => void): AsyncGenerator<ActorName[]> {
     for (let after = ''; ;) {
-      const { keys, isLast = true } = await this.#ask('held', noActor, node.name, { after });
+      const { reason, keys, isLast = true } = await this.#ask('held', noActor, node.name, { after });
+      if (reason === 'unknown') failed();
       if (keys === undefined) return;
       yield keys.map((name) => ({ kind: name.slice(0, name.indexOf('/')), key: name.slice(name.indexOf('/') + 1) }));
       if (isLast) return;

@@ -124,6 +124,41 @@ describe('A node that has drained', () => {
     expect(lists.flat()).toHaveLength(keys.length);
   });
 
+  it('has waited for a service that was busy', async () => {
+    const scene = await DiskScene.with('ab');
+    await scene.listing('ab');
+    scene.world.process.stop();
+    scene.world.clock.after(3_000, () => scene.world.process.continue());
+    await scene.drain('b');
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(2));
+  });
+
+  it.each([1_500, 12_000])('has waited for a node that took %i ms to store a log', async (ms) => {
+    const scene = new DiskScene();
+    await scene.start('b');
+    await scene.expectBalances('b', 1);
+    const { logs } = scene.disk('a');
+    const stalled = new Promise<void>((resolve) => void scene.world.clock.after(ms, resolve));
+    const open = (name: string) => {
+      const log = logs.open(name);
+      const append: typeof log.append = (...entries) => stalled.then(() => log.append(...entries));
+      return name.includes('account/') ? (Object.create(log, { append: { value: append } }) as typeof log) : log;
+    };
+    scene.disk('a').logs = Object.create(logs, { open: { value: open } }) as typeof logs;
+    await scene.start('a');
+    await scene.listing('ab');
+    await scene.drain('b');
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(2));
+  });
+
+  it('has not waited long if no other node could take its logs', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.listing('a');
+    const since = scene.world.clock.now();
+    await scene.drain('a');
+    expect(scene.world.clock.now() - since).toBeLessThan(2_000);
+  });
+
   it('is not forgotten if no service took its logs', async () => {
     const scene = await DiskScene.with('ab');
     await scene.drain('b');

@@ -108,6 +108,25 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(rounds).toBe(250);
   });
 
+  it.each(['returns', 'records'])('that sets itself again is repeated until its handler %s', async (how) => {
+    const attempts: number[] = [];
+    const onReminder = async (_: unknown, { name, attempt }: Due, ctx: CartContext): Promise<void> => {
+      ctx.remind(name, 60_000);
+      attempts.push(attempt);
+      await ctx.saved();
+      if (attempt === 1) throw new Error('not now');
+      if (how === 'returns') return;
+      ctx.record('done');
+      throw new Error('too late to matter');
+    };
+    const { scene, ada } = await reminded(place, { onReminder, idleMs: 100 });
+    await scene.outcome(ada.call('remind', ['daily', 100]));
+    await scene.pass(50_000);
+    expect(attempts).toEqual([1, 2]);
+    await scene.pass(20_000);
+    expect(attempts).toEqual([1, 2, 1, 2]);
+  });
+
   it('reaches each of many actors', async () => {
     const { scene, cluster, fired } = await reminded(place, { idleMs: 100 });
     const all = Array.from({ length: 100 }, (_, n) => cluster.actor('cart', `${n}`).call('remind', ['a', 2_000]));
@@ -150,6 +169,25 @@ describe.each(places)('With logs on %s, an actor with expireMs', (place) => {
     expect(await scene.stored()).toEqual({});
   });
 
+  it('counts from no use before a time in which its kind had no expiry', async () => {
+    const { scene, ada, jobs } = await reminded(place, { expireMs: 8_000 });
+    const restart = async (module: object): Promise<void> => {
+      for (const node of [...scene.world.nodes.values()]) await scene.outcome(node.close());
+      for (const id of ['a', 'b']) await scene.node(id, module);
+      await scene.pass(4_000);
+    };
+    await scene.outcome(ada.call('add', 'x'));
+    await restart({ cart: cartOf() });
+    await scene.pass(10_000);
+    await scene.outcome((await scene.connect()).actor('cart', 'ada').call('items'));
+    await restart(jobs);
+    const next = await scene.connect();
+    await scene.pass(2_000);
+    expect(await scene.outcome(next.actor('cart', 'ada').call('items'))).toEqual(['x']);
+    await scene.pass(15_000);
+    expect(await scene.stored()).toEqual({});
+  });
+
   it('writes nothing if it is only read', async () => {
     const { scene, ada } = await reminded(place, { expireMs: 8_000, idleMs: 100 });
     await scene.outcome(ada.call('items'));
@@ -184,6 +222,28 @@ it('A reminder whose events are lost with its log comes again, and counts once',
   scene.shared.resume('lost');
   await scene.pass(20_000);
   expect(await scene.outcome(ada.call('items'))).toEqual([2]);
+});
+
+it.each([
+  [2_000, ['before', 'after']],
+  [60_000, ['before']],
+])('close() gives a running reminder 10 s, and begins no other: a handler of %i ms', async (ms, items) => {
+  const onReminder = async (_: unknown, __: Due, ctx: CartContext): Promise<void> => {
+    ctx.record('before');
+    await new Promise<void>((resolve) => void scene.world.clock.after(ms, resolve));
+    ctx.record(await (ctx.cluster as unknown as Cluster).call('echo', 'after'));
+  };
+  const { scene, cluster, ada } = await reminded('a shared store', { onReminder, finishMs: 100_000 });
+  for (const name of 'ab') await scene.outcome(ada.call('remind', [name, 1_000]));
+  await scene.pass(1_500);
+  const since = scene.world.clock.now();
+  await scene.outcome(Promise.all([cluster.close(), cluster.close()]));
+  expect(scene.world.clock.now() - since).toBeLessThan(Math.min(ms, 11_000));
+  await scene.pass(70_000);
+  const script = await scene.world.connect({ reminders: false });
+  await scene.pass(5_000);
+  expect(await scene.outcome(script.actor('cart', 'ada').call('items'))).toEqual(items);
+  await scene.outcome(script.close());
 });
 
 it('Another node wakes the actors of a node that is lost', async () => {

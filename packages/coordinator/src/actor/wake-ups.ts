@@ -20,6 +20,8 @@ interface DueActors {
 const [pollMs, minPollMs] = [500, 10];
 /** A node is not asked while so many actors that it has named are being woken. */
 const maxWaking = 48;
+/** Milliseconds for which a handle that is being closed waits for the reminders that it is delivering. */
+const closingMs = 10_000;
 
 /** A node that is being asked. */
 interface Watch {
@@ -40,6 +42,8 @@ export class WakeUps {
   readonly #options: WakeUpsOptions;
   readonly #watches: Map<ActorHost, Watch> = new Map();
   readonly #waking: Set<string> = new Set();
+  readonly #reminding: Set<Promise<unknown>> = new Set();
+  #isStopped = false;
 
   constructor(options: WakeUpsOptions) {
     this.#options = options;
@@ -53,6 +57,19 @@ export class WakeUps {
     this.#plan(node, watch, pollMs);
   }
 
+  /**
+   * Wakes no more actors. Resolves when the running reminders have ended, or have had their time. Undefined: none runs.
+   * Their handlers need this coordinator, and no caller would hear that they were cut off.
+   */
+  stop(): Promise<void> | undefined {
+    this.#isStopped = true;
+    if (this.#reminding.size === 0) return undefined;
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.after(closingMs, resolve);
+      void Promise.allSettled(this.#reminding).then(() => (timer.cancel(), resolve()));
+    });
+  }
+
   #plan(node: ActorHost, watch: Watch, ms: number): void {
     watch.timer?.cancel();
     watch.timer = this.#options.clock.after(ms, () => void this.#poll(node, watch));
@@ -61,6 +78,7 @@ export class WakeUps {
   /** Whatever fails here stays in the index, and is named again. */
   async #poll(node: ActorHost, watch: Watch): Promise<void> {
     watch.timer = undefined;
+    if (this.#isStopped) return;
     if (node.state === 'closed' || !hasReminders(node)) return this.#leave(node);
     const isAsked = (node.state === 'up' || node.state === 'suspect') && watch.waking < maxWaking;
     const answer = isAsked ? await this.#options.ask(node).catch(() => undefined) : undefined;
@@ -94,14 +112,24 @@ export class WakeUps {
   async #wake(name: ActorName): Promise<boolean> {
     const { send } = this.#options;
     try {
-      // A failed handler has put its reminder off, and the next one is due. Other failures would repeat.
-      while (((await send(name, '$wake')) as { readonly reason: string }).reason === 'due')
-        await send(name, '$remind').catch((error: { readonly code?: string }) => {
-          if (error.code !== 'job_failed') throw error;
-        });
+      while (((await send(name, '$wake')) as { readonly reason: string }).reason === 'due' && !this.#isStopped)
+        await this.#remind(name);
       return true;
     } catch {
       return false;
+    }
+  }
+
+  async #remind(name: ActorName): Promise<void> {
+    const sent = this.#options.send(name, '$remind');
+    this.#reminding.add(sent);
+    try {
+      await sent;
+    } catch (error) {
+      // A failed handler has put its reminder off, and the next one is due. Other failures would repeat.
+      if ((error as { readonly code?: string }).code !== 'job_failed') throw error;
+    } finally {
+      this.#reminding.delete(sent);
     }
   }
 }

@@ -79,6 +79,8 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   readonly jobs: ClusterJobs<Jobs>;
   readonly #coordinator: Coordinator;
   readonly #actors: ClusterActors;
+  readonly #wakeUps: WakeUps;
+  #closing: Promise<void> | undefined;
 
   /** Made by `connect`. */
   constructor(options: ConnectOptions, seams: Seams, hold: () => () => void) {
@@ -88,7 +90,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       events: this,
       hold,
       changed: (node) => this.#actors.changed(node),
-      jobsChanged: (node) => wakeUps.watch(node),
+      jobsChanged: (node) => void (options.reminders !== false && this.#wakeUps.watch(node)),
       asked: (node, message) => children.handle(node, message),
     }));
     const { giveUpActorsAfter: ms } = options;
@@ -102,7 +104,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       stream: (...request) => streamAt(coordinator, ...request),
     });
     rostersOf.set(this, this.#actors.rosters);
-    const wakeUps = new WakeUps({
+    this.#wakeUps = new WakeUps({
       clock: seams.clock,
       ask: (node) =>
         coordinator.nodeRequests.ask(node as Parameters<Coordinator['nodeRequests']['ask']>[0], 'actors-due'),
@@ -380,9 +382,15 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     await this.#coordinator.keepAlive(() => current.whenSurelyDead(counter));
   }
 
-  /** Kills what is left, with confirmation, and lets everything go. May be called twice. */
+  /**
+   * Kills what is left, with confirmation, and lets everything go. Reminders that this handle is delivering first get 10 s to end.
+   * May be called twice.
+   */
   close(): Promise<void> {
-    return this.#coordinator.close();
+    if (this.#closing !== undefined) return this.#closing;
+    const [coordinator, reminders] = [this.#coordinator, this.#wakeUps.stop()];
+    const later = async (): Promise<void> => reminders?.then(() => coordinator.close());
+    return (this.#closing = reminders === undefined ? coordinator.close() : coordinator.keepAlive(later));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -79,6 +79,8 @@ export interface ConnectOptions {
    * missed it for so many milliseconds. They then begin anew, and their state is lost. Default: only `muster actors give-up` does that.
    */
   readonly giveUpActorsAfter?: number;
+  /** `false`: this handle delivers no reminders and expires no actors. For scripts, whose end would cut a reminder off. Default: true. */
+  readonly reminders?: boolean;
   /** Protocol constants that differ from the defaults: see "Constants and options". */
   readonly constants?: Partial<Constants>;
   /** For tests and simulation: another clock, randomness, transport, guardian. */
@@ -124,6 +126,7 @@ const connect: Rules<ConnectOptions> = {
     is: `false, or an integer of at least ${minRest} (ms)`,
   },
   giveUpActorsAfter: countOf('milliseconds', 0),
+  reminders: aSwitch,
   constants: anObject,
   seams: anObject,
 };

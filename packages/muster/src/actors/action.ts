@@ -24,6 +24,7 @@ export function clusterOf(args: Arguments): Promise<Cluster> {
   const id = tls && nameIn(tls.cert);
   const nodes = nodesFrom(args.need('nodes'), { secure: tls !== undefined });
   return connect({
+    reminders: false,
     nodes,
     secret: clusterSecret(args.need('secret')),
     ...(tls && { tls }),

@@ -22,7 +22,7 @@ export const batches: Command = {
     const [name, ...more] = args.words;
     if (name === undefined || more.length > 0) throw badUsage('Name one catalog, as in muster batches corpus.');
     const nodes = nodesFrom(args.need('nodes'), { secure: false });
-    await using cluster = await connect({ nodes, secret: clusterSecret(args.need('secret')) });
+    await using cluster = await connect({ nodes, secret: clusterSecret(args.need('secret')), reminders: false });
     const [status] = (await cluster.actor('catalog', name).call('ask', [{ op: 'status' }])) as [CatalogStatus];
     if (args.is('json')) printJson(terminal, status);
     else terminal.out(`${batchLines(status).join('\n')}\n`);

@@ -1,6 +1,7 @@
 import type { Clock, ClusterError } from '@muster/rexi';
 import type { Executors } from '../executor/executor.ts';
 import type { Job } from '../node/jobs/job.ts';
+import type { Session } from '../node/sessions.ts';
 import type { ActorPhase } from './actor-core.ts';
 import type { ActorLogs } from './actor-logs.ts';
 import type { ActorDown } from './orders.ts';
@@ -15,6 +16,8 @@ export interface ActorsOptions {
   readonly logs: ActorLogs;
   /** Milliseconds since the epoch. */
   readonly wallClock: () => number;
+  /** The sessions of all coordinators. */
+  readonly sessions: () => readonly Session[];
   /** Ends a running message. */
   readonly fail: (job: Job, error: ClusterError) => void;
   /** Answers a request about an actor. */

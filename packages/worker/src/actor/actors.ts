@@ -2,7 +2,7 @@ import type { ActorInfo, ActorsOptions } from './actors-options.ts';
 import type { ActorFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../executor/executor.ts';
-import type { HandOver } from '../node/hand-over.ts';
+import type { Draining, HandOver } from '../node/hand-over.ts';
 import type { Job } from '../node/jobs/job.ts';
 import { withKey } from './keyed-turn.ts';
 import { LiveActor } from './live-actor.ts';
@@ -146,9 +146,9 @@ export class Actors implements HandOver {
   }
 
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
-  async handOver(): Promise<void> {
+  async handOver({ deadline }: Draining): Promise<void> {
     await this.close();
-    await this.#logOrders.givenAway();
+    await this.#logOrders.givenAway(deadline);
   }
 
   /** Ends all actors with their `terminate`. Resolves when none is left. */

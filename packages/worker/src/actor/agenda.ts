@@ -13,8 +13,8 @@ export interface Reminder {
   readonly message: Uint8Array;
 }
 
-/** A reminder is set or removed, or the actor may have been used until that time. */
-export type AgendaChange = Reminder | { readonly removed: string } | { readonly usedUntil: number };
+/** A reminder is set or removed, or the actor may have been used until that time. Null: its uses are no longer written. */
+export type AgendaChange = Reminder | { readonly removed: string } | { readonly usedUntil: number | null };
 
 /** A change as bytes: the length of its JSON as a `u16`, the JSON, and the message of a reminder. */
 export function packChange(change: object): Uint8Array {
@@ -43,7 +43,7 @@ export class Agenda {
   bytes = 0;
 
   apply(change: AgendaChange): void {
-    if ('usedUntil' in change) return void (this.usedUntil = change.usedUntil);
+    if ('usedUntil' in change) return void (this.usedUntil = change.usedUntil ?? undefined);
     const name = 'removed' in change ? change.removed : change.name;
     this.bytes -= this.reminders.get(name)?.message.length ?? 0;
     this.reminders.delete(name);

@@ -396,17 +396,17 @@ export class LiveActor {
     const { journal, schedule } = life;
     return {
       record: (events, saved) => {
-        journal.record(events, saved, schedule?.endOf(message.reminder));
-        schedule?.use();
+        if (schedule === undefined) return journal.record(events, saved);
+        schedule.useUp(message.reminder, (end) => journal.record(events, saved, end));
+        schedule.use();
       },
       change: (operation, payload) => {
         if (operation === 'delete') return this.#erase(life);
-        const refusal = schedule?.remind(payload);
+        const refusal = schedule?.remind(payload, message.reminder);
         if (refusal !== undefined) this.#options.fail(message.job, refusal);
       },
       returned: () => {
-        const end = schedule?.endOf(message.reminder);
-        if (end !== undefined) journal.change(end);
+        schedule?.useUp(message.reminder, (end) => end && journal.change(end));
         schedule?.use();
       },
     };
@@ -436,6 +436,9 @@ export class LiveActor {
 
   #up(instance: Instance): void {
     this.#instance = instance;
+    // This life does not write when it is used, so a later one with an expiry must not count from an earlier use.
+    if (this.#rules.expireMs === undefined && this.#journal?.agenda.usedUntil !== undefined)
+      this.#journal.change({ usedUntil: null });
     this.#life?.schedule?.begin();
     this.#options.note('actor-up', { actor: this.name, pid: instance.executor.pid });
     for (const ended of this.#pendingExits.splice(0)) this.#trap(ended);

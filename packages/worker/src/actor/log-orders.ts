@@ -12,6 +12,7 @@ import { Recent } from './recent.ts';
 export interface LogOrdersOptions {
   readonly logs: ActorLogs;
   readonly clock: Clock;
+  readonly sessions: () => readonly Session[];
   /** Ends the actor if it lives here; resolves when nothing of it is left. */
   readonly end: (actor: string) => Promise<void>;
   /** Ends all durable actors. */
@@ -39,7 +40,7 @@ interface Answer {
 }
 
 const codec = new ValueCodec();
-/** Milliseconds after which nobody asks for logs any more. */
+/** Milliseconds without a question after which a draining node ends, unless it waits for a coordinator that will say when it is done. */
 const quietMs = 1_000;
 /** Milliseconds for which a node says that a log has just left it: longer than a coordinator waits for all answers. */
 const recentMs = 10_000;
@@ -58,6 +59,8 @@ export class LogOrders {
   #askedAt = -Infinity;
   /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
   #leaving = 0;
+  /** Sessions whose coordinator has moved all logs that it can. */
+  readonly #finished: WeakSet<Session> = new WeakSet();
 
   constructor(options: LogOrdersOptions) {
     const { clock, logs, kinds } = (this.#options = options);
@@ -68,6 +71,8 @@ export class LogOrders {
   async perform(order: LogOrder, kind: string, key: string, { task, session }: Job): Promise<Answer> {
     try {
       const args = ((task.args.length === 0 ? undefined : codec.unpack(task.args)) ?? {}) as Args;
+      if (order === 'held') this.#finished.delete(session);
+      if (order === 'roster' && args.leave === true) this.#finish(session);
       if (order === 'roster') return await this.#roster(session, args);
       return await this.#perform(order, kind, `${kind}/${key}`, args);
     } catch (error) {
@@ -167,6 +172,21 @@ export class LogOrders {
     return { reason: accepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
   }
 
+  /** The quiet time begins anew, so that the answer can leave. */
+  #finish(session: Session): void {
+    this.#finished.add(session);
+    this.#askedAt = this.#options.clock.now();
+  }
+
+  /** Whether a connected coordinator will still move logs. It may be busy for a long time, or wait for another node. */
+  #isAwaiting(): boolean {
+    const { sessions, kinds } = this.#options;
+    const willMove = (session: Session): boolean =>
+      session.supports('actor-homes') && session.lostBy === undefined && !this.#finished.has(session);
+    // A coordinator asks nothing of a node without actors.
+    return kinds().size > 0 && sessions().some(willMove);
+  }
+
   /** If the node has no logs, its roster says so from now on. */
   async #leave(): Promise<void> {
     const { logs } = this.#options;
@@ -188,16 +208,21 @@ export class LogOrders {
   }
 
   /** The node drains: waits while coordinators take its logs away, and until one has heard that none is left. */
-  async givenAway(): Promise<void> {
+  async givenAway(deadline: AbortSignal): Promise<void> {
     const { logs, clock } = this.#options;
     const own = logs.isUnused ? undefined : await logs.own().catch(() => undefined);
     if (own === undefined || logs.isGivenUp) return;
     const holds = (): boolean => (logs.lasts ? Boolean(logs.roster.own?.kinds.length) : own.actors().length > 0);
     this.#askedAt = clock.now();
+    const isExpected = this.#isAwaiting();
+    const goesOn = (): boolean => !deadline.aborted && (this.#isAwaiting() || clock.now() - this.#askedAt <= quietMs);
     // The last pause lets the answer leave.
-    for (let waits = holds(); waits && clock.now() - this.#askedAt <= quietMs; await pause(quietMs / 10, { clock }))
+    for (let waits = holds(); waits && goesOn(); await pause(quietMs / 10, { clock, signal: deadline }))
       waits = holds();
+    const left = own.actors().length;
     await this.#leave().catch(() => undefined);
+    if (isExpected && left > 0)
+      throw new ClusterError('unavailable', `The logs of ${left} durable actors stay on this node. Keep its data.`);
   }
 }
 

@@ -37,6 +37,8 @@ export class Schedule {
   #markedAt = Infinity;
   /** Marks of earlier lives, and earlier ones of this life. */
   #outdated: number[];
+  /** By reminder that is being delivered: the one that its handler has set under the same name. */
+  readonly #successors: WeakMap<Reminder, Reminder> = new WeakMap();
 
   constructor(options: ScheduleOptions) {
     this.#options = options;
@@ -65,8 +67,11 @@ export class Schedule {
     this.#change({ usedUntil }, usedUntil + expireMs);
   }
 
-  /** Sets or cancels a reminder. Returns why not, if there is no room. */
-  remind(payload: Uint8Array): ClusterError | undefined {
+  /**
+   * Sets or cancels a reminder. Returns why not, if there is no room. The one that the message delivers, `running`, is replaced only when it
+   * is used up, because it must come again if its handler fails.
+   */
+  remind(payload: Uint8Array, running?: Reminder): ClusterError | undefined {
     const { journal, now } = this.#options;
     const {
       name,
@@ -83,7 +88,9 @@ export class Schedule {
       const text = `An actor may have ${maxReminders} reminders with ${maxBytes} bytes, and has ${reminders.size} with ${bytes}. The reminder "${name}" was not set.`;
       return new ClusterError('overloaded', text, { detail: 'reminders' });
     }
-    this.#change({ name, at, attempts: 0, dueAt: at, message }, at);
+    const reminder = { name, at, attempts: 0, dueAt: at, message };
+    if (running !== undefined && running === before) this.#successors.set(running, reminder);
+    else this.#change(reminder, at);
     return undefined;
   }
 
@@ -102,10 +109,13 @@ export class Schedule {
     return { reminder, args: codec.pack({ name, at, attempt, message }) };
   }
 
-  /** The change that uses a reminder up. Undefined: it is used up, or was replaced or cancelled. */
-  endOf(reminder: Reminder | undefined): AgendaChange | undefined {
-    const isThere = reminder && this.#options.journal.agenda.reminders.get(reminder.name) === reminder;
-    return isThere === true ? { removed: reminder?.name ?? '' } : undefined;
+  /** Calls `write` with the change that uses a reminder up; with none if it is used up, or was replaced or cancelled. */
+  useUp(reminder: Reminder | undefined, write: (change?: AgendaChange) => void): void {
+    if (reminder === undefined || this.#options.journal.agenda.reminders.get(reminder.name) !== reminder)
+      return write();
+    const successor = this.#successors.get(reminder);
+    write(successor ?? { removed: reminder.name });
+    if (successor !== undefined) this.#cover(successor.dueAt);
   }
 
   /** Makes the index exact, after it has named the actor. `first` runs when the marks are known. @throws LogError, ClusterError */

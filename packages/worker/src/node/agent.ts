@@ -584,6 +584,7 @@ export class Agent {
       hurry: (session) => this.#channelOf(session)?.hurry(),
       forget: (session, counter) => this.#channelOf(session)?.forget(counter),
       waiting: (session) => this.#channelOf(session)?.bodyWaiting ?? 0,
+      sessions: () => this.#sessions.all,
       gone: (session, killed) => this.#perform(this.#sessions.jobsGone(session, killed, this.#clock.now())),
       adopt: (session, keys) => this.#objects.adopt(session, keys),
       release: (task) => {

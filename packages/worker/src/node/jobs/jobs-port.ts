@@ -15,6 +15,8 @@ export interface JobsPort {
   forget(session: Session, counter: number): void;
   /** Body bytes that wait for the session's link. */
   waiting(session: Session): number;
+  /** All sessions that may run jobs, now or soon. */
+  sessions(): readonly Session[];
   /** The last job of an ended session has ended. */
   gone(session: Session, killed: number): void;
   /** Objects in a value or in rows now belong to the coordinator's session. */

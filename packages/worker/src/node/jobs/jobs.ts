@@ -110,6 +110,7 @@ export class Jobs {
       snapshots: options.snapshots ?? memorySnapshots(),
       logs: options.logs ?? new ActorLogs('', memoryLogs()),
       wallClock: options.wallClock ?? wallClock,
+      sessions: () => port.sessions(),
       nextTask: () => this.admission.nextTask(),
       // A question about an actor never runs in an executor.
       answer: (job: Job, down) => {
