@@ -62,8 +62,10 @@ export class Messages {
     );
   }
 
-  newest(subject: string): Promise<Newest | undefined> {
+  /** If the signal is aborted before its turn, it asks nothing. */
+  newest(subject: string, signal?: AbortSignal): Promise<Newest | undefined> {
     return this.#inTurn(async () => {
+      signal?.throwIfAborted();
       const last = await this.#fromLeader({ last_by_subj: subject });
       return last ? { ...last, expected: last.sequence } : this.#hiddenNewest(subject);
     });

@@ -37,6 +37,22 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     for (const lane of [other, redis]) expect(String(await lane.call('GET', 'a'))).toBe('new');
   });
 
+  it('goes on reading from a replica that has been the primary for a while', async () => {
+    const lab = new RedisLab('redis-server');
+    const primary = await lab.server('repl-diskless-sync-delay 600');
+    const replica = await lab.server(`replicaof 127.0.0.1 ${primary.port}`);
+    let skipped = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + skipped };
+    const redis = await RedisConnection.open({ url: replica.url }, { kind: 'test', clock, report: () => {} });
+    onTestFinished(() => redis.close());
+    await command(replica, 'REPLICAOF', 'NO', 'ONE');
+    skipped += 1_000;
+    expect(await redis.call('EXISTS', 'a')).toBe(0);
+    await command(replica, 'REPLICAOF', '127.0.0.1', primary.port);
+    skipped += 1_000;
+    expect(await redis.call('EXISTS', 'a')).toBe(0);
+  });
+
   it('fails a scan whose cursor would go to another server', async () => {
     const lab = new RedisLab('redis-server');
     const [old, next] = await Promise.all([lab.server(), lab.server()]);

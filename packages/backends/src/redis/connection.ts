@@ -67,6 +67,7 @@ export class RedisConnection {
   readonly #replicas: number;
   readonly #listeners = new Set<Listener>();
   #bound: Bound | undefined;
+  #signal: AbortSignal | undefined;
   #beat: Timer | undefined;
   #isClosed = false;
 
@@ -122,6 +123,15 @@ export class RedisConnection {
   bounded(count: number): RedisConnection {
     const connection = new RedisConnection(this.#shared, this.#lane, 0);
     connection.#bound = { count, slots: new WeakMap() };
+    return connection;
+  }
+
+  /** The same line as this bounded connection. A request whose turn comes after the signal was aborted fails with its reason, unsent. */
+  until(signal: AbortSignal | undefined): RedisConnection {
+    if (signal === undefined) return this;
+    const connection = new RedisConnection(this.#shared, this.#lane, 0);
+    connection.#bound = this.#bound;
+    connection.#signal = signal;
     return connection;
   }
 
@@ -216,6 +226,7 @@ export class RedisConnection {
       slots = this.#slotsOf(socket);
       if (slots?.tryTake() === false) {
         await slots.take(never);
+        this.#signal?.throwIfAborted();
         const reason = socket.inspect();
         if (reason) throw reason;
       }
@@ -227,6 +238,7 @@ export class RedisConnection {
       outage?.worked();
       return reply;
     } catch (error) {
+      if (this.#signal?.aborted && error === this.#signal.reason) throw error;
       if (!isRefusal(error, 'MOVED', 'ASK') || hops >= maxRedirections) throw this.#noted(error, address);
       const isForGood = error.word === 'MOVED';
       const next = servers.topology.moved?.(key, error.detail.split(' ')[2] ?? '', address, isForGood);

@@ -38,7 +38,8 @@ export class RedisServers {
   readonly #questions = new Lane();
   #isHeld = true;
   #isClosed = false;
-  #hasMetPrimary = false;
+  /** An address that led to a replica at first may be meant for reading, whatever role its server has later. */
+  #beganAtReplica: boolean | undefined;
   #isMember = false;
 
   constructor(options: ServersOptions) {
@@ -143,9 +144,10 @@ export class RedisServers {
     }
     if (isSentinel || cluster) return;
     this.#isMember = facts.get('mode') === 'cluster';
-    if (facts.get('role') !== 'replica') this.#hasMetPrimary = true;
-    // An address that has never led to a primary may be meant for reading.
-    else if (this.#hasMetPrimary || sentinel) throw new BackendError('unreachable', `${server} is a READONLY replica`);
+    const isReplica = facts.get('role') === 'replica';
+    this.#beganAtReplica ??= isReplica;
+    if (isReplica && (sentinel || !this.#beganAtReplica))
+      throw new BackendError('unreachable', `${server} is a READONLY replica`);
   }
 }
 

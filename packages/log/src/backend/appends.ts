@@ -2,8 +2,8 @@ import { LogError } from '../errors.ts';
 import type { LogBackend, Span } from './backend.ts';
 import type { LogFigures } from '../log-figures.ts';
 import type { RecordIds } from './record.ts';
-import { bytesPerValue, draftOf, joinDrafts, readRecord, stamp } from './record.ts';
-import { backOff, patiently, type Patience } from './waiting.ts';
+import { bytesPerValue, draftOf, idOf, joinDrafts, readRecord, stamp } from './record.ts';
+import { backOff, counted, patiently, type Patience } from './waiting.ts';
 
 export interface AppendsOptions extends Omit<Patience, 'signals'> {
   readonly log: string;
@@ -11,6 +11,8 @@ export interface AppendsOptions extends Omit<Patience, 'signals'> {
   readonly ids: RecordIds;
   readonly maxBytes: number;
   readonly figures: LogFigures;
+  /** Counts the reads and trims that the store has answered, for all of its logs. */
+  readonly reads: { count: number };
 }
 
 interface Append {
@@ -35,6 +37,8 @@ export class Appends {
   #end: number | undefined;
   /** The id of the newest record that this writer has stored. */
   #stored: Uint8Array | undefined;
+  /** An append has failed since then, and may be there. */
+  #isUnsure = false;
   #isFenced = false;
 
   constructor(options: AppendsOptions) {
@@ -57,8 +61,19 @@ export class Appends {
     [this.#isFenced, this.#stored] = [true, undefined];
   }
 
-  /** The id that the newest record must have for a fenced writer. Undefined: any. */
-  get expected(): Uint8Array | undefined {
+  /** Whether the newest record must be of this writer. */
+  get isGuarded(): boolean {
+    return this.#known !== undefined;
+  }
+
+  /** The id that the newest record must have. Undefined: any. After an append that may be there, it asks the store. */
+  async expected(): Promise<Uint8Array | undefined> {
+    const { log, backend, ids } = this.#options;
+    const newest = this.isGuarded && this.#isUnsure ? await backend.newest(log) : undefined;
+    return newest && ids.hasMade(newest) ? idOf(newest) : this.#known;
+  }
+
+  get #known(): Uint8Array | undefined {
     return this.#isFenced ? this.#stored : undefined;
   }
 
@@ -80,6 +95,7 @@ export class Appends {
       } catch (error) {
         const failure = this.#options.errorOf(error);
         figures.failed(failure);
+        if (failure.code !== 'conflict') this.#isUnsure = true;
         for (const { reject } of [...batch, ...this.#dependants()]) reject(failure);
       }
     }
@@ -125,7 +141,8 @@ export class Appends {
             count,
           );
       const id = this.#options.ids.next();
-      const behind = head.after === undefined ? undefined : this.expected;
+      let behind = head.after === undefined ? undefined : this.#known;
+      if (behind && this.#isUnsure) behind = await this.#ask(() => this.expected());
       const isStored = await this.#isStored(draft, id, {
         first: after + 1,
         last: after + count,
@@ -136,7 +153,7 @@ export class Appends {
         throw new LogError('unavailable', { log, detail });
       }
       if (isStored) {
-        [this.#end, this.#stored] = [after + count, id];
+        [this.#end, this.#stored, this.#isUnsure] = [after + count, id, false];
         return after + 1;
       }
       if (head.after !== undefined) throw new LogError('conflict', { log, detail: `it does not end at ${after}` });
@@ -157,7 +174,8 @@ export class Appends {
     const record = stamp(draft, id, span.first);
     return patiently(
       async (attempt) => (await backend.append(log, record, span)) || (attempt > 0 && this.#isThere(id, span.first)),
-      this.#options,
+      // A backend that counts answers may have to read before it appends.
+      { ...this.#options, answers: backend.answers },
     );
   }
 
@@ -173,7 +191,13 @@ export class Appends {
 
   async #findEnd(): Promise<number> {
     const { log, backend } = this.#options;
-    const newest = await patiently(() => backend.newest(log), this.#options);
+    const newest = await this.#ask(() => backend.newest(log));
     return newest === undefined ? 0 : readRecord(newest).last;
+  }
+
+  /** A question that waits in line with the readers. */
+  #ask<T>(work: () => Promise<T>): Promise<T> {
+    const { reads: answers } = this.#options;
+    return patiently(counted(work, answers), { ...this.#options, answers });
   }
 }

@@ -1,5 +1,7 @@
+import { BackendError } from '@muster/backends';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
+import type { LogStore } from '../log.ts';
 import { MemoryBackend } from '../stores/memory.ts';
 import { BackedLogs } from './backed-logs.ts';
 
@@ -80,4 +82,123 @@ it('A read waits beyond the timeout while its store answers others, and no longe
   expect(failure).toBeUndefined();
   await clock.pass(200);
   expect(failure).toMatchObject({ code: 'unavailable' });
+});
+
+const x = [Buffer.from('x')];
+const broken = new BackendError('unreachable', 'the connection is broken');
+
+/** A store with a timeout of 100 ms. `outcome` lets time pass, and gives the result or the error of a call. */
+function timed(backend: MemoryBackend): {
+  clock: ReturnType<typeof virtualClock>;
+  store: LogStore;
+  outcome: (call: Promise<unknown> | undefined) => Promise<unknown>;
+} {
+  const clock = virtualClock();
+  const store = new BackedLogs({ name: 'memory', reach: 'process', backend, clock, timeout: 100 });
+  const outcome = async (call: Promise<unknown> | undefined): Promise<unknown> => {
+    let result: unknown = 'under way';
+    const keep = (value: unknown): void => void (result = value);
+    call?.then(keep, keep);
+    await clock.pass(2_000);
+    return result;
+  };
+  return { clock, store, outcome };
+}
+
+/** Answers one question for a newest record every 40 ms. `turn` can fail it. */
+function lineUp(backend: MemoryBackend, clock: ReturnType<typeof virtualClock>, turn?: (log: string) => void): void {
+  const newest = backend.newest.bind(backend);
+  let free = 0;
+  backend.newest = async (log) => {
+    free = Math.max(free, clock.now()) + 40;
+    await new Promise<void>((resolve) => clock.after(free - clock.now(), resolve));
+    turn?.(log);
+    return newest(log);
+  };
+}
+
+function readMany(store: LogStore, signal?: AbortSignal): void {
+  for (let n = 0; n < 10; n += 1) {
+    const reader = store.open(`${n}`).read({ signal })[Symbol.asyncIterator]();
+    reader.next().catch(() => {});
+  }
+}
+
+it.each([
+  ['appends behind it', true, 3, 3],
+  ['removes the log there', true, undefined, 0],
+  ['does not append behind the entry of another writer in its place', false, { code: 'conflict' }, 2],
+  ['does not remove the entry of another writer in its place', false, undefined, 2],
+])('After an append that has failed but may be stored, a fenced writer %s', async (what, isStored, result, end) => {
+  const backend = new MemoryBackend();
+  const { store, outcome } = timed(backend);
+  const log = store.open('a');
+  const fence = log.fence?.();
+  await outcome(log.append(x, { after: 0 }));
+  const append = backend.append.bind(backend);
+  backend.append = async (...args) => {
+    if (isStored) await append(...args);
+    throw broken;
+  };
+  expect(await outcome(log.append(x, { after: 1 }))).toMatchObject({ code: 'unavailable' });
+  backend.append = append;
+  if (!isStored) await outcome(store.open('a').append(x));
+  const got = await outcome(what.includes('remove') ? fence?.removeAt(2) : log.append(x, { after: 2 }));
+  expect({ got, end: await store.open('a').end() }).toMatchObject({ got: result, end });
+});
+
+it.each([
+  ['begins again after an outage', 1, ['a']],
+  ['fails after the timeout, although each attempt gets a page', Infinity, { code: 'unavailable' }],
+])('A list %s', async (_, failures, result) => {
+  const backend = new MemoryBackend();
+  let attempts = 0;
+  backend.list = async function* () {
+    yield ['a'];
+    if ((attempts += 1) <= failures) throw broken;
+  };
+  const { store, outcome } = timed(backend);
+  expect(await outcome(store.list?.(''))).toMatchObject(result);
+});
+
+it('The first append to a log waits in line behind readers for longer than the timeout', async () => {
+  const backend = new MemoryBackend();
+  const { clock, store, outcome } = timed(backend);
+  lineUp(backend, clock);
+  readMany(store);
+  expect(await outcome(store.open('a').append(x))).toBe(1);
+});
+
+it('An append waits beyond the timeout for a backend that reads first, while that one gets answers', async () => {
+  const backend = Object.assign(new MemoryBackend(), { answers: { count: 0 } });
+  const { clock, store, outcome } = timed(backend);
+  lineUp(backend, clock);
+  const append = backend.append.bind(backend);
+  backend.append = (...args) => backend.newest(args[0]).then(() => append(...args));
+  readMany(store);
+  expect(await outcome(store.open('a').append(x, { after: 0 }))).toBe(1);
+});
+
+it.each([
+  ['is tried again when its connection breaks', 1, 0],
+  ['fails when its connection stays broken', Infinity, { code: 'unavailable' }],
+])('A read that has waited in line for longer than the timeout %s', async (_, failures, result) => {
+  const backend = new MemoryBackend();
+  const { clock, store, outcome } = timed(backend);
+  let attempts = 0;
+  lineUp(backend, clock, (log) => {
+    if (log === 'a' && (attempts += 1) <= failures) throw broken;
+  });
+  readMany(store);
+  expect({ got: await outcome(store.open('a').end()) }).toMatchObject({ got: result });
+});
+
+it('A read waits beyond the timeout behind cancelled reads that its store still answers', async () => {
+  const backend = new MemoryBackend();
+  const { clock, store, outcome } = timed(backend);
+  lineUp(backend, clock);
+  const leaving = new AbortController();
+  readMany(store, leaving.signal);
+  leaving.abort();
+  expect(await outcome(store.open('a').end())).toBe(0);
 });

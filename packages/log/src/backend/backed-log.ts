@@ -5,13 +5,11 @@ import { Appends } from './appends.ts';
 import type { LogBackend } from './backend.ts';
 import { checkAppend, checkPosition, checkRead } from './check.ts';
 import { readRecord } from './record.ts';
-import { abortedBy, backOff, isPassing, patiently, within } from './waiting.ts';
+import { abortedBy, backOff, counted, isPassing, patiently, within } from './waiting.ts';
 
 export interface BackedLogOptions extends AppendsOptions {
   /** Something is under way from now on, until the returned function is called. */
   readonly begin: () => () => void;
-  /** Counts the reads and trims that the store has answered, for all of its logs. */
-  readonly reads: { count: number };
   /** The log was closed. */
   readonly closed: () => void;
 }
@@ -45,7 +43,7 @@ export class BackedLog implements Log {
   }
 
   async end(): Promise<number> {
-    if (this.#appends.expected === undefined) return this.#checkedEnd({ after: undefined });
+    if (!this.#appends.isGuarded) return this.#checkedEnd({ after: undefined });
     const end = await this.#call(() => this.#ownEnd());
     if (end !== undefined) return end;
     throw new LogError('conflict', { log: this.name, detail: 'it was removed, or another writer has appended' });
@@ -65,7 +63,7 @@ export class BackedLog implements Log {
         }),
       removeAt: async (position) => {
         checkPosition('position', position);
-        await this.#call(async () => backend.removeAt?.(this.name, position, this.#appends.expected));
+        await this.#call(async () => backend.removeAt?.(this.name, position, await this.#appends.expected()));
       },
     };
   }
@@ -126,7 +124,7 @@ export class BackedLog implements Log {
   async trim(upTo: number): Promise<void> {
     checkPosition('upTo', upTo);
     await this.#call(async () => {
-      if (this.#appends.expected !== undefined && (await this.#ownEnd()) === undefined) return;
+      if (this.#appends.isGuarded && (await this.#ownEnd()) === undefined) return;
       await this.#options.backend.trim(this.name, upTo);
     });
   }
@@ -156,7 +154,7 @@ export class BackedLog implements Log {
   async #checkedEnd(place: Place, signal?: AbortSignal): Promise<number> {
     const { after = 0 } = place;
     const [end, newest] = await this.#call(async () => {
-      const record = await this.#options.backend.newest(this.name);
+      const record = await this.#options.backend.newest(this.name, signal);
       return [record === undefined ? 0 : readRecord(record).last, record] as const;
     }, signal);
     if (end === after) place.seen = newest;
@@ -168,7 +166,7 @@ export class BackedLog implements Log {
     const pages = new Pages(this.#options.backend, this.name);
     try {
       for (;;) {
-        const page = await this.#call(() => pages.next(place), signal);
+        const page = await this.#call(() => pages.next(place, signal), signal);
         if (page === undefined) return;
         for (const bytes of page) {
           if (signal?.aborted) throw abortedBy(signal);
@@ -193,15 +191,13 @@ export class BackedLog implements Log {
     const over = this.#options.begin();
     try {
       const { clock, timeout, errorOf, reads: answers } = this.#options;
-      const result = await patiently(work, {
+      return await patiently(counted(work, answers), {
         clock,
         timeout,
         errorOf,
         answers,
         signals: [this.#closing.signal, signal],
       });
-      answers.count += 1;
-      return result;
     } finally {
       over();
     }
@@ -223,8 +219,8 @@ class Pages {
     this.#log = log;
   }
 
-  async next({ after = 0, seen }: Place): Promise<readonly Uint8Array[] | undefined> {
-    const reading = (this.#reading ??= this.#backend.read(this.#log, after, seen)[Symbol.asyncIterator]());
+  async next({ after = 0, seen }: Place, signal?: AbortSignal): Promise<readonly Uint8Array[] | undefined> {
+    const reading = (this.#reading ??= this.#backend.read(this.#log, after, seen, signal)[Symbol.asyncIterator]());
     try {
       const { done, value } = await reading.next();
       return done === true ? undefined : value;

@@ -7,7 +7,7 @@ import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';
 import { checkName } from './check.ts';
 import { RecordIds } from './record.ts';
-import { patiently, within } from './waiting.ts';
+import { backOff, isPassing, patiently, within } from './waiting.ts';
 
 /** What a store takes from its process rather than from its configuration. */
 export interface LogSeams {
@@ -90,19 +90,29 @@ export class BackedLogs implements LogStore {
     await patiently(async () => this.#backend.remove(name), patience).finally(over);
   }
 
-  /** The time limit is for each page, because a store may have millions of logs. */
+  /** The time limit is for each page, because a store may have millions of logs. After a failure, it begins again. */
   async #list(list: () => AsyncIterable<readonly string[]>, prefix: string): Promise<string[]> {
     this.#refuseClosed();
+    const [clock, timeout] = [this.#clock, this.#timeout];
     const over = this.#begin();
-    const names = new Set<string>();
     try {
-      for (const pages = list()[Symbol.asyncIterator](); ;) {
-        const page = await within(pages.next(), { clock: this.#clock, timeout: this.#timeout, answers: this.#reads });
-        if (page.done === true) return [...names];
-        for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
+      for (let attempt = 0, until: number | undefined; ; attempt += 1) {
+        const names = new Set<string>();
+        let asked = clock.now();
+        try {
+          for (const pages = list()[Symbol.asyncIterator](); ; asked = clock.now()) {
+            const page = await within(pages.next(), { clock, timeout, answers: this.#reads });
+            if (page.done === true) return [...names];
+            for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
+          }
+        } catch (error) {
+          const failure = this.#errorOf(error);
+          until ??= asked + (timeout ?? 0);
+          if (!isPassing(failure) || clock.now() >= until) throw failure;
+          await backOff(attempt, { clock });
+          this.#refuseClosed();
+        }
       }
-    } catch (error) {
-      throw this.#errorOf(error);
     } finally {
       over();
     }

@@ -18,13 +18,13 @@ export interface LogBackend {
    * elsewhere.
    */
   append(log: string, record: Uint8Array, span: Span): Promise<boolean>;
-  /** The newest record; undefined: the log is empty. */
-  newest(log: string): Promise<Uint8Array | undefined>;
+  /** The newest record; undefined: the log is empty. Once `signal` is aborted, nobody needs the answer. */
+  newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /**
    * All records that end behind `after`, in order, some at a time. `seen` is the record that ended at `after` when the reader got it:
    * a store that can lose records fails with `conflict` if the log no longer goes on from that one.
    */
-  read(log: string, after: number, seen?: Uint8Array): AsyncIterable<readonly Uint8Array[]>;
+  read(log: string, after: number, seen?: Uint8Array, signal?: AbortSignal): AsyncIterable<readonly Uint8Array[]>;
   /** Removes records that end at `upTo` or before; never the newest one. */
   trim(log: string, upTo: number): Promise<unknown>;
   remove(log: string): Promise<unknown>;

@@ -67,8 +67,9 @@ export interface Patience extends Bounds {
  * @throws LogError
  */
 export async function patiently<T>(work: (attempt: number) => Promise<T>, patience: Patience): Promise<T> {
-  const { clock, timeout, errorOf } = patience;
-  const until = timeout === undefined ? Infinity : clock.now() + timeout;
+  const { clock, timeout, errorOf, answers } = patience;
+  const answered = answers?.count;
+  let until = clock.now() + (timeout ?? Infinity);
   let known: LogError | undefined;
   for (let attempt = 0; ; attempt += 1) {
     try {
@@ -79,10 +80,25 @@ export async function patiently<T>(work: (attempt: number) => Promise<T>, patien
       if (!isPassing(failure)) throw failure;
       // The last attempt may have had too little time to meet the cause.
       if (failure.cause instanceof BackendError) known = failure;
+      // The outage begins now: until then, it has waited in line. Only once, because others may be answered by another server.
+      if (attempt === 0 && answered !== answers?.count && isBreak(failure)) until = clock.now() + (timeout ?? Infinity);
       if (clock.now() + backoffDelay(backoff, attempt) >= until) throw known ?? failure;
       await backOff(attempt, patience);
     }
   }
+}
+
+function isBreak({ cause }: LogError): boolean {
+  return cause instanceof BackendError && cause.code === 'unreachable';
+}
+
+/** Counts each answer to `work`, also one for which nobody waits any more: others have waited behind it. */
+export function counted<T>(work: () => Promise<T>, answers: { count: number }): () => Promise<T> {
+  return async () => {
+    const answer = await work();
+    answers.count += 1;
+    return answer;
+  };
 }
 
 /** Whether another attempt may succeed. One that the server has refused will not. */

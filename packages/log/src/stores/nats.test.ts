@@ -77,6 +77,46 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     for (const answer of answers) expect(answer).toMatchObject({ reason: { code: 'timeout' } });
   }, 30_000);
 
+  it('does not send the reads that were cancelled while they waited in line', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'CANCELLED' });
+    const spy = await connect({ servers: server.url });
+    onTestFinished(async () => void (await Promise.all([store.close(), spy.close()])));
+    const questions = spy.subscribe('$JS.API.STREAM.MSG.GET.CANCELLED', { callback: () => {} });
+    await spy.flush();
+    const log = store.open('a');
+    const leaving = new AbortController();
+    const reads = Array.from({ length: 200 }, () =>
+      log.read({ signal: leaving.signal })[Symbol.asyncIterator]().next(),
+    );
+    leaving.abort();
+    await Promise.allSettled(reads);
+    expect(await log.end()).toBe(0);
+    await spy.flush();
+    expect(questions.getReceived()).toBeGreaterThan(0);
+    // Two for each of those under way, since the log is empty.
+    expect(questions.getReceived()).toBeLessThanOrEqual(66);
+  });
+
+  it('lists no logs after the server has lost the stream', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'WIPED' });
+    onTestFinished(() => store.close());
+    await store.open('a').append([Buffer.from('x')]);
+    await manage([server], ({ streams }) => streams.delete('WIPED'));
+    expect(await store.list?.('')).toEqual([]);
+  });
+
+  it('refuses a list, without retries, while the newest entry of any log is from an earlier build', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'UNNAMED' });
+    const earlier = await connect({ servers: server.url });
+    onTestFinished(async () => void (await Promise.all([store.close(), earlier.close()])));
+    await store.open('a').append([Buffer.from('x')]);
+    const subject = `UNNAMED.${createHash('sha256').update('a').digest('base64url')}`;
+    await earlier.request(subject, packRecord(randomBytes(12), 2, [Buffer.from('x')]));
+    await expect(store.list?.('other')).rejects.toMatchObject({ code: 'unavailable', cause: { retryable: false } });
+    await store.open('a').append([Buffer.from('x')]);
+    expect(await store.list?.('')).toEqual(['a']);
+  });
+
   it('fails a follower that waits when an operator deletes the stream', async () => {
     const store = await natsLogs({ servers: [server.url], stream: 'DELETED', timeout: 2_000 });
     onTestFinished(() => store.close());

@@ -191,13 +191,18 @@ class NatsBackend implements LogBackend {
     return { position, sequence: newest?.expected ?? 0, id: newest && idOf(newest.data) };
   }
 
-  async newest(log: string): Promise<Uint8Array | undefined> {
-    return (await this.#newest(log))?.data;
+  async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    return (await this.#newest(log, signal))?.data;
   }
 
-  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(
+    log: string,
+    after: number,
+    seen?: Uint8Array,
+    signal?: AbortSignal,
+  ): AsyncGenerator<readonly Uint8Array[]> {
     await this.#firstLook;
-    const newest = await this.#newest(log);
+    const newest = await this.#newest(log, signal);
     const oldest = newest && (await this.#firstBehind(log, after, newest));
     if (seen !== undefined && !(isBehind(oldest, seen) ?? (await this.#goesOnFrom(log, seen, newest))))
       throw lostUpTo(log, after);
@@ -293,21 +298,21 @@ class NatsBackend implements LogBackend {
 
   async *list(): AsyncGenerator<readonly string[]> {
     const { name } = this.#wanted.config;
-    const { state } = await this.#info({ subjects_filter: `${name}.*` });
+    const { state } = await this.#info({ subjects_filter: `${name}.*` }).catch((error: unknown) => this.#mend(error));
     const subjects = Object.keys(state.subjects ?? {}).filter((subject) => !subject.startsWith(`${name}.=owner-`));
     let unnamed = 0;
     for (let at = 0; at < subjects.length; at += namesPerPage) {
       const newest = await Promise.all(
         subjects.slice(at, at + namesPerPage).map((each) => this.#messages.newest(each)),
-      );
+      ).catch((error: unknown) => this.#mend(error));
       const headers = newest.flatMap((message) => (message ? [message.headers?.get(nameHeader) ?? ''] : []));
       const named = headers.filter((header) => header !== '');
       unnamed += headers.length - named.length;
       yield named.map((header) => JSON.parse(Buffer.from(header, 'base64url').toString()) as string);
     }
     if (unnamed === 0) return;
-    const detail = `the list would lack ${unnamed} logs, since an earlier build wrote them without their names; each gets its name with its next append`;
-    throw new LogError('unavailable', { detail });
+    const detail = `the list would lack ${unnamed} logs, since an earlier build wrote their newest entries without their names; each gets its name with the next append of this build`;
+    throw new BackendError('refused', detail);
   }
 
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
@@ -379,9 +384,9 @@ class NatsBackend implements LogBackend {
     return this.#nats.close();
   }
 
-  async #newest(log: string): Promise<Newest | undefined> {
+  async #newest(log: string, signal?: AbortSignal): Promise<Newest | undefined> {
     await this.#claim(log);
-    return this.#messages.newest(this.#subject(log)).catch((error: unknown) => this.#mend(error));
+    return this.#messages.newest(this.#subject(log), signal).catch((error: unknown) => this.#mend(error));
   }
 
   /** Of the names that share a subject, the first one that is used keeps it, and so finds what earlier builds have stored. */

@@ -162,6 +162,22 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     await untilSays(own, /connected_clients:2\b/, 'INFO', 'clients');
   });
 
+  it('does not send the reads that were cancelled while they waited in line, and reports no outage', async () => {
+    const own = await lab.server();
+    const reports: string[] = [];
+    const log = (await opened({ url: own.url, report: (text) => void reports.push(text) })).open('a');
+    const leaving = new AbortController();
+    const reads = Array.from({ length: 200 }, () =>
+      log.read({ signal: leaving.signal })[Symbol.asyncIterator]().next(),
+    );
+    leaving.abort();
+    await Promise.allSettled(reads);
+    expect(await log.end()).toBe(0);
+    const [, calls] = /xrevrange:calls=(\d+)/.exec(await command(own, 'INFO', 'commandstats')) ?? [];
+    expect(Number(calls)).toBeLessThanOrEqual(33);
+    expect(reports).toEqual([]);
+  });
+
   it('fails a follower that waits when an operator deletes its log', async () => {
     const log = (await opened({ url, timeout: 1_000 })).open('deleted');
     await fill(log, 1, 1);

@@ -154,16 +154,21 @@ class RedisBackend implements LogBackend {
     return (await this.#connection.confirmed.run(append, [await this.#key(log)], ...args)) === 1;
   }
 
-  async newest(log: string): Promise<Uint8Array | undefined> {
-    return (await this.#newest(await this.#key(log)))?.[1][1];
+  async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    return (await this.#newest(await this.#key(log), signal))?.[1][1];
   }
 
-  async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
+  async *read(
+    log: string,
+    after: number,
+    seen?: Uint8Array,
+    signal?: AbortSignal,
+  ): AsyncGenerator<readonly Uint8Array[]> {
     const keys = [await this.#key(log)];
     let isLarge = false;
     for (let from: Argument | undefined = `${after}`, last = seen; from !== undefined;) {
       const id = Buffer.from(last ? idOf(last) : []);
-      const lane: RedisConnection = isLarge ? this.#large : this.#small;
+      const lane: RedisConnection = (isLarge ? this.#large : this.#small).until(signal);
       const bytes: number = isLarge ? large.bytes : small.bytes;
       const [records, next]: [Buffer[]?, Buffer?] = await lane.run(page, keys, from, id, `${bytes}`);
       if (records === undefined)
@@ -236,8 +241,8 @@ class RedisBackend implements LogBackend {
     this.#connection.close();
   }
 
-  async #newest(key: Argument): Promise<Entry | undefined> {
-    return (await this.#small.call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1'))[0];
+  async #newest(key: Argument, signal?: AbortSignal): Promise<Entry | undefined> {
+    return (await this.#small.until(signal).call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1'))[0];
   }
 
   /**
