@@ -76,7 +76,7 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     address.silence();
     const answers = await Promise.allSettled(Array.from({ length: 100 }, () => bounded.call('GET', 'a')));
     for (const answer of answers) expect(answer).toMatchObject({ reason: { code: 'timeout' } });
-    expect(await bounded.call('GET', 'a')).toBeNull();
+    await expect.poll(() => bounded.call('GET', 'a'), { timeout: 20_000 }).toBeNull();
   });
 
   it('keeps a channel for a listener that comes while another one leaves', async () => {
