@@ -1,11 +1,11 @@
-import { ClusterError, systemClock, type Clock } from '@muster/base';
+import { ClusterError, encodeName, systemClock, type Clock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import type { JetStreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { manage, natsServer } from '../../backends/src/testing/nats-servers.ts';
 import { command, userFor } from '../../backends/src/testing/redis-servers.ts';
 import { lacks, poll, startBroker, type TestServer } from '../../store/src/testing/servers.ts';
-import { producerTimes, signsOfLife } from './brokers.ts';
+import { decodeName, producerTimes, signsOfLife } from './brokers.ts';
 import type { Delivery, DurablePublisher, Subscriber, Subscription } from './events.ts';
 import { MemoryEvents } from './memory/memory-events.ts';
 import { Attempts } from './nats/attempts.ts';
@@ -320,6 +320,17 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(await rest(events, 'silent')).toBeUndefined();
     });
 
+    it('a consumer gets its events while a full broker cannot say whether a producer is dead', async () => {
+      const [dead, events] = [await open(program, { clock: silent }), await open(program)];
+      await dead.open('no room', { producer: 'a' });
+      await events.open('no room', { producer: 'b', groups: ['g'] });
+      await events.publish('no room', messages(1, 2), { producer: 'b' });
+      await events.end('no room', 'b');
+      const time = vi.spyOn(Places.prototype, 'serverTime').mockRejectedValue(new ClusterError('overloaded', 'Full.'));
+      onTestFinished(() => time.mockRestore());
+      expect(await take(await events.subscribe('no room', { group: 'g' }), 2)).toHaveLength(2);
+    });
+
     it('closing ends while the broker is silent, and says that a group was not removed', async () => {
       const own = await startBroker[program]();
       onTestFinished(() => own.stop());
@@ -451,4 +462,8 @@ it('A producer repeats a sign of life soon if the broker was away, and sends non
   });
   await clock.pass(10 * beat);
   expect(times).toEqual([beat, beat + hurry, 2 * beat + hurry, 2 * beat + 2 * hurry]);
+});
+
+it('shows a name that was shortened for its key as its beginning', () => {
+  expect(decodeName(encodeName(`Orders.${'x'.repeat(200)}`))).toMatch(/^Orders\.x+…[\da-f]{8}$/);
 });

@@ -104,9 +104,11 @@ export function notHandedBack(topic: string, error: unknown): string {
   return `A consumer of "${topic}" has closed without handing back its events, so its group gets them later. ${cause}`;
 }
 
-/** Reverses `encodeName`, unless that has shortened the name. */
+/** Reverses `encodeName`. A name that it has shortened ends in `…` and the start of its hash. */
 export function decodeName(encoded: string): string {
-  return encoded.replaceAll(/_([\da-f]{4})/g, (_, unit: string) => String.fromCharCode(Number.parseInt(unit, 16)));
+  return encoded
+    .replace(/(?:_[\da-f]{0,3})?__([\da-f]{8})[\da-f]{56}$/, '…$1')
+    .replaceAll(/_([\da-f]{4})/g, (_, unit: string) => String.fromCharCode(Number.parseInt(unit, 16)));
 }
 
 export function badPosition(position: string): ClusterError {

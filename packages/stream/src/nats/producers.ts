@@ -1,4 +1,4 @@
-import { encodeName } from '@muster/base';
+import { ClusterError, encodeName } from '@muster/base';
 import type { StoredMsg } from '@nats-io/jetstream';
 import { producerTimes } from '../brokers.ts';
 import { draftLife, type Places } from './places.ts';
@@ -77,7 +77,11 @@ export class Producers {
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
     if (hasLeft || latest.seq < record.seq) return false;
-    const now = await this.#places.serverTime();
+    // A full server cannot tell its time. Consumers must go on, since they make room.
+    const now = await this.#places.serverTime().catch((error: unknown) => {
+      if (error instanceof ClusterError && error.code === 'overloaded') return 0;
+      throw error;
+    });
     return now - record.time.getTime() > producerTimes.life && now - latest.time.getTime() > producerTimes.grace;
   }
 
