@@ -292,9 +292,9 @@ describe('The pages', () => {
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));
     help.push(usage, ...Object.values(commands).map((command) => command.usage));
-    // Those of Node, npm, Docker, kubectl, bundlers and scripts/docs.mjs.
+    // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
-    others.push('--platform', '--format', '--external');
+    others.push('--platform', '--format', '--external', '--on');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
