@@ -24,6 +24,8 @@ export interface Crowd {
   readonly current: HostedTask | undefined;
   /** Whether the running code, which belongs to no running job, may work for one: a kept client does, and a job that is not tracked. */
   readonly mayBeForJobs: boolean;
+  /** Whether a stream is ahead of its reader. That is progress too: a slow reader gives credit only now and then. */
+  readonly waitsForReader: boolean;
 }
 
 /**
@@ -94,6 +96,7 @@ export class BusySigns {
   #tick(): void {
     this.#stepped.clear();
     this.#last = undefined;
+    this.#hasProgress ||= this.#crowd.waitsForReader;
     if (this.#crowd.isCrowded) return this.#scheduleTick();
     this.#hook.disable();
     this.#cpuAtTick = undefined;

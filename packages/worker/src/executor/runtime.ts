@@ -253,6 +253,10 @@ export class Runtime implements Host, Tenants, Crowd {
     return owner instanceof RunningTask && !owner.isOver ? owner : undefined;
   }
 
+  get waitsForReader(): boolean {
+    return [...this.#tasks.values()].some((task) => task instanceof StreamTask && task.isAhead);
+  }
+
   get mayBeForJobs(): boolean {
     const { owner } = this.contexts;
     return owner === undefined

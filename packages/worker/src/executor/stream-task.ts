@@ -48,6 +48,11 @@ export class StreamTask extends RunningTask {
     this.#rows = new HeldRows(order.host.codec);
   }
 
+  /** Whether it is only its reader that it waits for. */
+  get isAhead(): boolean {
+    return this.state === 'open' && this.#generator !== undefined && !this.#pending && !this.#mayPull();
+  }
+
   /** Nothing is computed before the start. */
   begin(): void {}
 
