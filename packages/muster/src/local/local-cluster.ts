@@ -9,7 +9,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { keptDirectory } from './kept-directory.ts';
 import { NodeProcess } from './node-process.ts';
 
 /** Options of `Cluster.local`. */
@@ -141,7 +140,11 @@ class LocalNodes {
       await writeFile(file, JSON.stringify(options[name]), { mode: 0o600 });
       args.push(`--${name}`, file);
     }
-    const kept = options.dataDir === undefined ? undefined : await keptDirectory(options.dataDir, count);
+    // That module loads a whole node, which a service does not need otherwise.
+    const kept =
+      options.dataDir === undefined
+        ? undefined
+        : await (await import('./kept-directory.ts')).keptDirectory(options.dataDir, count);
     // With another number of nodes, actors live on other ones.
     if (kept !== undefined && options.snapshots === undefined) args.push('--snapshots', join(kept, 'snapshots'));
     for (let i = 1; i <= count; i += 1) {
