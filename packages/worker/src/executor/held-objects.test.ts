@@ -5,6 +5,7 @@ import { holdingHook, ObjectRef, type Owned } from '@muster/store';
 import { describe, expect, it, vi } from 'vitest';
 import { actor } from '../actor/actor.ts';
 import type { JobContext } from '../job/context.ts';
+import { job } from '../job/job.ts';
 import { loadJobs } from '../job/load.ts';
 import { Runtime } from './runtime.ts';
 import { Turn } from './turn.ts';
@@ -29,13 +30,13 @@ function owned(): Owned<unknown> {
 /** `closed` if it is still held, because its store is missing; `not_owner` if it was given away. */
 const codeOf = (held: Owned<unknown>): Promise<unknown> => held.borrow().catch(({ code }: { code: string }) => code);
 
-function run(jobs: object, job: string, args?: unknown): Promise<{ clock: VirtualClock; said: FromExecutor[] }> {
-  return runPacked(jobs, job, new ValueCodec().pack(args));
+function run(jobs: object, name: string, args?: unknown): Promise<{ clock: VirtualClock; said: FromExecutor[] }> {
+  return runPacked(jobs, name, new ValueCodec().pack(args));
 }
 
 async function runPacked(
   jobs: object,
-  job: string,
+  name: string,
   args: Uint8Array,
 ): Promise<{ clock: VirtualClock; said: FromExecutor[] }> {
   const clock = virtualClock();
@@ -52,12 +53,23 @@ async function runPacked(
     congested: () => false,
   });
   const task = { type: 'run', alone: false, timeLeft: -1, ref: 'r', shard: nothing, task: 1 } as const;
-  runtime.handle({ ...task, job, args });
+  runtime.handle({ ...task, job: name, args });
   await clock.settle();
   return { clock, said };
 }
 
 describe('what is owned is let go', () => {
+  it('for its sender when a value beside it cannot be fetched', async () => {
+    const letGo = vi.spyOn(owned().constructor.prototype as { refused(): Promise<void> }, 'refused');
+    const texts = [ownership, ownership.slice(ownership.indexOf('@'))];
+    const refs = { encode: () => texts.shift(), decode: () => undefined };
+    const args = new ValueCodec({ refs }).pack([new ObjectRef('muster:x'), new ObjectRef('muster:y')]);
+    const { said } = await runPacked({ takes: job({ args: 'values', run: () => 1 }) }, 'takes', args);
+    await expect.poll(() => said.find(({ type }) => type === 'failed')).toMatchObject({ code: 'job_failed' });
+    expect(letGo).toHaveBeenCalledTimes(1);
+    letGo.mockRestore();
+  });
+
   it('when it comes with arguments that cannot be read', async () => {
     const letGo = vi.spyOn(owned().constructor.prototype as { refused(): Promise<void> }, 'refused');
     const texts = [ownership, 'no key at all'];

@@ -2,6 +2,7 @@ import type { Clock } from '@muster/rexi';
 import { TurnoverMap, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
+import { lackedValues } from '../job/load.ts';
 import type { SchemaResult } from '../job/standard-schema.ts';
 import { describeIssues } from '../job/standard-schema.ts';
 import { ActorTask } from './actor-task.ts';
@@ -283,7 +284,7 @@ export class Runtime implements Host, Tenants, Crowd {
   ended(task: RunningTask): void {
     this.#tasks.delete(task.id);
     if (task instanceof ActorTask) this.#actors -= 1;
-    this.#heldObjects.end(task.id);
+    this.#heldObjects.end(task.id, task.hasFailed && lackedValues.has(task.context) ? 'refused' : 'disposed');
     this.#counts.over();
     this.locals.ended(task);
     // What a message starts belongs to its actor.

@@ -145,10 +145,16 @@ function refArgs(name: string, args: Job['args']): RefArgs {
   throw bad(`The job "${name}" has invalid args "${String(args)}"; use "refs", "lazy", "values" or a schema.`);
 }
 
+/** The contexts of jobs that never began, since a value of their arguments could not be fetched. */
+export const lackedValues: WeakSet<object> = new WeakSet();
+
 /** Fetches the values of references in the arguments before the job starts. */
 function withValues(run: LoadedJob['run'], stream: boolean): LoadedJob['run'] {
-  const valuesOf = (args: unknown, { signal, deadline }: JobContext): Promise<unknown> =>
-    resolveRefs(args, (ref) => ref.get({ signal, deadline }));
+  const valuesOf = (args: unknown, ctx: JobContext): Promise<unknown> =>
+    resolveRefs(args, (ref) => ref.get({ signal: ctx.signal, deadline: ctx.deadline })).catch((error: unknown) => {
+      lackedValues.add(ctx);
+      throw error;
+    });
   if (!stream) return async (args, ctx) => run(await valuesOf(args, ctx), ctx);
   return async function* (args, ctx) {
     return yield* run(await valuesOf(args, ctx), ctx) as AsyncGenerator;
