@@ -461,6 +461,18 @@ describe('A shared process with a cancelled job', () => {
     },
   );
 
+  it('lives while a connection that the job has opened brings data, which may be for others', async (test) => {
+    const { cluster } = await start(test);
+    const neighbour = cluster.stream('ignoresItsSignal');
+    const pid = await cluster.call('pidShared');
+    await neighbour.next();
+    for await (const _ of cluster.stream('lendsItsConnection')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    expect(hasEnded(pid)).toBe(false);
+    await neighbour.return();
+    await until('its process has ended', () => hasEnded(pid));
+  });
+
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
     const { cluster } = await start(test);
     const neighbour = cluster.stream('readsFiles');

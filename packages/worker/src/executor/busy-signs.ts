@@ -39,7 +39,7 @@ export class BusySigns {
   readonly #crowd: Crowd;
   readonly #send: (progress: boolean) => void;
   readonly #hook: AsyncHook = createHook({
-    before: () => (isMicrotask(executionAsyncResource()) ? this.#beforeMicrotask() : this.step()),
+    before: () => this.#before(executionAsyncResource()),
   });
   /** The jobs that have taken a step since the last tick, and the last of them. */
   readonly #stepped: Set<HostedTask> = new Set();
@@ -65,6 +65,13 @@ export class BusySigns {
       this.#scheduleTick();
     }
     this.#count(task ?? this.#crowd.current);
+  }
+
+  #before(resource: object): void {
+    if (isMicrotask(resource)) return this.#beforeMicrotask();
+    // A connection keeps the context of the job that opened it, but a pool may have lent it to any other.
+    this.#hasProgress ||= 'readStart' in resource && this.#crowd.current !== undefined;
+    this.step();
   }
 
   /** A loop of promises blocks the event loop like any other. So a microtask is a step only if another job gets its turn with it. */
