@@ -60,6 +60,8 @@ export function failureOf(cause: unknown): BackendError {
   if (typeof status === 'number') {
     const todo = advice[Number(code)];
     if (code === accountFull) return failure('full', `${message} (${uncounted})`);
+    if (message === 'insufficient resources')
+      return failure('full', `${message} (the server has reached max_file_store or max_memory_store)`);
     return todo ? failure('refused', `${message}: ${todo}`) : failure(kindOf(Number(code), status, message), message);
   }
   switch (name) {

@@ -19,7 +19,7 @@ import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, Places, trusted, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -239,7 +239,11 @@ class JetStream implements Topics {
   }
 
   async #report(topic: string, stream: StreamInfo, places: Places): Promise<TopicReport> {
-    const groups = ((await places.consumers(topic)) ?? [])
+    const consumers = (await places.consumers(topic)) ?? [];
+    // In the lists of a cluster, what is on a server that is away appears as if it were empty.
+    if (!(timeOf(stream.created) > 0) || consumers.some(({ name }) => name === ''))
+      throw this.#nats.failure('unreachable', `the topic "${topic}" or one of its groups is on a server that is away`);
+    const groups = consumers
       .filter(({ config }) => config.durable_name)
       .map((one) => ({ group: nameOf(one.name, one.config), behind: one.num_pending + one.num_ack_pending }));
     const producers = await new Producers(places, topic).count();

@@ -218,6 +218,14 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
   }
   const expected = [[4, 5, 6], [2, 3, 4, 5, 6], [], [5]];
 
+  it('the list fails rather than show a group on a server that is away as one without lag', async () => {
+    const events = await oldTopic();
+    const placeholder = { name: '', config: { durable_name: 'a' }, num_pending: 0, num_ack_pending: 0 };
+    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([placeholder as never]);
+    onTestFinished(() => consumers.mockRestore());
+    await expect(events.list()).rejects.toThrow(/"t" or one of its groups is on a server that is away/);
+  });
+
   it('an old topic is moved with the position of each group, and can keep events afterwards', async () => {
     const events = await oldTopic();
     expect(await events.list()).toMatchObject([{ needsMove: true }]);
