@@ -1,7 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -424,7 +424,10 @@ describe('A shared process with a cancelled job', () => {
       const { cluster } = await start(test);
       const neighbour = cluster.stream('readsFiles');
       const { value: pid } = await neighbour.next();
-      for await (const _ of cluster.stream('loopsWithoutEvents', { kind })) break;
+      const loops = cluster.stream('loopsWithoutEvents', { kind });
+      await loops.next();
+      await until('it loops', () => readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8').startsWith('looping'));
+      await loops.return();
       await expect(neighbour.next()).rejects.toMatchObject({
         code: 'executor_lost',
         message: expect.stringContaining('blocked event loop') as string,
