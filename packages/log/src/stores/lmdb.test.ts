@@ -213,3 +213,13 @@ it('An LMDB log is removed although a writer overtakes each listing of its recor
   expect(await textsIn(log)).toEqual(['new']);
   await store.close();
 });
+
+it.each([false, true])('acknowledges no append after its directory was removed (alone: %s)', async (alone) => {
+  const directory = place();
+  const store = await lmdbLogs({ directory, alone });
+  const log = store.open('a');
+  await log.append([Buffer.from('1')]);
+  rmSync(directory, { recursive: true });
+  await expect(log.append([Buffer.from('2')])).rejects.toThrow(/logs\.mdb was removed or replaced/);
+  await store.close();
+});

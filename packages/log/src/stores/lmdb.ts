@@ -107,6 +107,7 @@ class LmdbBackend implements LateBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+    this.checkFile();
     if (!this.hasRecord(log, first - 1, behind)) return false;
     const database = this.#database;
     const write = (): void => this.#put(log, record, last);
@@ -116,6 +117,11 @@ class LmdbBackend implements LateBackend {
     );
     if (isWritten) this.#watchers.wake(log);
     return isWritten;
+  }
+
+  checkFile(): void {
+    if (!this.#connection.isRemoved()) return;
+    throw new LogError('corrupt', { detail: `${this.#connection.path} was removed or replaced while it was open` });
   }
 
   #put(log: string, record: Uint8Array, last: number): void {

@@ -28,6 +28,17 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     open: () => natsLogs({ servers: [server.url], stream: `T${(places += 1)}` }),
   });
 
+  it('refuses a stream that drops what no consumer waits for', async () => {
+    const options = { servers: [server.url], stream: 'MODEL' };
+    await (await natsLogs(options)).close();
+    await manage([server], async ({ streams }) => {
+      const { config } = await streams.info('MODEL');
+      await streams.delete('MODEL');
+      await streams.add({ ...config, retention: 'interest' });
+    });
+    await expect(natsLogs(options)).rejects.toMatchObject({ code: 'bad_options' });
+  });
+
   it('lets followers catch up over a slow link, and appends meanwhile', async () => {
     expect(
       await sharesSlowLink(server.port, (port) =>

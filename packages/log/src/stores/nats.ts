@@ -108,7 +108,11 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
     config: { name: stream, subjects: [`${stream}.*`], allow_direct: true, republish },
     replicas,
     budget,
-    fits: (config) => config.discard === 'new' && config.max_age === 0 && config.republish !== undefined,
+    fits: (config) =>
+      config.retention === 'limits' &&
+      config.discard === 'new' &&
+      config.max_age === 0 &&
+      config.republish !== undefined,
     otherwise: 'holds no logs: give another name as "stream"',
   };
   let nats: NatsConnection | undefined;

@@ -10,6 +10,8 @@ import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 /** A database that takes records of many logs at once. */
 export interface LateBackend extends LogBackend {
   names(): string[];
+  /** @throws LogError if the file is gone, so that new entries would be lost at the close */
+  checkFile(): void;
   /** The last position of a log. 0: it is empty. */
   endOf(log: string): number;
   /** Whether the record that ends there has this id. No id: true. */
@@ -121,6 +123,7 @@ export class WriteAhead implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+    this.#database.checkFile();
     // A full disk must not fill these files as well.
     if (this.#hasFailed) await this.#bring();
     while (this.#removing.has(log)) await this.#removing.get(log);

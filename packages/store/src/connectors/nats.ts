@@ -57,7 +57,7 @@ export async function natsConnector(options: NatsConnectorOptions = {}): Promise
     config: { name: stream, subjects: [`${stream}.*.*`], allow_direct: true, max_msgs_per_subject: 1 },
     replicas,
     budget,
-    fits: ({ discard, max_age: age }) => discard === 'new' && age === 0,
+    fits: ({ retention, discard, max_age: age }) => retention === 'limits' && discard === 'new' && age === 0,
     otherwise: 'is none that keeps objects: give another name as "stream"',
   };
   let nats: NatsConnection | undefined;
