@@ -15,7 +15,9 @@ function booksOf(chronicle: Chronicle): Map<string, (Booking & { readonly accoun
 /** After the faults, every account of a bank answers again. */
 export function accountsAnswer(chronicle: Chronicle): Finding[] {
   const unanswered = new Map(chronicle.named('audit').map((event) => [event['account'], event]));
-  for (const { account } of chronicle.named('statement')) unanswered.delete(account);
+  // With a planted bug, the answer can be anything.
+  for (const { account, bookings } of chronicle.named('statement'))
+    if (Array.isArray(bookings)) unanswered.delete(account);
   return [...unanswered].map(([account, event]) => ({
     at: msOf(event),
     what: `Account ${String(account)} gives no statement: ${String(event['error'] ?? 'no answer')}`,
