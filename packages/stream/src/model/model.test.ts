@@ -1,13 +1,17 @@
 import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rounds } from '@muster/rexi/testing';
 import { afterAll, beforeAll, describe, it, vi } from 'vitest';
-import { lacks } from '../../../store/src/testing/servers.ts';
+import * as servers from '../../../store/src/testing/servers.ts';
 import { programOf } from './program.ts';
 import { runProgram } from './run.ts';
-import type { Kind } from './world.ts';
+import { World, type Kind } from './world.ts';
+
+const { lacks } = servers;
 
 /** The options of `npm run streams`. */
 const given = JSON.parse(process.env['MUSTER_STREAMS'] ?? '{}') as Record<string, string | undefined>;
@@ -34,6 +38,19 @@ async function failureOf(seed: number, kind: Kind): Promise<string | undefined> 
   writeFileSync(file, [JSON.stringify({ ...programOf(seed), steps: undefined }), ...history, ...broken, ''].join('\n'));
   return `${broken[0]}\n  History: ${file}\n  Repeat: npm run streams -- --on ${kind} --seed ${seed}`;
 }
+
+it.skipIf(lacks('redis-server'))(
+  'A program that ends while its broker comes back leaves no server',
+  async ({ expect }) => {
+    const started = vi.spyOn(servers, 'startRedis');
+    const world = await World.open('redis', () => {});
+    const server = (await started.mock.results[0]?.value) as servers.TestServer;
+    started.mockRestore();
+    await world.stopBroker(0, 'SIGKILL');
+    await Promise.all([world.bringBack(), world.close()]);
+    await expect(once(connect(server.port, '127.0.0.1'), 'connect')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+  },
+);
 
 describe('Random programs keep the promises of the guide while consumers, producers, brokers and the store fail,', () => {
   const chosen = kinds.filter(({ kind }) => given['on']?.split(',').includes(kind) ?? true);

@@ -241,10 +241,9 @@ export class Model {
   }
 
   /** `before`: what was owed when the question was asked. */
-  counted(name: string, before: readonly number[], behind: number): void {
+  mayBeBehind(name: string, before: readonly number[], behind: number): boolean {
     const least = this.owed(name).filter((n) => before.includes(n)).length;
-    const isRight = behind >= least && behind <= this.#events.length;
-    this.expect(isRight || this.#hasBrokerFailed, `Lag: ${name} is ${behind} behind, and owes ${least}.`);
+    return (behind >= least && behind <= this.#events.length) || this.#hasBrokerFailed;
   }
 
   sawEnd(name: string): void {

@@ -10,7 +10,7 @@ import { insist, isRetryable, valueOf, World, type Kind, type Process } from './
 
 const topic = 't';
 /** Milliseconds. Only for what hangs: a broker may need a minute to forget a reader. */
-const patience = { silence: 150_000, removal: 90_000, producer: 600_000 };
+const patience = { silence: 150_000, removal: 90_000, lag: 5_000, producer: 600_000 };
 /** Lines of history. A program that has more goes round in circles. */
 const endless = 20_000;
 /** Milliseconds after which a `close` may have given up on something. A loop gets no more for its event. */
@@ -323,8 +323,20 @@ class Run {
   }
 
   async #askBehind({ group, consumer }: Reader): Promise<void> {
-    const before = this.#model.owed(group);
-    this.#model.counted(group, before, await insist(() => consumer.behind()));
+    const model = this.#model;
+    const before = model.owed(group);
+    const isRight = (found: number): boolean => model.mayBeBehind(group, before, found);
+    const behind = await this.#lagOf(consumer, isRight);
+    model.expect(isRight(behind), `Lag: ${group} is ${behind} behind, and owes [${model.owed(group).join()}].`);
+  }
+
+  /** Brokers count events and acknowledgements a little after they have answered. @returns the first right lag, or the last one */
+  async #lagOf(consumer: StreamConsumer<Buffer>, isRight: (behind: number) => boolean): Promise<number> {
+    for (const end = performance.now() + patience.lag; ; await sleep(20)) {
+      const isLast = performance.now() > end;
+      const behind = await insist(() => consumer.behind());
+      if (isRight(behind) || isLast) return behind;
+    }
   }
 
   /** The producers end the topic, and each group reads to its end. */
@@ -337,11 +349,12 @@ class Run {
     this.#finale.abort();
     for (const place of [0, 1]) this.#end(place);
     for (const work of this.#background) await work;
-    for (const reader of this.#readers) {
-      const behind = await insist(() => reader.consumer.behind());
-      this.#model.expect(behind === 0 || this.#hasBrokerFailed, `Lag: ${reader.name} is ${behind} behind at the end.`);
-      await this.#stop(reader, 'close');
+    const oneOfEach = new Map([...this.#readers].map(({ group, consumer }) => [group, consumer]));
+    for (const [group, consumer] of this.#hasBrokerFailed ? [] : oneOfEach) {
+      const behind = await this.#lagOf(consumer, (found) => found === 0);
+      this.#model.expect(behind === 0, `Lag: ${group} is ${behind} behind at the end.`);
     }
+    for (const reader of this.#readers) await this.#stop(reader, 'close');
   }
 
   async #readLetters(): Promise<void> {

@@ -63,6 +63,10 @@ export class World {
   readonly #processes: Process[] = [];
   readonly #relays: Server[] = [];
   #bringBack: (() => Promise<void> | void) | undefined;
+  /** A server that is being started again. */
+  #returning: Promise<void> | void = undefined;
+  /** A program that has failed may still be in the middle of a step. */
+  readonly #closed = new AbortController();
 
   static async open(kind: Kind, removed: (object: Stored) => void): Promise<World> {
     return new World(kind, await serversOf[kind](), removed);
@@ -85,8 +89,9 @@ export class World {
   }
 
   async bringBack(): Promise<void> {
+    this.#closed.signal.throwIfAborted();
     this.isStoreAway = false;
-    await this.#bringBack?.();
+    await (this.#returning = this.#bringBack?.());
     this.#bringBack = undefined;
   }
 
@@ -101,11 +106,12 @@ export class World {
   }
 
   async spawn(role: 'producer' | 'consumer'): Promise<Process> {
+    this.#closed.signal.throwIfAborted();
     const life = { isDead: false, sockets: new Set<Socket>() };
     // A dead process is closed like any other, to free its timers. Nobody should wait for that.
     const clock: Clock = { ...systemClock, after: (ms, fire) => systemClock.after(life.isDead ? ms / 20 : ms, fire) };
     const ports = await Promise.all(this.#servers.map(({ port }) => this.#relay(port, life)));
-    const events = await insist(() => this.#connect(ports, clock));
+    const events = await insist(() => (this.#closed.signal.throwIfAborted(), this.#connect(ports, clock)));
     const process: Process = {
       events,
       clock,
@@ -124,10 +130,13 @@ export class World {
   }
 
   async close(): Promise<void> {
+    this.#closed.abort();
     for (const process of this.#processes) process.die();
-    await Promise.allSettled([this.#memory.close(), ...this.#processes.map((process) => process.exit())]);
-    for (const relay of this.#relays) relay.close();
+    // The servers go first, since a process may hang.
+    await Promise.allSettled([this.#returning]);
     await Promise.all(this.#servers.map((server) => server.stop()));
+    for (const relay of this.#relays) relay.close();
+    await Promise.allSettled([this.#memory.close(), ...this.#processes.map((process) => process.exit())]);
   }
 
   #redis<T>(...words: readonly string[]): Promise<T> {
@@ -207,8 +216,13 @@ async function startCluster(): Promise<readonly TestServer[]> {
     const args = ['-c', file, '--name', n, '--addr', '127.0.0.1', '--port', port, '--jetstream', '--store_dir', dir];
     return start({ command: 'nats-server', args, dir, port, scheme: 'nats' });
   });
-  const servers = await Promise.all(starting);
-  const probe = (): Promise<unknown> => manage(servers, ({ streams }) => streams.add({ name: 'P', num_replicas: 3 }));
-  await insist(probe, () => true);
-  return servers;
+  try {
+    const servers = await Promise.all(starting);
+    const probe = (): Promise<unknown> => manage(servers, ({ streams }) => streams.add({ name: 'P', num_replicas: 3 }));
+    await insist(probe, () => true);
+    return servers;
+  } catch (error) {
+    await Promise.allSettled(starting.map(async (server) => (await server).stop()));
+    throw error;
+  }
 }
