@@ -65,6 +65,28 @@ describe('A send with a signal', () => {
     expect(lab.connector.count).toBe(0);
   });
 
+  it.each(['the end', 'the end by a successor', 'the next event'])(
+    'is not overtaken by %s if it still arrives',
+    async (what) => {
+      const publish = lab.events.publish.bind(lab.events);
+      vi.spyOn(lab.events, 'publish').mockImplementationOnce(async (...args) => {
+        await pause(1_000, { clock: lab.clock });
+        return publish(...args);
+      });
+      const [producer, stop] = [lab.producer(), new AbortController()];
+      const sent = producer.send('t', 1, { signal: stop.signal });
+      await lab.clock.settle();
+      stop.abort();
+      await expect(sent).rejects.toMatchObject(cancelled('may still arrive'));
+      const next = what === 'the next event' && producer.send('t', 2);
+      const ending = what.endsWith('successor')
+        ? producer.close({ end: false }).then(() => lab.producer().closeTopic('t'))
+        : producer.close();
+      const [rest] = await lab.within(1_000, Promise.all([lab.rest(), next, ending]));
+      expect(rest).toEqual(next ? ['1/1', '2/1'] : ['1/1']);
+    },
+  );
+
   it('is refused if that is no signal', async () => {
     const signal = new AbortController() as never;
     await expect(lab.producer().send('t', 1, { signal })).rejects.toMatchObject({ code: 'bad_options' });

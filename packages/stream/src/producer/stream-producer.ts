@@ -28,7 +28,7 @@ import { encodeFrame, eventBytes, frameBytes, keysOf, type PackedEvent } from '.
 import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
-import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
+import { cancelledBy, endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { messageOf, warn } from '../warning.ts';
@@ -140,6 +140,8 @@ interface Sending {
   /** Only if the event system remembers drafts. */
   readonly drafts: Drafts | undefined;
   readonly figures: SentFigures;
+  /** A publish goes on when its sends are cancelled. Neither later events nor the end may overtake it. */
+  readonly underWay: Pending;
   /** The number of the next event. */
   next: number;
   /** Aborted when a closing gives up. */
@@ -339,10 +341,11 @@ export class StreamProducer implements AsyncDisposable {
     opened.catch(() => {
       if (!sending.closing && !sending.leaving) this.#topics.delete(name);
     });
+    const underWay = new Pending();
     const discard = (event: PackedEvent): void => this.#discard(name, sending.drafts, [event]);
     const publish = async (events: readonly PackedEvent[], signal: AbortSignal): Promise<void> => {
       try {
-        await untilAborted(opened, signal);
+        await untilAborted(Promise.all([opened, underWay.settled()]), signal);
       } catch (error) {
         this.#discard(name, sending.drafts, events);
         throw error;
@@ -366,7 +369,16 @@ export class StreamProducer implements AsyncDisposable {
           this.#sendOne(name, sending, aggregate(values, name), { metadata, id, signal }),
       });
     const drafts = this.#draftsOf(name, opened, stop.signal);
-    const sending: Sending = { outbox, aggregation, opened, drafts, figures: sentFigures(name), next: 1, stop };
+    const sending: Sending = {
+      outbox,
+      aggregation,
+      opened,
+      drafts,
+      figures: sentFigures(name),
+      underWay,
+      next: 1,
+      stop,
+    };
     this.#topics.set(name, sending);
     return sending;
   }
@@ -429,7 +441,7 @@ export class StreamProducer implements AsyncDisposable {
     sending.progressed();
     try {
       await flushed(sending);
-      stop.signal.throwIfAborted();
+      await untilAborted(sending.underWay.settled(), stop.signal);
       await untilAborted(last(stop.signal), stop.signal);
     } finally {
       sending.progressed = () => {};
@@ -486,9 +498,9 @@ export class StreamProducer implements AsyncDisposable {
     const options = { producer: this.#id, signal, onProgress: () => sending.progressed?.() };
     let calls = 0;
     // A later call cannot know what an earlier one has left with the event system.
-    const publish = (): Promise<readonly Message[]> =>
+    const publish = async (): Promise<readonly Message[]> =>
       this.#options.publisher.publish(topic, messages, (calls += 1) === 1 ? { ...options, onUnsent } : options);
-    return this.#retrying(publish, signal);
+    return this.#retrying(() => sending.underWay.add(publish()), signal);
   }
 
   /** Retries until the event system is back, or for as long as `patience` says. */
