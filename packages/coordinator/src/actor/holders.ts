@@ -60,19 +60,22 @@ export class Holders {
     const isNew = knowsRosters(node);
     if (!hasActors(node) && !this.rosters.entries.some((entry) => entry.node === node.name)) return;
     let outcome = await this.#moveAll(node);
-    for (let pass = 1; outcome === 'failed' && pass < maxPasses && node.state === 'draining'; pass += 1)
-      outcome = await this.#moveAll(node);
+    for (let pass = 1; node.state === 'draining'; outcome = await this.#moveAll(node))
+      if (outcome !== 'busy' && (outcome !== 'failed' || (pass += 1) > maxPasses)) break;
     if (!isNew || outcome === 'no store') return;
     // The node waits for this, also if logs are left.
     await this.rosters.ask('roster', noActor, node, { leave: true });
     await this.rosters.spread();
   }
 
-  /** `failed`: another pass may move more. */
-  async #moveAll(node: ActorHost): Promise<'done' | 'failed' | 'no store'> {
-    let [hasStore, hasFailed] = [false, false];
-    // With `drain`, no other node can take the log.
-    const failed = (error?: { readonly detail?: string }): void => void (hasFailed ||= error?.detail !== 'drain');
+  /** `failed`: another pass may move more. `busy`: it will, when an actor has finished its messages. */
+  async #moveAll(node: ActorHost): Promise<'done' | 'busy' | 'failed' | 'no store'> {
+    let hasStore = false;
+    const failures = new Set<'busy' | 'failed'>();
+    const failed = (error?: ClusterError): void => {
+      // With `drain`, no other node can take the log.
+      if (error?.detail !== 'drain') failures.add(error instanceof BusyError ? 'busy' : 'failed');
+    };
     for await (const names of knowsRosters(node) ? this.#heldBy(node, failed) : this.#keysOf(node)) {
       const move = async (): Promise<void> => {
         for (let name = names.shift(); name !== undefined; name = names.shift()) await this.locate(name).catch(failed);
@@ -80,7 +83,7 @@ export class Holders {
       await Promise.all(Array.from({ length: maxMoves }, move));
       hasStore = true;
     }
-    if (hasFailed) return 'failed';
+    if (failures.size > 0) return failures.has('busy') ? 'busy' : 'failed';
     return hasStore ? 'done' : 'no store';
   }
 
@@ -214,7 +217,12 @@ export class Holders {
     const journey = this.#options.journey();
     let after = 0;
     for (let part = 0; ; part += 1) {
-      const given = await this.#ask('give', name, from, { after, journey, seen });
+      const given = await this.#options
+        .ask('give', name, from, { after, journey, seen })
+        .catch((cause: ClusterError): LogAnswer => {
+          if (cause.code === 'deadline' && part === 0) throw new BusyError(name, from, cause);
+          return { reason: 'unknown' };
+        });
       const { values, last = after, isLast = false } = given;
       const { reason, cause } = values
         ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket })
@@ -243,6 +251,14 @@ export class Holders {
 
   #ask(...asked: Parameters<AskAboutLog>): Promise<LogAnswer> {
     return this.#options.ask(...asked).catch(() => ({ reason: 'unknown' }));
+  }
+}
+
+/** A node gives a log only when its actor has ended. */
+class BusyError extends ClusterError {
+  constructor({ kind, key }: ActorName, node: string, cause: ClusterError) {
+    const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
+    super('unavailable', text, { detail: 'log', cause });
   }
 }
 

@@ -97,6 +97,11 @@ export class ActorCore<M extends Letter> {
     return this.#move === 'ready' && this.#ending === 'reloaded';
   }
 
+  /** Whether messages wait for its next run, which running ones hold up. After a deletion, those have a limit of their own. */
+  get isAwaited(): boolean {
+    return this.#ending !== undefined && this.#ending !== 'deleted' && this.waiting > 0 && this.running > 0;
+  }
+
   get waiting(): number {
     return this.#mailbox.length;
   }

@@ -1,4 +1,5 @@
 import type { ActorInfo, ActorsOptions } from './actors-options.ts';
+import { onAbort } from '@muster/base';
 import type { ActorFacts } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import type { ActorRole, JobEntry } from '../executor/executor.ts';
@@ -31,10 +32,15 @@ export class Actors implements HandOver {
   readonly #logOrders: LogOrders;
   readonly #lives: Lives;
   #closing = false;
+  /** Called when a coordinator has begun to take the logs of the draining node. */
+  #wanted: (() => void) | undefined;
 
   constructor(options: ActorsOptions) {
     this.#options = options;
-    const end = async (actor: string): Promise<void> => this.#live.get(actor)?.end('moved');
+    const end = async (actor: string): Promise<void> => {
+      this.#wanted?.();
+      return this.#live.get(actor)?.end('moved');
+    };
     const kinds = (): ReadonlySet<string> => {
       const roles = Array.from(options.executors.jobs.values(), ({ actor }) => actor);
       return new Set(roles.flatMap((role) => (role?.rules.durable ? [role.kind] : [])));
@@ -146,7 +152,15 @@ export class Actors implements HandOver {
   }
 
   /** Ends each actor when no message is running. Waiting messages are refused, so that they reach its next node. */
-  async handOver({ deadline }: Draining): Promise<void> {
+  async handOver({ deadline, late }: Draining): Promise<void> {
+    // Logs move a few at a time, so all actors must get ready at once. If nobody takes the logs, messages have the whole time.
+    this.#wanted = (): void => {
+      this.#wanted = undefined;
+      for (const actor of this.#live.values()) void actor.end('moved');
+      const evict = (): void => this.#live.forEach((actor) => actor.evict());
+      if (late.aborted) evict();
+      else onAbort(late, evict);
+    };
     await this.close();
     await this.#logOrders.givenAway(deadline);
   }

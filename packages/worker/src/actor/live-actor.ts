@@ -22,6 +22,7 @@ import type { Life, Lives } from './lives.ts';
 import type { Letter } from './mailbox.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
 import { remindOf } from './orders.ts';
+import { mayBeEndless, Overstay } from './overstay.ts';
 import type { ActorRules } from './rules.ts';
 import { Watchers } from './watchers.ts';
 
@@ -77,6 +78,7 @@ export class LiveActor {
   readonly #watchers: Watchers = new Watchers();
   readonly #snapshots: SnapshotWriter;
   readonly #former: FormerState;
+  readonly #overstay: Overstay;
   /** Ends of linked actors that it has not been informed about yet. */
   readonly #pendingExits: ActorExit[] = [];
   /** The rules of the jobs module with which the current run started. */
@@ -105,6 +107,7 @@ export class LiveActor {
     this.#core = new ActorCore(options.rules);
     this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
     this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
+    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running() });
     this.#perform(this.#core.begin());
   }
 
@@ -194,8 +197,20 @@ export class LiveActor {
     return new Promise((resolve) => {
       this.#exitListeners.push(resolve);
       if (this.#supervisor === undefined) return this.#notifyExit();
+      if (why === 'moved' && this.#rules.durable) this.#overstay.endStreams();
       this.#perform(this.#core.end(why, this.#now));
     });
+  }
+
+  /** Its messages have no more time, if it is durable. */
+  evict(): void {
+    if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
+  }
+
+  /** The messages that have started with this log; default: with any. */
+  #running(journal?: Journal): Job[] {
+    const all = [...this.#messages.values()];
+    return all.flatMap(({ job, held }) => (held && held.journal === (journal ?? held.journal) ? [job] : []));
   }
 
   get #now(): number {
@@ -232,6 +247,7 @@ export class LiveActor {
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
+    if (this.#core.isAwaited && this.#rules.durable) this.#overstay.endStreams();
     this.#offer();
     this.#scheduleTick();
   }
@@ -362,8 +378,8 @@ export class LiveActor {
     return payload;
   }
 
-  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail. */
-  #erase(life: Life): void {
+  /** Deletes it. It ends when its messages have; those that go on for longer than `stopMs` fail, and concurrent streams other than `by` at once. */
+  #erase(life: Life, by?: Job): void {
     const { lives, clock, fail } = this.#options;
     if (life.journal.isErased) return;
     lives.erase(this.name, life);
@@ -371,10 +387,12 @@ export class LiveActor {
       'executor_lost',
       `The actor ${this.name} was deleted while this message was running.`,
     );
-    const running = (): Message[] => [...this.#messages.values()].filter(({ held }) => held?.journal === life.journal);
-    life.journal.whenSaved(() =>
-      clock.after(this.#rules.stopMs, () => running().forEach(({ job }) => fail(job, error))),
-    );
+    life.journal.whenSaved(() => {
+      const endAfter = (ms: number, is: (job: Job) => boolean): Timer =>
+        clock.after(ms, () => this.#running(life.journal).forEach((job) => is(job) && fail(job, error)));
+      endAfter(0, (job) => job !== by && !job.hasReturned && mayBeEndless(job));
+      endAfter(this.#rules.stopMs, () => true);
+    });
     this.#perform(this.#core.end('deleted', this.#now));
   }
 
@@ -401,7 +419,7 @@ export class LiveActor {
         schedule.use();
       },
       change: (operation, payload) => {
-        if (operation === 'delete') return this.#erase(life);
+        if (operation === 'delete') return this.#erase(life, message.job);
         const refusal = schedule?.remind(payload, message.reminder);
         if (refusal !== undefined) this.#options.fail(message.job, refusal);
       },
@@ -539,6 +557,7 @@ export class LiveActor {
   #ended(end: SupervisorEnd): void {
     this.#supervisor = undefined;
     this.#instance = undefined;
+    this.#overstay.over();
     const failed = end.why === 'gave-up' || end.why === 'start-failed';
     const error = failed ? errorOf(end) : undefined;
     const shortage =

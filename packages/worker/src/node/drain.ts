@@ -14,6 +14,9 @@ export interface DrainOptions {
   readonly log: Log;
 }
 
+/** The end of a drain that is kept for handing over, in ms; at most half of it. */
+const lateMs = 15_000;
+
 /**
  * Takes a node out of its cluster:
  *
@@ -23,6 +26,7 @@ export interface DrainOptions {
 export class Drain {
   readonly #options: DrainOptions;
   readonly #deadline: AbortController = new AbortController();
+  readonly #late: AbortController = new AbortController();
   #over: Promise<void> | undefined;
   /** When running jobs are killed. */
   #until = Infinity;
@@ -38,6 +42,7 @@ export class Drain {
     if (isShorter) this.#until = clock.now() + ms;
     const say = this.#over === undefined ? this.announce : isShorter ? this.#shorten : undefined;
     for (const channel of this.#options.channels()) say?.call(this, channel);
+    clock.after(Math.max(ms / 2, ms - lateMs), () => this.#late.abort());
     clock.after(ms, () => this.#deadline.abort());
     jobs.kills.drain(ms);
     return (this.#over ??= this.#run());
@@ -77,7 +82,7 @@ export class Drain {
   async #handOver(one: HandOver, whenQuiet: Promise<void>): Promise<void> {
     const { name } = one;
     try {
-      await one.handOver({ quiet: whenQuiet, deadline: this.#deadline.signal });
+      await one.handOver({ quiet: whenQuiet, late: this.#late.signal, deadline: this.#deadline.signal });
     } catch (error) {
       this.#options.log.write('warn', 'a part of the node was not handed over', { what: name, why: String(error) });
     }

@@ -13,6 +13,8 @@ export interface HandOver {
 export interface Draining {
   /** Resolves when no job runs and all output was sent. */
   readonly quiet: Promise<void>;
+  /** Aborted when what waits for running jobs must go ahead, to be done in time. */
+  readonly late: AbortSignal;
   /** Aborted when the time for the drain is over. */
   readonly deadline: AbortSignal;
 }

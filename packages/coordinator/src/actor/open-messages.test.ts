@@ -1,0 +1,155 @@
+import type { MessageContext } from '@muster/worker/jobs';
+import { actor } from '@muster/worker/jobs';
+import type { MemoryNode } from '@muster/worker/testing';
+import { describe, expect, it } from 'vitest';
+import { all, DiskScene, keys } from '../../test/disk-scene.ts';
+import { told } from '../../test/durable-scene.ts';
+import type { InProcess } from '../../test/in-process.ts';
+import { LivesScene, places } from '../../test/lives-scene.ts';
+
+type State = { balance: number };
+type Context = MessageContext<number>;
+
+function moduleOf({ clock }: InProcess, options: object = {}): object {
+  const sleep = (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve));
+  const aborted = ({ signal }: Context) => new Promise((resolve) => signal.addEventListener('abort', resolve));
+  const handlers = {
+    deposit: async (state: State, amount: number, ctx: Context) => (ctx.record(amount), state.balance),
+    slow: async (state: State, ms: number, ctx: Context) => (ctx.record(1), await sleep(ms), state.balance),
+    async *watch(state: State, _: unknown, ctx: Context) {
+      yield state.balance;
+      await aborted(ctx);
+    },
+    async *deaf(state: State) {
+      yield state.balance;
+      await new Promise(() => undefined);
+    },
+    async *pages(_: State, count: number) {
+      for (let page = 0; page < count; page += 1) yield await sleep(1_000).then(() => page);
+    },
+    async *farewell(_: State, __: unknown, ctx: Context) {
+      ctx.delete();
+      yield await sleep(2_000).then(() => 'gone');
+    },
+  };
+  const apply = (state: State, amount: number): void => void (state.balance += amount);
+  const concurrent = ['watch', 'deaf', 'farewell'];
+  const kind = { durable: true, init: () => ({ balance: 0 }), apply, handlers, concurrent, ...options };
+  return { account: actor(kind as never) };
+}
+
+/** All accounts are on node b and have 1. Node a is empty. */
+async function beforeDrain(options?: object) {
+  const scene = new DiskScene();
+  const module = moduleOf(scene.world, options);
+  await scene.start('b', module);
+  await scene.expectBalances('b', 1);
+  await scene.start('a', module);
+  const cluster = await scene.listing('ab');
+  await scene.deposit(cluster);
+  const drain = async (ms: number): Promise<number> => {
+    const { world } = scene;
+    const since = world.clock.now();
+    await world.run((world.nodes.get('b') as MemoryNode).agent.drain(ms));
+    const took = world.clock.now() - since;
+    await scene.stop('b');
+    return took;
+  };
+  return { scene, cluster, drain };
+}
+
+describe('A node that drains hands over the logs of actors', () => {
+  it.each([
+    ['watch', 2_000],
+    ['deaf', 8_000],
+  ])('that have the open stream %s', async (handler, ms) => {
+    const { scene, cluster, drain } = await beforeDrain();
+    const streams = keys.map((key) => cluster.actor('account', key).stream(handler).toArray().catch(told));
+    await scene.world.clock.pass(100);
+    const took = await drain(30_000);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(3));
+    for (const end of await Promise.all(streams)) expect(end).toMatch(/^maintenance: .*Open it again/);
+    expect(took).toBeLessThan(ms);
+  });
+
+  it.each([4_000, 30_000, 100_000])('whose calls outlast a drain of %i ms, and repeats none of them', async (ms) => {
+    const { scene, cluster, drain } = await beforeDrain();
+    const calls = keys.map((key) => cluster.actor('account', key).call('slow', 1e6, { timeout: 1e6 }).catch(told));
+    await scene.world.clock.pass(100);
+    await drain(ms);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual(all(4));
+    for (const end of await Promise.all(calls)) expect(end).toMatch(/^maintenance: /);
+  });
+
+  it('whose handlers may finish without their callers', async () => {
+    const { scene, cluster, drain } = await beforeDrain({ finishMs: 600_000 });
+    await scene.world.run(cluster.actor('account', 'k0').call('slow', 1e6, { timeout: 100 }).catch(told));
+    await drain(30_000);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual([4, ...all(3).slice(1)]);
+  });
+
+  it('after a long call and a stream that is not concurrent have ended by themselves', async () => {
+    const { scene, cluster, drain } = await beforeDrain();
+    const call = cluster.actor('account', 'k0').call('slow', 70_000, { timeout: 1e6 });
+    const pages = cluster.actor('account', 'k1').stream('pages', 8).toArray();
+    await scene.world.clock.pass(100);
+    await drain(100_000);
+    expect([await call, (await pages).length]).toEqual([3, 8]);
+    expect(await scene.deposit(await scene.listing('a'))).toEqual([4, ...all(3).slice(1)]);
+  });
+});
+
+it('A call has all the time of a drain if no other node can take its actor', async () => {
+  const { scene, cluster } = await beforeDrain();
+  await scene.stop('a');
+  await scene.world.clock.pass(100);
+  const call = cluster.actor('account', 'k0', { node: 'b' }).call('slow', 25_000, { timeout: 1e6 });
+  await scene.world.clock.pass(100);
+  void (scene.world.nodes.get('b') as MemoryNode).agent.drain(30_000);
+  expect(await scene.world.run(call)).toBe(3);
+});
+
+describe.each(places)('With logs in %s, an open stream', (place) => {
+  async function watched() {
+    const scene = new LivesScene(place);
+    const ada = (await scene.start(moduleOf(scene.world))).actor('account', 'ada');
+    await scene.outcome(ada.call('deposit', 1));
+    const stream = ada.stream('watch').toArray().catch(told);
+    await scene.pass(100);
+    const nodes = [...scene.world.nodes.values()];
+    const { agent } = nodes.find((node) => node.agent.jobs.actors.all.length > 0) as MemoryNode;
+    const soon = (call: Promise<unknown>) =>
+      scene.outcome(
+        Promise.race([call, new Promise((resolve) => scene.world.clock.after(2_000, () => resolve('late')))]),
+      );
+    return { scene, ada, stream, agent, soon };
+  }
+
+  it('holds up neither a deletion nor the next message', async () => {
+    const { ada, stream, soon } = await watched();
+    expect(await soon(ada.delete())).toBeUndefined();
+    expect(await soon(ada.call('deposit', 5))).toBe(5);
+    expect(await stream).toMatch(/^executor_lost: .*deleted/);
+  });
+
+  it('goes on after it has deleted its own actor', async () => {
+    const { scene, ada } = await watched();
+    expect(await scene.outcome(ada.stream('farewell').toArray())).toEqual(['gone']);
+  });
+
+  it('does not hold up messages while its node drains', async () => {
+    const { scene, ada, stream, agent, soon } = await watched();
+    void agent.drain(30_000);
+    await scene.pass(10);
+    expect(await soon(ada.call('deposit', 5))).toBe(6);
+    expect(await stream).toMatch(/^maintenance: /);
+  });
+
+  it('does not hold up messages after a reload', async () => {
+    const { scene, ada, stream, agent, soon } = await watched();
+    agent.jobs.actors.renew();
+    expect(await Promise.race([stream, scene.pass(10_000).then(() => 'open')])).toBe('open');
+    expect(await soon(ada.call('deposit', 5))).toBe(6);
+    expect(await stream).toMatch(/^maintenance: /);
+  });
+});
