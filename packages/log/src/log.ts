@@ -80,6 +80,6 @@ export interface LogStore {
    * Absent: the store cannot list its logs. @throws LogError
    */
   list?(prefix: string): Promise<string[]>;
-  /** Closes all logs that were opened, and the connection. May be called twice. */
+  /** Closes all logs that were opened, and the connection. Removals finish; a list fails with `closed`. May be called twice. */
   close(): Promise<void>;
 }

@@ -202,3 +202,18 @@ it('A read waits beyond the timeout behind cancelled reads that its store still 
   leaving.abort();
   expect(await outcome(store.open('a').end())).toBe(0);
 });
+
+it('A list that waits for a silent store ends when the store closes', async () => {
+  const [clock, backend] = [virtualClock(), new MemoryBackend()];
+  backend.list = async function* () {
+    yield ['a'];
+    await new Promise(() => {});
+  };
+  const store = new BackedLogs({ name: 'memory', reach: 'process', backend, clock });
+  let outcome: unknown;
+  store.list?.('').catch((error: unknown) => (outcome = error));
+  await clock.settle();
+  await store.close();
+  await clock.settle();
+  expect(outcome).toMatchObject({ code: 'closed' });
+});

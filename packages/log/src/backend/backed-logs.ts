@@ -42,6 +42,8 @@ export class BackedLogs implements LogStore {
   readonly #timeout: number | undefined;
   readonly #figures: LogFigures;
   readonly #open: Set<Log> = new Set();
+  readonly #removals: Set<Promise<unknown>> = new Set();
+  readonly #closing: AbortController = new AbortController();
   readonly #reads: { count: number };
   #running = 0;
   #release: (() => void) | undefined;
@@ -87,13 +89,15 @@ export class BackedLogs implements LogStore {
     const over = this.#begin();
     const errorOf = (error: unknown): LogError => this.#errorOf(error, name);
     const patience = { clock: this.#clock, timeout: this.#timeout, errorOf };
-    await patiently(async () => this.#backend.remove(name), patience).finally(over);
+    const removal = patiently(async () => this.#backend.remove(name), patience).finally(over);
+    this.#removals.add(removal);
+    await removal.finally(() => this.#removals.delete(removal));
   }
 
   /** The time limit is for each page, because a store may have millions of logs. After a failure, it begins again. */
   async #list(list: () => AsyncIterable<readonly string[]>, prefix: string): Promise<string[]> {
     this.#refuseClosed();
-    const [clock, timeout] = [this.#clock, this.#timeout];
+    const [clock, timeout, signals] = [this.#clock, this.#timeout, [this.#closing.signal]];
     const over = this.#begin();
     try {
       for (let attempt = 0, until: number | undefined; ; attempt += 1) {
@@ -101,7 +105,7 @@ export class BackedLogs implements LogStore {
         let asked = clock.now();
         try {
           for (const pages = list()[Symbol.asyncIterator](); ; asked = clock.now()) {
-            const page = await within(pages.next(), { clock, timeout, answers: this.#reads });
+            const page = await within(pages.next(), { clock, timeout, answers: this.#reads, signals });
             if (page.done === true) return [...names];
             for (const name of page.value) if (name.startsWith(prefix)) names.add(name);
           }
@@ -109,8 +113,7 @@ export class BackedLogs implements LogStore {
           const failure = this.#errorOf(error);
           until ??= asked + (timeout ?? 0);
           if (!isPassing(failure) || clock.now() >= until) throw failure;
-          await backOff(attempt, { clock });
-          this.#refuseClosed();
+          await backOff(attempt, { clock, signals });
         }
       }
     } finally {
@@ -119,8 +122,15 @@ export class BackedLogs implements LogStore {
   }
 
   close(): Promise<void> {
-    this.#closed ??= Promise.all([...this.#open].map((log) => log.close())).then(() => this.#backend.close());
+    this.#closed ??= this.#end();
     return this.#closed;
+  }
+
+  /** Writes finish, and reads end. */
+  async #end(): Promise<void> {
+    this.#closing.abort(new LogError('closed', { store: this.name }));
+    await Promise.allSettled([...this.#removals, ...[...this.#open].map((log) => log.close())]);
+    await this.#backend.close();
   }
 
   #begin(): () => void {

@@ -123,6 +123,15 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
       await store.open('k/only read').end();
       assert.deepEqual((await store.list?.('k/'))?.sort(), names.sort());
     });
+    check('ends a list with `closed` when the store closes meanwhile', async (log, store) => {
+      await write(log, 'a');
+      const ends = assert.rejects(async () => store.list?.(''), { code: 'closed' });
+      await Promise.all([store.close(), ends]);
+    });
+    check('finishes a removal before it closes', async (log, store) => {
+      await write(log, 'a');
+      await Promise.all([store.remove(log.name), store.close()]);
+    });
     check('leaves a whole log or none when it is removed during an append', async (_, store) => {
       for (let turns = 0; turns < 6; turns += 1) {
         const log = store.open(`log ${turns}`);
