@@ -1,4 +1,4 @@
-import { rmSync, statSync, truncateSync } from 'node:fs';
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { expect, it, onTestFinished } from 'vitest';
@@ -11,9 +11,7 @@ it.each([
   { noSync: false, count: 2_000, bytes: 100 },
   { noSync: true, count: 300, bytes: 5_000 },
 ])('refuses a database that is cut off behind its head: %j', async ({ noSync, count, bytes }) => {
-  const folder = newFolder('lmdb-cut');
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const path = join(folder, 'data.mdb');
+  const path = newPath();
   const database = open({ path, encoding: 'binary', noSync });
   await database.batch(() => {
     for (let key = 0; key < count; key += 1) void database.put(key, Buffer.alloc(bytes, 1));
@@ -26,3 +24,42 @@ it.each([
     await expect(checkFile(path)).rejects.toThrow(`${path} is damaged`);
   }
 });
+
+it.each([false, true])('refuses a database whose first pages were zeroed, with noSync %s', async (noSync) => {
+  const path = newPath();
+  const database = open({ path, encoding: 'binary', noSync });
+  for (let key = 0; key < 300; key += 1) await database.put(key, Buffer.alloc(300, 1));
+  const { pageSize } = database.getStats() as { pageSize: number };
+  await database.close();
+  const whole = readFileSync(path);
+  for (const [from, to] of [
+    [0, Infinity],
+    [0, 1],
+    [1, 2],
+    [1, Infinity],
+    [2, 12],
+    [2, Infinity],
+  ] as const) {
+    writeFileSync(path, Buffer.from(whole).fill(0, from * pageSize, Math.min(whole.length, to * pageSize)));
+    await expect(checkFile(path), `pages ${from} to ${to}`).rejects.toThrow(`${path} is damaged`);
+  }
+});
+
+it.each([false, true])('takes a database of zeros that changes meanwhile, with noSync %s', async (noSync) => {
+  const path = newPath();
+  const database = open({ path, encoding: 'binary', noSync });
+  const state = { isWriting: true };
+  const writing = (async () => {
+    for (let n = 0; n < 1_000; n += 1) await database.put(n % 200, Buffer.alloc(n % 7 ? 500 : 20_000));
+  })().finally(() => (state.isWriting = false));
+  while (state.isWriting) await checkFile(path);
+  await writing;
+  await database.close();
+  await expect(checkFile(path)).resolves.toBeUndefined();
+});
+
+function newPath(): string {
+  const folder = newFolder('lmdb-damage');
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return join(folder, 'data.mdb');
+}

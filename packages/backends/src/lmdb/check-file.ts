@@ -1,7 +1,7 @@
 import { open, stat } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { BackendError } from '../backend-error.ts';
-import { isCutOff, metaAt } from './cut-off.ts';
+import { lacksPages, metaAt } from './damage.ts';
 
 /** Near the start of each database. */
 const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex');
@@ -9,7 +9,7 @@ const magic = Buffer.from(endianness() === 'LE' ? 'dec0efbe' : 'beefc0de', 'hex'
 const leastBytes = 2 * 4_096;
 
 /**
- * Refuses a file that has no whole head, such as one that was begun on a full disk, or that is cut off, because lmdb crashes on it.
+ * Refuses a file that has no whole head, such as one that was begun on a full disk, or that is cut off or zeroed, because lmdb crashes on it.
  * @throws BackendError `refused`; the system's error
  */
 export async function checkFile(path: string): Promise<void> {
@@ -31,7 +31,7 @@ async function isUsable(path: string): Promise<boolean> {
     const magicAt = (await read(0, 64)).indexOf(magic);
     const isKnownLayout = magicAt === metaAt && endianness() === 'LE';
     // Another process may have added pages since the size was taken.
-    const isWhole = async (): Promise<boolean> => !(await isCutOff(read, size)) || (await file.stat()).size > size;
+    const isWhole = async (): Promise<boolean> => !(await lacksPages(read, size)) || (await file.stat()).size > size;
     if (size >= leastBytes && magicAt >= 0 && (!isKnownLayout || (await isWhole()))) return true;
     // Waits for a write that is under way.
     await file.sync();
