@@ -33,6 +33,8 @@ interface Sent {
   fate: 'unknown' | 'accepted' | 'refused';
   /** The guide names a reason for which its value may be left in the store. */
   mayStay: boolean;
+  /** Its send was open when the broker failed. So it may be stored twice, the second time behind later events. */
+  mayRepeat: boolean;
 }
 
 /** What one group has to do with one event. */
@@ -93,7 +95,13 @@ export class Model {
 
   /** @returns the number of the event */
   sending(producer: string): number {
-    const event: Sent = { n: this.#events.length, producer, fate: 'unknown', mayStay: false };
+    const event: Sent = {
+      n: this.#events.length,
+      producer,
+      fate: 'unknown',
+      mayStay: false,
+      mayRepeat: this.#isBrokerAway,
+    };
     this.#events.push(event);
     for (const group of this.#groups.values()) this.#add(group, event, group.exists ? 'must' : 'may');
     return event.n;
@@ -130,7 +138,7 @@ export class Model {
     const group: Group = { claims: new Map(), members: new Set(), skips, hasCrashed: false, exists: false };
     this.#groups.set(name, group);
     for (const event of this.#events) {
-      const isBefore = start === 'new' ? event.fate === 'accepted' : this.#isBefore(event, start);
+      const isBefore = start === 'new' ? event.fate === 'accepted' : this.#isBefore(event, start) && !event.mayRepeat;
       this.#add(group, event, isBefore ? 'never' : 'may');
     }
   }
@@ -143,7 +151,8 @@ export class Model {
     for (const claim of group.claims.values()) {
       const { n, producer } = claim.event;
       const isStored = this.#settings.keeps || this.#settings.groups.some((one) => this.#needs(this.#claim(one, n)));
-      const isInRange = start === 'oldest' || producer === this.#event(start).producer;
+      const first = start === 'oldest' ? undefined : this.#event(start);
+      const isInRange = first === undefined || (producer === first.producer && n >= first.n && !first.mayRepeat);
       if (claim.due === 'may' && isStored && isInRange) claim.due = 'must';
     }
   }
@@ -256,6 +265,7 @@ export class Model {
   brokerIs(state: 'away' | 'back'): void {
     this.#isBrokerAway = state === 'away';
     this.#hasBrokerFailed = true;
+    for (const event of this.#events) event.mayRepeat ||= event.fate === 'unknown';
     for (const { claims } of this.#groups.values()) for (const claim of claims.values()) claim.isShaken = true;
   }
 
