@@ -148,6 +148,14 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect(factsOf(await take(await events.subscribe('counts', { group: 'a' }), 3))).toEqual(expected);
     });
 
+    it('messages that are retried without a delay come again in their order', async () => {
+      const events = await open(kind);
+      const reader = await events.subscribe('retries', { group: 'a' });
+      await events.publish('retries', messages(1, 3), { producer });
+      for (const one of (await take(reader, 3)).toReversed()) await reader.retry?.(one, 0);
+      expect(bytesOf([...(await take(reader, 1)), ...(await take(reader, 2))])).toEqual([1, 2, 3]);
+    });
+
     it('a group is behind by one event while it holds the first and has acknowledged the rest', async () => {
       const events = await open(kind);
       const reader = await events.subscribe('lag', { group: 'a' });
@@ -450,6 +458,27 @@ it.skipIf(lacks('nats-server')).for(['handBack', 'retry'] as const)(
     });
     await (call === 'retry' ? reader.retry?.(first, 0) : reader.handBack?.([first]));
     expect(bytesOf(await take(reader, 2))).toEqual([1, 2]);
+  },
+);
+
+it.skipIf(lacks('nats-server')).for(['another reader', 'the same reader', 'a reader without a group'])(
+  'After a restart of NATS, %s gets what was handed back before later messages, and no retry before its time',
+  { timeout: 60_000 },
+  async (who) => {
+    const server = await natsServer();
+    const events = await open('nats-server', { url: server.url });
+    const group = who.endsWith('group') ? undefined : 'a';
+    let reader = await events.subscribe('t', { group });
+    await events.publish('t', messages(1, 6), { producer });
+    const [first, second, ...others] = (await take(reader, 4)) as [Delivery, Delivery];
+    await reader.retry?.(first, 60_000);
+    await reader.retry?.(second, 0);
+    await (who === 'another reader' ? reader.close() : reader.handBack?.(others));
+    await server.kill('SIGTERM');
+    await server.revive();
+    if (who === 'another reader')
+      reader = await (await open('nats-server', { url: server.url })).subscribe('t', { group });
+    expect(factsOf(await take(reader, 5))).toEqual(['2: attempt 2', ...upTo(6, 3).map((n) => `${n}: attempt 1`)]);
   },
 );
 

@@ -15,16 +15,21 @@ export interface Note extends Sent {
   readonly step: 'retried' | 'handed back' | 'begun';
   readonly attempt: number;
   readonly isSuspect: boolean;
+  /** It went back without a delay, so it comes before later messages. */
+  readonly isDue: boolean;
 }
 
 /** What a delivery means. A delivery that no note explains follows a reader that has vanished. */
-export function judge(sent: Sent, note: Note | undefined): Pick<Note, 'attempt' | 'isSuspect'> & { isRetry: boolean } {
-  if (note?.time !== sent.time) return { attempt: 1, isSuspect: sent.deliveries > 1, isRetry: false };
+export function judge(
+  sent: Sent,
+  note: Note | undefined,
+): Pick<Note, 'attempt' | 'isSuspect'> & { wasDelayed: boolean } {
+  if (note?.time !== sent.time) return { attempt: 1, isSuspect: sent.deliveries > 1, wasDelayed: false };
   const isExplained = sent.deliveries <= note.deliveries + 1;
   return {
     attempt: note.attempt,
     isSuspect: note.isSuspect || !isExplained,
-    isRetry: isExplained && note.step === 'retried',
+    wasDelayed: isExplained && note.step !== 'begun' && !note.isDue,
   };
 }
 
@@ -52,6 +57,16 @@ export class Attempts {
     if (record) this.#stored.set(place, record.seq);
     const [own, stored] = [this.#own.get(place), record?.json<Note>()];
     return stored && stored.deliveries > (own?.deliveries ?? 0) ? stored : (own ?? stored);
+  }
+
+  /** The places of messages that went back without a delay. They may have been delivered or acknowledged since. */
+  async due(): Promise<number[]> {
+    const names = await this.#names();
+    const records = await Promise.all(names.map((name) => this.#places.recorded(this.#topic, name)));
+    const notes = [...records.flatMap((record) => record?.json<Note>() ?? []), ...this.#own.values()];
+    return [...new Map(notes.map((note) => [note.place, note])).values()].flatMap(({ place, isDue }) =>
+      isDue ? place : [],
+    );
   }
 
   /** @throws ClusterError `unavailable` */
@@ -87,9 +102,13 @@ export class Attempts {
 
   /** Removes notes whose messages are gone, as after a crash or an acknowledgement by a released consumer. */
   async sweep(): Promise<void> {
-    const names = this.#group === undefined ? [] : await this.#places.records(this.#topic, this.#name('*'));
+    const names = await this.#names();
     const first = names.length === 0 ? 0 : ((await this.#places.info(this.#topic))?.state.first_seq ?? 0);
     for (const name of names) if (Number(name.split('.').at(-1)) < first) await this.#places.forget(this.#topic, name);
+  }
+
+  async #names(): Promise<string[]> {
+    return this.#group === undefined ? [] : this.#places.records(this.#topic, this.#name('*'));
   }
 
   #name(place: number | '*'): string {

@@ -12,6 +12,23 @@ export interface Held extends Delivery, Sent {
   readonly came: number;
 }
 
+/** The consumer of a group. */
+interface Consumer {
+  readonly places: Places;
+  readonly topic: string;
+  readonly group: string;
+}
+
+/** The subject on which a consumer takes requests. */
+export function requestsTo({ places, topic, group }: Consumer): string {
+  return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
+}
+
+/** The subject on which a consumer takes answers about a place. */
+export function replyTo({ places, topic, group }: Consumer, place: number, count: number): string {
+  return `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1.${place}.${count}.0.0`;
+}
+
 export const ack = '+ACK';
 
 export function nakAfter(ms: number): string {
@@ -51,7 +68,8 @@ export async function inPlace(
   return found;
 }
 
-export function noteOf({ place, time, deliveries, attempt, isSuspect = false }: Held, step: Note['step']): Note {
+export function noteOf(held: Held, step: Note['step'], ms?: number): Note {
+  const { place, time, deliveries, attempt, isSuspect = false } = held;
   const next = step === 'handed back' ? { attempt, isSuspect } : { attempt: attempt + 1, isSuspect: step === 'begun' };
-  return { place, time, deliveries, step, ...next };
+  return { place, time, deliveries, step, isDue: ms === 0, ...next };
 }

@@ -8,7 +8,7 @@ import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
-import { ack, answerAll, inPlace, nakAfter, noteOf, type Held } from './held.ts';
+import { ack, answerAll, inPlace, nakAfter, noteOf, replyTo, requestsTo, type Held } from './held.ts';
 import { ackWait, hasLeader, isLog, trusted, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
@@ -122,7 +122,8 @@ export class JetStreamReader implements Subscription {
       this.#doubt();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
-      if ([this.#next, this.#inbox, changes].includes(subject)) this.#doubt(nats.failure('denied', detail));
+      if ([requestsTo(this.#options), this.#inbox, changes].includes(subject))
+        this.#doubt(nats.failure('denied', detail));
     };
     this.#undo.push(nats.connection.observe({ lost, denied }));
     this.#live();
@@ -159,14 +160,26 @@ export class JetStreamReader implements Subscription {
 
   /** Has the server send again what was lost with the connection, before later messages are handed out. */
   async #closeGap(): Promise<void> {
-    const { nats, places, topic, group } = this.#options;
-    const { delivered = { consumer_seq: 0, stream_seq: 0 } } = (await places.consumer(topic, group)) ?? {};
-    const lost = this.#gaps.close(delivered).filter((place) => !this.#held.has(`${place}`));
-    await answerAll(
-      nats,
-      lost.map((place) => ({ reply: this.#replyTo(place, delivered.consumer_seq) })),
-      nakAfter(0),
-    );
+    const { places, topic, group } = this.#options;
+    const info = await places.consumer(topic, group);
+    await this.#remind(info);
+    const { delivered = { consumer_seq: 0, stream_seq: 0 } } = info ?? {};
+    await this.#askAgain(this.#gaps.close(delivered), delivered.consumer_seq);
+  }
+
+  /**
+   * A server that restarts, or becomes the leader, does not know which messages were given back. It would send them after `ackWait`,
+   * behind later ones. Until it has delivered something, it names no time of the last delivery.
+   */
+  async #remind(info: ConsumerInfo | undefined): Promise<void> {
+    if (info !== undefined && info.num_ack_pending > 0 && !info.delivered.last_active)
+      await this.#askAgain(await this.#attempts.due(), info.delivered.consumer_seq);
+  }
+
+  async #askAgain(all: readonly number[], count: number): Promise<void> {
+    const lost = all.filter((place) => !this.#held.has(`${place}`)).sort((a, b) => a - b);
+    const replies = lost.map((place) => ({ reply: replyTo(this.#options, place, count) }));
+    await answerAll(this.#options.nats, replies, nakAfter(0));
     if (lost.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
@@ -178,8 +191,8 @@ export class JetStreamReader implements Subscription {
     for (const [at, held] of all.entries()) {
       const latest = this.#heldAs(held);
       if (!this.#unjudged.delete(held) || latest === undefined) continue;
-      const { isRetry, ...verdict } = judge(latest, notes[at]);
-      this.#mayGather ||= !isRetry;
+      const { wasDelayed, ...verdict } = judge(latest, notes[at]);
+      this.#mayGather ||= !wasDelayed;
       judged.set(held, { ...latest, ...verdict });
       this.#held.set(held.position, { ...latest, ...verdict });
     }
@@ -308,7 +321,7 @@ export class JetStreamReader implements Subscription {
     const { nats } = this.#options;
     const all = some.toSorted((a, b) => a.place - b.place);
     const known = all.filter(({ reply }) => reply !== '');
-    await Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step)))));
+    await Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step, ms)))));
     for (const held of all) {
       this.#release(held);
       if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
@@ -401,18 +414,6 @@ export class JetStreamReader implements Subscription {
     return objects.filter((_, at) => !isLeft[at]).toSorted((a, b) => a.place - b.place);
   }
 
-  /** The subject on which the consumer takes requests. */
-  get #next(): string {
-    const { places, topic, group } = this.#options;
-    return `$JS.API.CONSUMER.MSG.NEXT.${places.stream(topic)}.${places.group(topic, group)}`;
-  }
-
-  /** The subject on which the consumer takes answers about a place. */
-  #replyTo(place: number, count: number): string {
-    const { places, topic, group } = this.#options;
-    return `$JS.ACK.${places.stream(topic)}.${places.group(topic, group)}.1.${place}.${count}.0.0`;
-  }
-
   /** Throws why the last request has failed, or sees that the consumer is there. */
   async #prepare(): Promise<void> {
     const { places, topic, group } = this.#options;
@@ -423,7 +424,9 @@ export class JetStreamReader implements Subscription {
     // After a loss of data, other names may own the tokens.
     await places.claim(topic);
     await places.claim(topic, group);
-    this.#config = (await places.consumer(topic, group))?.config;
+    const info = await places.consumer(topic, group);
+    await this.#remind(info);
+    this.#config = info?.config;
     if (this.#config === undefined) return this.#restore();
     this.#missing = undefined;
   }
@@ -483,7 +486,8 @@ export class JetStreamReader implements Subscription {
     this.#asked += request.batch;
     this.#gaps.expect(request.batch);
     this.#isServed = false;
-    nats.connection.send(this.#next, JSON.stringify({ ...request, max_bytes: this.#maxBytes }), { reply: this.#inbox });
+    const text = JSON.stringify({ ...request, max_bytes: this.#maxBytes });
+    nats.connection.send(requestsTo(this.#options), text, { reply: this.#inbox });
     this.#timeout?.cancel();
     // The consumer's server may be away, or have forgotten the request.
     this.#timeout = nats.clock.after(expires + 1_000, () => this.#doubt());
@@ -596,7 +600,7 @@ export class JetStreamReader implements Subscription {
     this.#beat = nats.clock.after(ackWait / 3, () => {
       for (const { reply } of this.#held.values()) if (reply !== '') nats.connection.send(reply, '+WPI');
       // Any answer keeps a consumer from expiring while its reader does not read, also one about no message.
-      if (isTemporary) nats.connection.send(this.#replyTo(0, 0), '+WPI');
+      if (isTemporary) nats.connection.send(replyTo(this.#options, 0, 0), '+WPI');
       this.#live();
     });
   }
