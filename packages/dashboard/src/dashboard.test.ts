@@ -116,7 +116,7 @@ describe('An embedded dashboard', () => {
     const own = ['ops.example.com', '[fd00::1]:80', 'proxy.example.com', 'localhost:3000'];
     expect(await Promise.all(own.map(status))).toEqual([200, 200, 200, 200]);
     expect(await Promise.all(['example.com', 'ops.example.com.example.org'].map(status))).toEqual([421, 421]);
-    for (const wrong of ['ops.example.com', ['https://ops.example.com'], ['*.example.com'], ['.example.com']])
+    for (const wrong of ['ops.example.com', ['https://ops.example.com'], ['*.example.com'], ['.example.com'], ['a,b']])
       expect(() => embedded({ hosts: wrong as never })).toThrow(/hosts must be a list of names/);
   });
 

@@ -39,7 +39,7 @@ export function isOwnHost(host: string | undefined, names: readonly string[], pu
 /** A host as browsers write it, without its port. Undefined: it is none. */
 export function hostnameOf(host: string): string | undefined {
   const url = `http://${isIPv6(host) ? `[${host}]` : host}`;
-  return /^\.|[/@?#*\\]/.test(host) || !URL.canParse(url) ? undefined : new URL(url).hostname;
+  return /^\.|[/@?#*,\\]/.test(host) || !URL.canParse(url) ? undefined : new URL(url).hostname;
 }
 
 /** `option`: where the owner of the page can allow the host. */
