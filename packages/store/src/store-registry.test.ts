@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MemoryConnector } from './connectors/memory.ts';
@@ -130,4 +131,19 @@ describe('a store with a name', () => {
     await expect(openStore(slip)).rejects.toThrow('did you mean "cacheBytes"?');
     await expect(openStore({ name: 'things', connector, values: 'solid' as never })).rejects.toThrow("'frozen'");
   });
+});
+
+it('A registered store opens outside the async context of its first user, whose work its connection is not', async () => {
+  const user = new AsyncLocalStorage<string>();
+  const seen: unknown[] = [];
+  const connector = {
+    kind: 'memory',
+    get name() {
+      seen.push(user.getStore());
+      return 'memory';
+    },
+  };
+  registerStore({ name: 'of-the-process', connector });
+  await using store = await user.run('a job', () => findStore('of-the-process'));
+  expect([store.name, ...new Set(seen)]).toEqual(['of-the-process', undefined]);
 });

@@ -1,4 +1,5 @@
 import { anything, checkOptions, ClusterError, isObject, type Rules } from '@muster/base';
+import { CallerContext } from '@muster/rexi';
 import type { ConnectorSeams } from './backend/backend-connector.ts';
 import type { Connector, ConnectorConfig } from './connector.ts';
 import { StoreError } from './errors.ts';
@@ -42,6 +43,9 @@ interface Registered {
 }
 
 const byName = new Map<string, Registered>();
+
+/** A registered store belongs to its process. Its connection must not count as work of the job that needs it first. */
+const processContext = new CallerContext();
 
 /**
  * A store with a name that is part of its keys. Its references can be used in every process that has opened or
@@ -106,7 +110,7 @@ export function registerStore(config: StoreConfig, { replace = false }: { readon
 export async function findStore(name: string): Promise<RegisteredStore> {
   const entry = byName.get(name);
   if (entry === undefined) throw unknownStore(name);
-  return entry.store ?? begin(entry, {});
+  return entry.store ?? processContext.run(() => begin(entry, {}));
 }
 
 /** The registered stores of this process that are open, for those who watch them. */
