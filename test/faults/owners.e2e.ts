@@ -50,6 +50,15 @@ describe('Ownership', () => {
   });
 });
 
+it('An object that is still lent at the end of `await using` goes when it is given back', async () => {
+  const owned = await owners.put({ n: 1 });
+  const lent = await owned.borrow();
+  await owned[Symbol.asyncDispose]();
+  expect(await lent.get()).toEqual({ n: 1 });
+  await lent.giveBack();
+  await until('the object is gone', async () => !(await store.exists(owned.key)));
+});
+
 describe('An owned object that never leaves', () => {
   const wrong = (): void => undefined;
   const refusals: [string, string, (owned: unknown) => unknown][] = [
@@ -138,6 +147,16 @@ describe('A borrow that was passed to a job', () => {
   it('ends with it, whether that returns, throws, dies or is killed', async () => {
     const ends = [ending('return'), ending('throw'), ending('die'), ending('spin', new AbortController())];
     expect(await Promise.all(ends)).toEqual([5, 'job_failed', 'executor_lost', 'cancelled']);
+  });
+
+  it('has ended when the caller hears the outcome, also if the job never looked at it', async () => {
+    await using owned = await owners.put({ n: 0 });
+    for (let n = 1; n <= 60; n += 1) {
+      const [job, end] = [n % 3 === 0 ? 'ignore' : 'read', n % 2 === 0 ? 'throw' : 'return'];
+      await cluster.call(job, { lent: await owned.borrow(), end }).catch(() => undefined);
+      await owned.update({ n });
+    }
+    expect(await owned.get()).toEqual({ n: 60 });
   });
 
   it('ends with a stream that is left, whose process goes on', async () => {

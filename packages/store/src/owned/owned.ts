@@ -92,7 +92,7 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.drop();
+    await this.end();
   }
 
   /** The sender has a minute to send it again. @internal */

@@ -82,6 +82,20 @@ describe('what is owned is let go', () => {
   });
 });
 
+it('The outcome of a job waits at most 5 s for an object server that does not answer', async () => {
+  const prototype = owned().constructor.prototype as { disposed(): Promise<void> };
+  const silent = vi.spyOn(prototype, 'disposed').mockReturnValue(new Promise(() => undefined));
+  const args = new ValueCodec({ refs: { encode: () => ownership, decode: () => undefined } }).pack(
+    new ObjectRef('muster:x'),
+  );
+  const { clock, said } = await runPacked({ job: () => 1 }, 'job', args);
+  silent.mockRestore();
+  await clock.pass(4_999);
+  expect(said.map(({ type }) => type)).toEqual(['taken']);
+  await clock.pass(1);
+  expect(said.map(({ type }) => type)).toEqual(['taken', 'reply']);
+});
+
 describe('an owned object stays where it is', () => {
   it.each([
     ['a line of a log', (ctx: JobContext, held: unknown) => ctx.log('made', { held })],

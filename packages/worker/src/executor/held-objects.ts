@@ -1,3 +1,4 @@
+import type { Clock } from '@muster/rexi';
 import { asNoJob } from './job-contexts.ts';
 
 interface Held {
@@ -5,11 +6,19 @@ interface Held {
   refused(): Promise<void>;
 }
 
+/** How long the outcome of a job waits for an object server that does not answer, in ms. */
+const patienceMs = 5_000;
+
 /** Objects that jobs own or have borrowed through their arguments. They are released when the job ends. */
 export class HeldObjects {
   readonly #found: Held[] = [];
   readonly #byTask: Map<number, readonly Held[]> = new Map();
+  readonly #clock: Clock;
   #releases = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Whether a server has not answered a release yet. That work is no leftover: without it, the owner would wait for the lease. */
   get isReleasing(): boolean {
@@ -29,12 +38,21 @@ export class HeldObjects {
     }
   }
 
-  /** Releases the objects that the task has not passed on. `refused`: its code has not run, so its caller keeps what it owned. */
-  end(task: number, how: keyof Held = 'disposed'): void {
+  /**
+   * Releases the objects that the task has not passed on, then calls `report`: a caller who hears the outcome may change or drop
+   * what it has lent. `refused`: the task's code has not run, so its caller keeps what it owned.
+   */
+  end(task: number, how: keyof Held, report: () => void): void {
     const held = this.#byTask.size === 0 ? undefined : this.#byTask.get(task);
-    if (held === undefined) return;
+    if (held === undefined) return report();
     this.#byTask.delete(task);
     this.#releases += held.length;
-    for (const one of held) void asNoJob(() => one[how]().finally(() => (this.#releases -= 1)));
+    asNoJob(() => {
+      const released = Promise.allSettled(held.map((one) => one[how]().finally(() => (this.#releases -= 1))));
+      void new Promise<void>((resolve) => {
+        const timer = this.#clock.after(patienceMs, resolve);
+        void released.then(() => (timer.cancel(), resolve()));
+      }).then(report);
+    });
   }
 }

@@ -74,5 +74,7 @@ export interface Host {
   as<T>(task: HostedTask, run: () => T): T;
   /** Whether too much output waits for the socket. Then `again` is called when there is room. */
   congested(again: () => void): boolean;
+  /** Releases the owned and borrowed objects in the job's arguments. Without any, `then` is called at once. */
+  release(task: HostedTask, then: () => void): void;
   ended(task: HostedTask): void;
 }

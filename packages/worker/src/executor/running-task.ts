@@ -50,6 +50,8 @@ export abstract class RunningTask implements HostedTask {
   #notices: Notices | undefined;
   /** Printed lines that the agent does not know about yet. */
   #unreportedLines = 0;
+  /** How it has ended, while its owned and borrowed objects are being released. */
+  #outcome: FromExecutor | undefined;
 
   constructor({ host, message, job, args, actor }: RunOptions) {
     this.host = host;
@@ -122,6 +124,8 @@ export abstract class RunningTask implements HostedTask {
 
   /** The job fails because something that it needs is gone. Its later output is ignored. */
   lose(lost: Failure | Thrown): void {
+    // The end of an actor must not overtake the outcome of its message.
+    if (this.state === 'ended') return this.#reportOutcome();
     this.#reportFailure(lost);
     this.#signal(new ClusterError('executor_lost', lost.message));
     this.unwind();
@@ -162,10 +166,18 @@ export abstract class RunningTask implements HostedTask {
     if (this.state === 'open') this.#notices?.close();
     else this.#notices?.abort();
     this.#reportPrinted();
-    this.host.send(this.state === 'aborting' ? { type: 'stopped', task: this.id } : message);
-    this.hasFailed = this.state === 'aborting' || (message.type !== 'reply' && message.type !== 'last');
+    this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
+    this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';
     this.state = 'ended';
     this.context.close();
+    this.host.release(this, () => this.#reportOutcome());
+  }
+
+  #reportOutcome(): void {
+    const outcome = this.#outcome;
+    if (outcome === undefined) return;
+    this.#outcome = undefined;
+    this.host.send(outcome);
     this.host.ended(this);
     this.actor?.left(this);
   }

@@ -108,7 +108,7 @@ export class Runtime implements Host, Tenants, Crowd {
   protected readonly contexts: JobContexts = new JobContexts();
   readonly #agentRequests: AgentRequests = new AgentRequests();
   readonly #counts: Counts;
-  readonly #heldObjects: HeldObjects = new HeldObjects();
+  readonly #heldObjects: HeldObjects;
   readonly #tasks: TurnoverMap<number, RunningTask> = new TurnoverMap();
   /** Whether a job has ended that was not tracked all the time. */
   #hasUntracked = false;
@@ -148,6 +148,7 @@ export class Runtime implements Host, Tenants, Crowd {
     this.congested = congested;
     this.#counts = new Counts(clock, (growth) => send({ type: 'counted', growth }));
     this.#signs = new BusySigns(clock, this, (progress) => (send({ type: 'busy', progress }), flush()));
+    this.#heldObjects = new HeldObjects(clock);
     this.#jobs = jobs;
     this.#kinds = actorJobs(jobs.values());
     this.#quiet = quiet;
@@ -281,10 +282,13 @@ export class Runtime implements Host, Tenants, Crowd {
     return this.contexts.as(task, run);
   }
 
+  release(task: RunningTask, then: () => void): void {
+    this.#heldObjects.end(task.id, task.hasFailed && lackedValues.has(task.context) ? 'refused' : 'disposed', then);
+  }
+
   ended(task: RunningTask): void {
     this.#tasks.delete(task.id);
     if (task instanceof ActorTask) this.#actors -= 1;
-    this.#heldObjects.end(task.id, task.hasFailed && lackedValues.has(task.context) ? 'refused' : 'disposed');
     this.#counts.over();
     this.locals.ended(task);
     // What a message starts belongs to its actor.
@@ -350,10 +354,9 @@ export class Runtime implements Host, Tenants, Crowd {
     const validated = this.contexts.inside(checking, () => this.#validated(job, args));
     const checked = await Promise.race([validated, checking.failed]);
     this.#validations.delete(message.task);
-    if (checking.isAborted) {
-      this.#heldObjects.end(message.task, 'refused');
-      this.send({ type: 'stopped', task: message.task });
-    } else if ('code' in checked) this.#refuse(message, checked);
+    if (checking.isAborted)
+      this.#heldObjects.end(message.task, 'refused', () => this.send({ type: 'stopped', task: message.task }));
+    else if ('code' in checked) this.#refuse(message, checked);
     else this.#take({ ...order, args: checked.value });
   }
 
@@ -413,9 +416,10 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   #refuse({ task, alone }: RunMessage, failed: Failure): void {
-    this.#heldObjects.end(task, 'refused');
-    this.send({ type: 'failed', task, ...failed });
-    if (alone) this.send({ type: 'fit', verdict: 'clean', why: '' });
+    this.#heldObjects.end(task, 'refused', () => {
+      this.send({ type: 'failed', task, ...failed });
+      if (alone) this.send({ type: 'fit', verdict: 'clean', why: '' });
+    });
   }
 
   #stream(id: number): StreamTask | undefined {
