@@ -22,7 +22,7 @@ export class BackendError extends MusterError<BackendErrorCode> {
     this.detail = detail;
   }
 
-  get retryable(): boolean {
+  override get retryable(): boolean {
     return this.code !== 'denied' && this.code !== 'refused';
   }
 }

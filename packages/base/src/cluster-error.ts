@@ -62,7 +62,7 @@ export interface ErrorContext {
 export class ClusterError extends MusterError<ErrorCode> {
   override readonly name: string = 'ClusterError';
   /** Whether another node, or the same one later, may well succeed. */
-  readonly retryable: boolean;
+  override readonly retryable: boolean;
   readonly job: string | undefined;
   readonly node: string | undefined;
   readonly shard: number | string | undefined;

@@ -1,9 +1,14 @@
+// An interface, because TypeScript lets no subclass replace a field of a class with a getter.
+// oxlint-disable-next-line typescript/no-unsafe-declaration-merging -- each subclass sets it
+export interface MusterError {
+  /** Whether the same call may well succeed later, or at another node. */
+  readonly retryable: boolean;
+}
+
 /** Every failure that is Muster's own. `code` tells them apart; the message is for people. */
 export abstract class MusterError<Code extends string = string> extends Error {
   override readonly name: string = 'MusterError';
   readonly code: Code;
-  /** Whether the same call may well succeed later, or at another node. */
-  abstract readonly retryable: boolean;
 
   constructor(code: Code, message: string, context: { readonly cause?: unknown }) {
     super(message, 'cause' in context ? { cause: context.cause } : undefined);

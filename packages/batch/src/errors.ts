@@ -30,7 +30,6 @@ export function reasonOf(error: unknown): string {
 /** Every failure of a batch. */
 export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';
-  declare readonly retryable: boolean;
   /** What exactly was found. */
   readonly detail: string | undefined;
 

@@ -54,7 +54,6 @@ export interface EngineErrorContext {
 /** Every failure of the engine. */
 export class EngineError extends MusterError<EngineErrorCode> {
   override readonly name: string = 'EngineError';
-  declare readonly retryable: boolean;
   readonly detail: string | undefined;
   /** The fields that could not be merged. */
   readonly conflicts: readonly Conflict[];

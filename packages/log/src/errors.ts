@@ -39,7 +39,6 @@ export interface LogErrorContext {
 /** Every failure of a log. */
 export class LogError extends MusterError<LogErrorCode> {
   override readonly name: string = 'LogError';
-  declare readonly retryable: boolean;
   readonly log: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;

@@ -41,8 +41,11 @@ it('A StoreError knows whether it is retryable, and has no own field for it, whi
 });
 
 it('A subclass of StoreError decides whether it is retryable', () => {
-  class Passing extends StoreError {}
-  Object.defineProperty(Passing.prototype, 'retryable', { get: () => true });
+  class Passing extends StoreError {
+    override get retryable(): boolean {
+      return true;
+    }
+  }
   const error = new Passing('corrupt');
   expect([error.retryable, Object.hasOwn(error, 'retryable')]).toEqual([true, false]);
 });

@@ -80,7 +80,6 @@ export interface StoreErrorContext {
 /** Every failure of a store. */
 export class StoreError extends MusterError<StoreErrorCode> {
   override readonly name: string = 'StoreError';
-  declare readonly retryable: boolean;
   readonly key: string | undefined;
   readonly store: string | undefined;
   readonly detail: string | undefined;
