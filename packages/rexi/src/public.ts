@@ -255,8 +255,8 @@ export {
   /** @deprecated */ verbsOf,
   /** @deprecated */ warnOnce,
   /** @deprecated */ writeAscii,
-  /** @deprecated */ writeAtOnce,
   /** @deprecated */ Writer,
 } from './index.ts';
 export { /** @deprecated */ LendingReads } from './deprecated/lending-reads.ts';
 export { /** @deprecated */ SerialMap } from './deprecated/serial-map.ts';
+export { /** @deprecated */ writeAtOnce } from './deprecated/write-at-once.ts';
