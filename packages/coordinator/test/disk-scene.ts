@@ -21,6 +21,7 @@ export const kindWith = (options: object) =>
         ctx.record(amount),
         state.balance
       ),
+      saves: (_state: unknown, _args: unknown, ctx: MessageContext<number>) => ctx.saved(),
     },
   });
 export const account = kindWith({});

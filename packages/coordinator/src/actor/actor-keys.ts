@@ -58,15 +58,16 @@ async function* round(options: KeysOptions, seen: Set<string>): AsyncGenerator<s
       found.failures.set(node, cause);
     }
   }
-  expectWhole(options, await learnRoster(rosters), found);
+  // Only the nodes that have used a shared store know whether it has lost something.
+  expectWhole(options, await learnRoster(rosters, { listed: kind }), found);
   return found.hasMoved;
 }
 
-function learnRoster(rosters: Rosters): Promise<Heard[]> {
+function learnRoster(rosters: Rosters, args?: object): Promise<Heard[]> {
   const answers = (node: ActorHost): boolean => knowsRosters(node) && ['up', 'draining'].includes(node.state);
   return Promise.all(
     rosters.nodes.map(async (node) =>
-      answers(node) ? rosters.ask('roster', noActor, node) : { node, reason: 'none' },
+      answers(node) ? rosters.ask('roster', noActor, node, args) : { node, reason: 'none' },
     ),
   );
 }
@@ -83,13 +84,15 @@ async function* keysAt(node: ActorHost, { ask }: KeysOptions, seen: Set<string>)
 /** The list is whole under the same condition under which a new actor may begin. @throws ClusterError */
 function expectWhole({ kind, rosters }: KeysOptions, all: readonly Heard[], { failures, isShared }: Findings): void {
   const heard = all.map((each) => {
-    const { node } = each;
-    const isSilent = failures.has(node) && (!isShared || rosters.mayHold(node, kind));
+    const { node, cause } = each;
+    const isSilent = cause !== undefined || (failures.has(node) && (!isShared || rosters.mayHold(node, kind)));
     return { ...each, reason: isSilent ? 'unknown' : 'none' };
   });
   const [doubt] = rosters.doubts(kind, heard);
   if (doubt === undefined) return;
   const cause = [...failures].find(([{ name }]) => name === doubt.node)?.[1];
-  const text = `The list of the actors of the kind "${kind}" is incomplete, because of node ${doubt.node}: ${cause?.text ?? reasonOf(doubt)}`;
+  const todo =
+    doubt.why === 'silent' ? '' : ` Bring its logs back, or, to lose them, run: muster actors give-up ${doubt.node}`;
+  const text = `The list of the actors of the kind "${kind}" is incomplete, because of node ${doubt.node}: ${cause?.text ?? reasonOf(doubt)}${todo}`;
   throw new ClusterError(cause?.code === 'version_mismatch' ? cause.code : 'unavailable', text, { cause });
 }

@@ -2,12 +2,21 @@ import { FragileLogs, NodeDisk } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
+import type { Cluster } from '../api/cluster.ts';
 
 /** Some accounts have this balance, and the others are refused. */
 function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
   expect(new Set(outcomes.map((each) => (refusal.test(String(each)) ? 'refused' : each)))).toEqual(
     new Set([balance, 'refused']),
   );
+}
+
+function listOf({ world }: DiskScene, cluster: Cluster): Promise<unknown> {
+  const list = async (found: string[] = []): Promise<string[]> => {
+    for await (const key of cluster.actorKeys('account')) found.push(key);
+    return found;
+  };
+  return world.run(list().catch(told));
 }
 
 describe('A durable actor whose node is missing from a source of node lists', () => {
@@ -277,6 +286,18 @@ it('A shared store that has lost its data begins no actor anew until an operator
   expect(await scene.deposit(cluster)).toEqual(all(1));
 });
 
+it('A list of actors fails if their shared store has lost its data, although a new node has begun some there', async () => {
+  const scene = new DiskScene();
+  const { store } = new FragileLogs();
+  for (const id of 'ab') scene.disk(id).logs = store;
+  await scene.start('b');
+  await scene.expectBalances('b', 1);
+  for (const name of (await store.list?.('')) ?? []) await store.remove(name);
+  await scene.start('a');
+  await scene.world.run((await scene.array('a')).actor('account', 'new').call('deposit', 1));
+  expect(await listOf(scene, await scene.array('ab'))).toMatch(/^unavailable.*incomplete.*lost its data/);
+});
+
 describe('A running actor whose log has left a shared store', () => {
   async function running() {
     const scene = new DiskScene();
@@ -296,6 +317,21 @@ describe('A running actor whose log has left a shared store', () => {
     expect(await deposit()).toMatch(/^unavailable.*has vanished.*muster actors accept a/);
     expect(await scene.operate('a', (keepers) => keepers.accept('a'))).toBe(true);
     expect(await deposit()).toBe(1);
+  });
+
+  it('makes the list of its kind fail', async () => {
+    const { scene, store, deposit } = await running();
+    await store.remove('account/ada');
+    await deposit();
+    expect(await listOf(scene, await scene.array('ab'))).toMatch(/^unavailable.*incomplete.*has vanished/);
+  });
+
+  it('tells no waiting message that it moves', async () => {
+    const { scene, store } = await running();
+    await store.remove('account/ada');
+    const ada = (await scene.array('a')).actor('account', 'ada');
+    const calls = Promise.all([ada.call('saves').catch(told), ada.call('saves').catch(told)]);
+    for (const end of await scene.world.run(calls)) expect(end).toMatch(/its log has 0 of 2 entries/);
   });
 
   it('begins anew if it was deleted on another node', async () => {

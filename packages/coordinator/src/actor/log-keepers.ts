@@ -21,6 +21,11 @@ export class LogKeepers {
     this.#rosters = rostersOf.get(cluster) as Rosters;
   }
 
+  /** From now on, the cluster handle misses a node with logs that its array of nodes leaves out. */
+  expectAll(): void {
+    this.#rosters.isFixed = false;
+  }
+
   /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
   async list(): Promise<LogKeeper[]> {
     return this.#keepers(await this.#askAll());

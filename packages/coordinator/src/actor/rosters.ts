@@ -32,13 +32,12 @@ export class Rosters {
   /** The number of the session in which each node was introduced. */
   readonly #sessions: WeakMap<ActorHost, number | undefined> = new WeakMap();
   #isUsed = false;
+  /** Whether the nodes are an array that says by itself which nodes count. */
+  isFixed: boolean;
 
   constructor(options: RostersOptions) {
     this.#options = options;
-  }
-
-  get isFixed(): boolean {
-    return this.#options.isFixed ?? true;
+    this.isFixed = options.isFixed ?? true;
   }
 
   get nodes(): readonly ActorHost[] {

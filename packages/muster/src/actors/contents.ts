@@ -2,6 +2,7 @@
 import { ClusterError } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
+import { LogKeepers } from '@muster/coordinator';
 import { LogError } from '@muster/log';
 import { entriesOf, explain, StoredActors } from '@muster/worker';
 import { inspect } from 'node:util';
@@ -64,16 +65,48 @@ export const exportLogs: Action = {
     const [path, ...chosen] = args.words;
     if (path === undefined) throw badUsage('Name the file, as in muster actors export backup.jsonl account.');
     return withSource(args, async (source) => {
-      async function* logs(): AsyncGenerator<ActorLog> {
-        for await (const actor of namesOf(source, chosen, terminal)) {
-          const entries = await (chosen.includes(actor) ? existing(source, actor) : source.read(actor));
-          if (entries.length > 0) yield { actor, entries };
-        }
-      }
-      terminal.out(`Wrote the logs of ${many(await writeBackup(path, logs()), 'actor')} to ${path}.\n`);
+      // A cluster refuses a kind that it does not know. A store cannot tell it from one without actors.
+      const logs = nonEmpty(logsOf(source, chosen, terminal), chosen, args.text('logs') !== undefined);
+      terminal.out(`Wrote the logs of ${many(await writeBackup(path, logs), 'actor')} to ${path}.\n`);
     });
   },
 };
+
+async function* logsOf(source: Source, chosen: readonly string[], terminal: Terminal): AsyncGenerator<ActorLog> {
+  const done = new Set<string>();
+  // A listed actor without a log was deleted, or its log was lost. A second list fails in that case.
+  for (let lists = 1, made = 0; made < lists; made += 1)
+    for await (const actor of namesOf(source, chosen, terminal)) {
+      if (done.has(actor)) continue;
+      const entries = await (chosen.includes(actor) ? existing(source, actor) : source.read(actor));
+      if (entries.length === 0) lists = 2;
+      else {
+        done.add(actor);
+        yield { actor, entries };
+      }
+    }
+}
+
+/** An empty backup must not replace a good one. @throws ClusterError `unavailable` */
+async function* nonEmpty(
+  logs: AsyncIterable<ActorLog>,
+  chosen: readonly string[],
+  needsEach: boolean,
+): AsyncGenerator<ActorLog> {
+  const found = new Set<string>();
+  for await (const log of logs) {
+    found.add(partsOf(log.actor).kind);
+    yield log;
+  }
+  const missing = chosen.filter((word) => !word.includes('/') && !found.has(word));
+  if (found.size > 0 && (missing.length === 0 || !needsEach)) return;
+  const what =
+    missing.length > 0 ? `There is no actor of the kind ${printable(missing.join(', '))}` : 'The store has no actor';
+  throw new ClusterError(
+    'unavailable',
+    `${what}, so no file was written. Check the names, and whether the store has lost its data.`,
+  );
+}
 
 export const importLogs: Action = {
   usage: [
@@ -152,6 +185,7 @@ async function withSource(args: Arguments, work: (source: Source) => Promise<voi
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.text('logs') !== undefined) return withStore(args, 'read', work);
   await using cluster = await clusterOf(args);
+  new LogKeepers(cluster).expectAll();
   await work({
     async *names(kind) {
       if (kind === undefined) throw badUsage('With --nodes, name the kinds of actors.');

@@ -42,8 +42,8 @@ export const startBroker: Readonly<Record<'nats-server' | 'redis-server', () => 
   'nats-server': startNats,
 };
 
-export async function startNats(): Promise<TestServer> {
-  const [port, dir] = [await freePort(), newFolder('nats')];
+export async function startNats(at?: number): Promise<TestServer> {
+  const [port, dir] = [at ?? (await freePort()), newFolder('nats')];
   const args = ['--addr', '127.0.0.1', '--port', port, '--jetstream', '--store_dir', dir];
   return start({ command: 'nats-server', args, dir, port, scheme: 'nats' });
 }

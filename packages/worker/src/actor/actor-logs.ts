@@ -119,6 +119,13 @@ export class ActorLogs {
     return (await this.holding(actor)) === 'here';
   }
 
+  /** Call it after a shared store was listed. @throws like `of` if the node knows that logs of the kind are lost */
+  async expectAll(kind: string): Promise<void> {
+    if (!this.lasts || !this.isShared) return;
+    const { store } = await this.#checkAgain();
+    for (const actor of this.vanished.ofKind(kind)) await this.vanished.check(store, actor);
+  }
+
   /** No other node has the log of the actor, so it may start here. */
   async begin(actor: string): Promise<void> {
     if (this.isShared) return this.#begun.set(actor, true);

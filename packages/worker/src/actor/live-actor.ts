@@ -95,8 +95,8 @@ export class LiveActor {
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
-  /** The current node of the actor, if another one has taken it over. */
-  #movedTo: string | undefined;
+  /** Why the current run has lost its log. */
+  #loss: JournalLoss | undefined;
   #timer: { readonly at: number; readonly timer: Timer } | undefined;
 
   constructor(options: LiveActorOptions) {
@@ -353,7 +353,7 @@ export class LiveActor {
   async #beginJournal(): Promise<Uint8Array> {
     const { lives, kind, key } = this.#options;
     await this.#journal?.close();
-    this.#movedTo = undefined;
+    this.#loss = undefined;
     try {
       const life: Life = await lives.open({ kind, rules: this.#rules }, key, (loss) =>
         this.#lostLog(life.journal, loss),
@@ -434,10 +434,11 @@ export class LiveActor {
    * The actor can record nothing more. If another run has taken over the log, this one ends, and its messages go there.
    * Messages that have recorded events fail, because a repetition would record them twice.
    */
-  #lostLog(journal: Journal, { cause, isTaken, owner }: JournalLoss): void {
+  #lostLog(journal: Journal, loss: JournalLoss): void {
+    const { cause, isTaken, owner } = loss;
     // Replies of a run that has crashed may still wait for its log.
     const isCurrent = journal === this.#journal;
-    if (isCurrent) this.#movedTo = owner;
+    if (isCurrent) this.#loss = loss;
     if (isCurrent) this.#options.note('actor-log-lost', { actor: this.name, cause });
     for (const { job, held } of [...this.#messages.values()]) {
       if (held?.journal !== journal) continue;
@@ -575,9 +576,11 @@ export class LiveActor {
   }
 
   #refuse(message: Message, refusal: Refusal): void {
-    const error = errorFor(this.name, this.#rules, refusal);
-    const isMoved = refusal.detail === 'moved' && this.#movedTo !== undefined;
-    message.refuse(isMoved ? new ClusterError(error.code, error.text, { detail: homeOf(this.#movedTo) }) : error);
+    const loss = this.#loss;
+    if (refusal.detail !== 'moved' || loss === undefined)
+      return message.refuse(errorFor(this.name, this.#rules, refusal));
+    const text = `The actor ${this.name} was stopped: ${loss.cause}.`;
+    message.refuse(new ClusterError(refusal.code, text, { detail: homeOf(loss.owner) }));
   }
 
   #scheduleTick(): void {

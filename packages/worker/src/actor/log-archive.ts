@@ -6,7 +6,7 @@ import { readChange } from './agenda.ts';
 import { blankEndOf } from './blank-logs.ts';
 import { GivenLogs } from './given-logs.ts';
 import { entryKinds, pieceBytes } from './journal-entry.ts';
-import { sealOf } from './store-identity.ts';
+import { identityOf, sealOf } from './store-identity.ts';
 import { withLog } from './whole-log.ts';
 
 type ReadPart = (after: number) => ReturnType<GivenLogs['part']>;
@@ -39,6 +39,8 @@ export async function entriesOf(read: ReadPart): Promise<Uint8Array[]> {
 export class StoredActors {
   readonly #store: LogStore;
   readonly #logs: GivenLogs;
+  /** The identity that the store had before its first list. */
+  #identity: string | undefined;
 
   constructor(store: LogStore) {
     this.#store = store;
@@ -50,8 +52,9 @@ export class StoredActors {
     return sealOf(this.#store);
   }
 
-  /** The names `kind/key` of the actors with a state, in order. @throws LogError */
+  /** The names `kind/key` of the actors with a state, in order. @throws ClusterError `unavailable`; LogError */
   async *names(kind?: string): AsyncGenerator<string> {
+    this.#identity ??= await identityOf(this.#store);
     const all = await this.#store.list?.(kind === undefined ? '' : `${kind}/`);
     if (all === undefined)
       throw new ClusterError('bad_options', `The store "${this.#store.name}" cannot list its logs.`);
@@ -61,6 +64,9 @@ export class StoredActors {
       const found = await Promise.all(some.map((actor) => this.has(actor)));
       yield* some.filter((_, n) => found[n]);
     }
+    if (this.#identity === undefined || this.#identity === (await identityOf(this.#store))) return;
+    const text = `The store "${this.#store.name}" has lost its data while it was read. Bring its data back.`;
+    throw new ClusterError('unavailable', text);
   }
 
   async has(actor: string): Promise<boolean> {

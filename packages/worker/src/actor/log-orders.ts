@@ -31,6 +31,7 @@ interface Args extends Partial<LogPart> {
   readonly introduces?: boolean;
   readonly leave?: boolean;
   readonly accept?: boolean;
+  readonly listed?: string;
   readonly after?: unknown;
 }
 
@@ -168,6 +169,7 @@ export class LogOrders {
     }
     if (logs.isGivenUp && args.accept === true) throw givenUp(logs.node);
     if (args.leave === true) await this.#leave();
+    if (args.listed !== undefined && kinds().has(args.listed)) await logs.expectAll(args.listed);
     const waits = !this.introductions.isOver(session);
     return { reason: accepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
   }

@@ -13,7 +13,7 @@ const markOf = (id: string): string => `${identityLog}/${id}`;
 const sealLog = '/moved';
 
 /** Undefined: no node has given it one yet. */
-async function identityOf(store: LogStore): Promise<string | undefined> {
+export async function identityOf(store: LogStore): Promise<string | undefined> {
   const entry = await withLog(store, identityLog, newestOf);
   return entry && Buffer.from(entry.value).toString();
 }

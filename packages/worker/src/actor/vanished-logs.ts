@@ -42,6 +42,10 @@ export class VanishedLogs {
     return this.#actors.has(actor);
   }
 
+  ofKind(kind: string): string[] {
+    return [...this.#actors].filter((actor) => actor.startsWith(`${kind}/`));
+  }
+
   /** Returns whether there were any. `isAll`: the logs of all running actors are gone too. */
   clear(isAll: boolean): boolean {
     const had = this.#actors.size > 0;
