@@ -13,6 +13,8 @@ export interface StreamSource {
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta): Promise<Record<string, Column>>;
+  /** Those of these rows that were not removed. */
+  remaining(meta: BatchMeta): Promise<BatchMeta>;
 }
 
 /** Some rows with their cells. */
@@ -45,8 +47,13 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const over = new AbortController();
     const forget = signal && onAbort(signal, () => over.abort(signal.reason));
     const ahead: Promise<Read | undefined>[] = [];
+    const acks: Promise<void>[] = [];
+    let claiming: Promise<Claim | undefined> | undefined;
     const readOn = (): void => {
-      const next = this.#read(over.signal);
+      // One after the other: if a later claim got the last rows, an earlier one would wait for their end.
+      const claim = (): Promise<Claim | undefined> => this.#source.claim(over.signal);
+      claiming = claiming?.then((earlier) => earlier && claim()) ?? claim();
+      const next = this.#read(claiming, over.signal);
       next.catch(() => undefined); // It is awaited when its turn comes.
       ahead.push(next);
     };
@@ -62,26 +69,32 @@ export class BatchStream implements AsyncIterable<BatchPart> {
           const part = Object.fromEntries(Object.entries(columns).map(([name, column]) => [name, cut(column)]));
           yield { meta, columns: part };
           this.#seen.push(meta);
+          // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
+          if (at + size < claim.count) acks.push(claim.ack(meta).catch(() => undefined));
         }
         renewal.end();
-        await claim.ack();
+        await Promise.all([...acks.splice(0), claim.ack()]);
         void ahead.shift();
         readOn();
       }
     } finally {
       forget?.();
       over.abort();
+      await Promise.all(acks);
       await Promise.all(ahead.map((read) => read.then(release, () => undefined)));
     }
   }
 
   /** Reads again what a loop has finished, in the same order. Nothing is consumed. Rows that were removed are missing. */
   async *replay(): AsyncGenerator<BatchPart, void, undefined> {
-    for (const meta of this.#seen) yield { meta, columns: await this.#source.get(meta) };
+    for (const seen of this.#seen) {
+      const meta = await this.#source.remaining(seen);
+      if (BatchMeta.count(meta) > 0) yield { meta, columns: await this.#source.get(meta) };
+    }
   }
 
-  async #read(signal: AbortSignal): Promise<Read | undefined> {
-    const claim = await this.#source.claim(signal);
+  async #read(claiming: Promise<Claim | undefined>, signal: AbortSignal): Promise<Read | undefined> {
+    const claim = await claiming;
     if (claim === undefined) return undefined;
     const renewal = this.#renew(claim);
     try {

@@ -1,15 +1,22 @@
 import type { Claimed } from './catalog/ops.ts';
 import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
+import { BatchError } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { rowFigures } from './row-figures.ts';
-import type { StorageManager } from './storage/storage-manager.ts';
+import type { PutTarget, StorageManager } from './storage/storage-manager.ts';
 
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<BatchMeta, 'rows'>;
 
 export const runsFrom = (rows: SomeRows): Runs => (Symbol.iterator in rows ? BatchMeta.runs([...rows]) : rows.rows);
+
+/** Only what has a `partition` says its rows as runs. In options, `rows` has row numbers, as for a put. */
+function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs | undefined {
+  if (Symbol.iterator in some || 'partition' in some) return runsFrom(some as SomeRows);
+  return some.rows && runsFrom(some.rows);
+}
 
 export interface ClaimParts {
   readonly partition: string;
@@ -27,6 +34,8 @@ export class Claim {
   /** Its number in the catalog. */
   readonly id: number;
   readonly #parts: ClaimParts;
+  /** Rows that it has given back, and that others may have now. */
+  readonly #returned: Set<number> = new Set();
 
   constructor(parts: ClaimParts) {
     const { claim, rows, columns, notes } = parts.claimed;
@@ -49,10 +58,24 @@ export class Claim {
     return this.#parts.storage.getData(this.meta, bounds);
   }
 
-  /** Adds columns to the rows. They become visible before the rows are acknowledged. @throws BatchError */
-  put(columns: Columns, bounds: CallBounds = {}): Promise<BatchMeta> {
-    const { partition, rows } = this.meta;
-    return this.#parts.storage.putData(columns, { partition, rows, ...bounds });
+  /**
+   * Adds columns to these rows. Default: all. They become visible before the rows are acknowledged.
+   * @throws BatchError `expired` if the lease is over, or the rows were given back
+   */
+  async put(
+    columns: Columns,
+    some: Iterable<number> | BatchMeta | (CallBounds & { readonly rows?: Iterable<number> | undefined }) = {},
+  ): Promise<BatchMeta> {
+    const { partition } = this.meta;
+    const { timeout, signal, token } = some as PutTarget;
+    const rows = rowsIn(some) ?? this.meta.rows;
+    const own = rows === this.meta.rows ? undefined : new Set(this);
+    if (own !== undefined || this.#returned.size > 0)
+      for (const row of eachOf(rows)) {
+        if (own?.has(row) === false) throw new BatchError('bad_request', `claim ${this.id} does not have row ${row}`);
+        if (this.#returned.has(row)) throw new BatchError('expired', `claim ${this.id} has given row ${row} back`);
+      }
+    return this.#parts.storage.putData(columns, { partition, rows, claim: this.id, token, timeout, signal });
   }
 
   /** The rows are done: this task never gets them again. Default: all. @throws BatchError `expired` if the lease is over */
@@ -64,14 +87,20 @@ export class Claim {
   /** The rows have failed. Another consumer gets them, until they have failed too often. Default: all. @throws BatchError */
   async nack(reason?: string, rows?: SomeRows): Promise<void> {
     const { link, partition, task } = this.#parts;
-    const failed = rows && runsFrom(rows);
+    const failed = this.#giveBack(rows);
     await link.ask({ op: 'nack', claim: this.id, rows: failed, reason });
     rowFigures.failed(partition, task, countOf(failed ?? this.meta.rows));
   }
 
   /** Gives rows back that were not tried: another consumer gets them, and no attempt is counted. Default: all. */
   async release(rows?: SomeRows): Promise<void> {
-    await this.#parts.link.ask({ op: 'nack', claim: this.id, rows: rows && runsFrom(rows), isUntried: true });
+    await this.#parts.link.ask({ op: 'nack', claim: this.id, rows: this.#giveBack(rows), isUntried: true });
+  }
+
+  #giveBack(some: SomeRows | undefined): Runs | undefined {
+    const rows = some && runsFrom(some);
+    for (const row of eachOf(rows ?? this.meta.rows)) this.#returned.add(row);
+    return rows;
   }
 
   /** The lease lasts `ms` from now on. @throws BatchError `expired` if it is over */

@@ -114,10 +114,10 @@ export class BatchClient {
     return { partition, ...(await this.#link.ask({ op: 'locate', partition, columns }, bounds)) };
   }
 
-  /** Removes rows, or only some columns of them. Without `meta`, all rows of the partition. */
+  /** Removes rows, or only some columns of them. Without `meta`, all rows of the partition. Their tokens can be used again. */
   async clear(meta?: Pick<BatchMeta, 'partition' | 'rows'>, columns?: readonly string[]): Promise<void> {
-    const all = meta ?? { partition: this.#partition, rows: undefined };
-    await this.#storage.clearData(all as BatchMeta, columns);
+    const { partition, rows } = meta ?? { partition: this.#partition, rows: undefined };
+    await this.#storage.clearData({ partition, rows, columns, freesTokens: true });
   }
 
   /**
@@ -150,6 +150,8 @@ export class BatchClient {
    */
   stream(columns: readonly string[], options: BatchStreamOptions): BatchStream {
     this.#check('stream', options, { rules: streamRules, needed: ['task'] });
+    if (options.step !== undefined)
+      throw new BatchError('bad_request', `a stream would get step ${options.step} for ever; use claim for each step`);
     const { size = 32, claimed = size, prefetch = 1, lease = 60_000, signal, ...rest } = options;
     return new BatchStream({
       clock: this.#link.clock,
@@ -159,6 +161,7 @@ export class BatchClient {
       signal,
       claim: (own) => this.claim(columns, claimed, { ...rest, lease, signal: own }),
       get: (meta) => this.get(meta),
+      remaining: (meta) => this.#storage.remaining(meta),
     });
   }
 

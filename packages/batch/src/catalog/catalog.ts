@@ -19,7 +19,7 @@ import type {
 import { Partition } from './partition.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
-import { append, countOf, eachOf, runsOf, sliceRuns, type Runs } from './runs.ts';
+import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
 import { restoreInto, snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
@@ -323,16 +323,10 @@ export class Catalog implements CatalogState {
     const { partition: name, task: taskName, rows, until } = this.claims.get(claim) as Claim;
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName) as Task;
-    const attempts: [number, number][] = [];
-    if (task.failures.size > 0)
-      for (const row of eachOf(rows)) {
-        const failures = task.failures.get(row);
-        if (failures !== undefined) attempts.push([row, failures + 1]);
-      }
     return {
       claim,
       lease: until - this.now,
-      attempts,
+      attempts: task.attemptsOf(rows),
       ...partition.locate(
         rows,
         columns.map((each) => partition.column(each)),
@@ -387,7 +381,12 @@ export class Catalog implements CatalogState {
     if (claim === undefined || share === undefined)
       throw new BatchError('bad_request', `step ${key} was drawn for ${rows.length} ranks, and has none ${rank}`);
     const lease = Math.max(0, (this.claims.get(claim)?.until ?? this.now) - this.now);
-    return { claim, lease, attempts: [], ...partition.locate(share, task.columns, this.blocks.notes) };
+    return {
+      claim,
+      lease,
+      attempts: task.attemptsOf(share),
+      ...partition.locate(share, task.columns, this.blocks.notes),
+    };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
@@ -402,10 +401,9 @@ export class Catalog implements CatalogState {
   #take(id: number, claim: Claim, some: Runs | undefined): { partition: Partition; task: Task; rows: number[] } {
     const partition = this.partition(claim.partition);
     const task = partition.tasks.get(claim.task) as Task;
-    const wanted = some && new Set(eachOf(some));
-    const isWanted = (row: number): boolean => wanted?.has(row) ?? true;
-    const rows = [...eachOf(claim.rows)].filter((row) => isWanted(row) && partition.has(row));
-    claim.rows = wanted === undefined ? [] : runsOf([...eachOf(claim.rows)].filter((row) => !isWanted(row)));
+    const [taken, left] = some === undefined ? [claim.rows, []] : splitRuns(claim.rows, some);
+    const rows = [...eachOf(taken)].filter((row) => partition.has(row));
+    claim.rows = left;
     if (claim.rows.length === 0) this.claims.delete(id);
     return { partition, task, rows };
   }

@@ -52,7 +52,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   },
   reserve: { partition: text, count: positive, bytes: whole, lease: positive },
   leave: { room: positive },
-  publish: { put: positive, blocks: listOf(facts), units: maybe(whole) },
+  publish: { put: positive, blocks: listOf(facts), units: maybe(whole), born: maybe(text), claim: maybe(positive) },
   abandon: { put: positive },
   claim: {
     partition: text,
@@ -79,7 +79,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   ack: { claim: positive, rows: maybe(isRuns), rank: maybe(whole) },
   nack: { claim: positive, rows: maybe(isRuns), reason: maybe(isText), isUntried: maybe(isSwitch) },
   extend: { claim: positive, lease: positive },
-  clear: { partition: text, rows: maybe(isRuns), columns: maybe(listOf(text)) },
+  clear: { partition: text, rows: maybe(isRuns), columns: maybe(listOf(text)), freesTokens: maybe(isSwitch) },
   reset: { partition: text, task: text, rows: maybe(isRuns) },
   sweep: { count: positive, lease: positive },
   swept: { blocks: isRuns, units: maybe(whole) },

@@ -1,6 +1,7 @@
 import { refusalOf } from './ops.ts';
 import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
+import { checkWriter, forgetTokens } from './guards.ts';
 import type { OpOutcome, Change, Op, Question } from './ops.ts';
 import { isAdding } from './room.ts';
 
@@ -40,6 +41,9 @@ const idleAnswers: { readonly [Name in Change['op']]?: OpOutcome } = {
   sweep: { blocks: [] },
 };
 
+/** Tokens in one entry of the log. */
+const mostForgotten = 1_000;
+
 const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer === 'full';
 
 /**
@@ -72,6 +76,7 @@ export class Desk {
     ops.forEach((op, at) => {
       try {
         checkOp(op);
+        if (isChange(op)) checkWriter(this.#options.catalog, op, this.#options.now());
       } catch (error) {
         answers[at] = refusalOf(error);
         return;
@@ -81,6 +86,10 @@ export class Desk {
         answers[at] = this.#options.catalog.ask(op, this.#options.now());
       } else if (this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
       else changes.push({ op, at });
+      if (op.op !== 'clear' || op.freesTokens !== true || op.columns !== undefined) return;
+      flush();
+      const forgets = forgetTokens(this.#options.catalog, op);
+      while (forgets.length > 0) record({ at: this.#options.now(), ops: forgets.splice(-mostForgotten) });
     });
     flush();
     this.wake();
@@ -162,6 +171,6 @@ export class Desk {
 
 /** Calls of one name wait for the same thing. */
 const nameOf = (op: Op): string =>
-  JSON.stringify(op.op === 'claim' || op.op === 'draw' ? [op.partition, op.task] : [op.op === 'begin' && op.partition]);
+  JSON.stringify(op.op === 'claim' || op.op === 'draw' ? [op.partition, op.task] : [isAdding(op) && op.partition]);
 
 const isChange = (op: Op): op is Change => !questions.has(op.op);

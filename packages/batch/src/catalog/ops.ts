@@ -82,6 +82,10 @@ export type Change =
       readonly blocks: readonly BlockFacts[];
       /** The version of the units on which the blocks are. */
       readonly units?: number | undefined;
+      /** What the names of the blocks begin with. */
+      readonly born?: string | undefined;
+      /** The claim whose lease must not be over. */
+      readonly claim?: number | undefined;
     }
   | { readonly op: 'abandon'; readonly put: number }
   | {
@@ -140,6 +144,8 @@ export type Change =
       readonly rows?: Runs | undefined;
       /** Undefined: the rows themselves. */
       readonly columns?: readonly string[] | undefined;
+      /** Tokens whose last rows go can be used again. */
+      readonly freesTokens?: boolean | undefined;
     }
   /** No more rows will come. */
   | { readonly op: 'finish'; readonly partition: string }

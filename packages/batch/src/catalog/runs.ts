@@ -48,3 +48,15 @@ export function sliceRuns(runs: Runs, start: number, end: number): number[] {
 export function isRuns(value: unknown): value is Runs {
   return Array.isArray(value) && value.length % 2 === 0 && value.every((part, at) => isInteger(part, at % 2));
 }
+
+/** Those of the numbers that are among `some`, and the others, both in their order. */
+export function splitRuns(runs: Runs, some: Runs): [among: Runs, others: Runs] {
+  const count = countOf(some);
+  const first = sliceRuns(runs, 0, count);
+  // A stream finishes a large claim from its front, a few rows at a time.
+  if (first.join() === some.join()) return [first, sliceRuns(runs, count, countOf(runs))];
+  const wanted = new Set(eachOf(some));
+  const [among, others]: [number[], number[]] = [[], []];
+  for (const number of eachOf(runs)) append(wanted.has(number) ? among : others, number);
+  return [among, others];
+}

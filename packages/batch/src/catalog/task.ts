@@ -119,6 +119,15 @@ export class Task {
     return runs;
   }
 
+  /** Those of these rows that have failed before, each with the number of its next attempt. */
+  attemptsOf(rows: Runs): [row: number, attempt: number][] {
+    if (this.failures.size === 0) return [];
+    return [...eachOf(rows)].flatMap((row) => {
+      const failures = this.failures.get(row);
+      return failures === undefined ? [] : [[row, failures + 1] as [number, number]];
+    });
+  }
+
   /** Takes ready rows for a claim. */
   take(rows: Runs): void {
     for (const row of eachOf(rows)) {

@@ -166,13 +166,28 @@ export function builderFor({ type }: ColumnForm, count: number, elements: number
 
 /** Reads the cells that `partsOf` wrote. @throws Error for other bytes */
 export function cellsOf({ type, width }: ColumnForm, bytes: Uint8Array, count: number): Cells {
-  if (type === 'value') {
-    const all = values.unpack(bytes) as readonly unknown[];
-    checkSize('cells', Array.isArray(all) ? all.length : 0, count);
-    return { length: () => 1, copy: (index, to, at) => void (to.column[at] = all[index]) };
-  }
+  if (type === 'value') return valueCells(bytes, count);
   if (type === 'string') return textCells(bytes, count);
   return numberCells({ type, width }, bytes, count);
+}
+
+/** Readers may change what they get, so each object is handed out once, and binaries never point into the block. */
+function valueCells(bytes: Uint8Array, count: number): Cells {
+  const decode = (): readonly unknown[] => values.unpack(Buffer.from(bytes)) as readonly unknown[];
+  let all = decode();
+  checkSize('cells', Array.isArray(all) ? all.length : 0, count);
+  const given = new Uint8Array(count);
+  return {
+    length: () => 1,
+    copy(index, to, at) {
+      if (given[index] === 1) {
+        all = decode();
+        given.fill(0);
+      }
+      to.column[at] = all[index];
+      if (typeof all[index] === 'object' && all[index] !== null) given[index] = 1;
+    },
+  };
 }
 
 function textCells(bytes: Uint8Array, count: number): Cells {

@@ -3,7 +3,7 @@ import { eachOf, runsOf } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
-import { choose, type Sampler } from './sampler.ts';
+import { choose, chooseFewer, type Sampler } from './sampler.ts';
 
 export interface DrawOptions extends CallBounds {
   readonly partition: string;
@@ -17,8 +17,8 @@ export interface DrawOptions extends CallBounds {
   readonly rank: number;
 }
 
-/** Rows that a sampler gets to see. */
-const mostReady = 10_000;
+/** Rows that a sampler gets to see at first. If it finds nothing among them, it gets more. */
+const usualReady = 10_000;
 
 /** The first rows, for ranks that get the same ones. */
 export const inOrder: Sampler = {
@@ -36,11 +36,14 @@ export async function draw(
 ): Promise<Claimed | 'over'> {
   const { partition, task, columns, count, lease, sampler, step, ranks, rank, timeout = Infinity, signal } = options;
   if (rank >= ranks) throw new BatchError('bad_request', `rank must be 0 to ${ranks - 1}; got ${rank}`);
+  if (count < (sampler.least ?? 0))
+    throw new BatchError('bad_request', `a group has ${sampler.least} rows, so count cannot be ${count}`);
   const until = link.clock.now() + timeout;
   await link.ask({ op: 'task', partition, task, columns });
+  let most = usualReady;
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
-    const call = { op: 'draw', partition, task, count: mostReady, step, rank, seen } as const;
+    const call = { op: 'draw', partition, task, count: most, step, rank, seen } as const;
     const drawn = await link.wait(call, { timeout: left, signal });
     if ('claim' in drawn) return drawn;
     const rows = [...eachOf(drawn.rows)];
@@ -48,8 +51,17 @@ export async function draw(
     const located =
       names.length === 0 ? undefined : await link.ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
     const cells = located === undefined || rows.length === 0 ? {} : await storage.getData({ partition, ...located });
-    const choice =
-      rows.length === 0 ? undefined : choose(sampler, { rows, columns: cells }, { count, ranks, state: drawn.state });
+    const hasMore = rows.length === most;
+    const [ready, wanted] = [
+      { rows, columns: cells },
+      { count, ranks, state: drawn.state },
+    ];
+    let choice = rows.length === 0 ? undefined : choose(sampler, ready, wanted);
+    if (drawn.isOver && !hasMore) choice ??= chooseFewer(sampler, ready, wanted);
+    if (choice === undefined && hasMore) {
+      [most, seen] = [4 * most, undefined];
+      continue;
+    }
     if (choice === undefined) {
       if (drawn.isOver) return 'over';
       seen = drawn.seen;

@@ -28,7 +28,9 @@ export interface Choice<State> {
 export interface Sampler<State = unknown> {
   /** Columns whose cells it needs. It reads those of all rows that are ready, so they should be small. */
   readonly columns?: readonly string[];
-  /** Must depend only on its arguments. Undefined: there are not enough rows yet. */
+  /** The smallest `count` for which it can choose anything. @internal */
+  readonly least?: number;
+  /** Must depend only on its arguments. Undefined: there are not enough rows yet. At the end, `count` gets smaller. */
   choose(ready: ReadyRows, wanted: Wanted<State>): Choice<State> | undefined;
 }
 
@@ -49,4 +51,17 @@ export function choose<State>(
     if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
     throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
   }
+}
+
+/** For the last rows of a task, which are too few for a whole claim: asks for fewer and fewer. */
+export function chooseFewer<State>(
+  sampler: Sampler<State>,
+  ready: ReadyRows,
+  wanted: Wanted<State>,
+): Choice<State> | undefined {
+  for (let count = Math.min(wanted.count - 1, ready.rows.length); count > 0; count = Math.floor(count / 2)) {
+    const choice = choose(sampler, ready, { ...wanted, count });
+    if (choice?.shares.some(({ length }) => length > 0) === true) return choice;
+  }
+  return undefined;
 }

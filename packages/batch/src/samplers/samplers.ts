@@ -18,6 +18,7 @@ function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
 export function groupsOf(by: string, size: number): Sampler<never> {
   return {
     columns: [by],
+    least: size,
     choose({ columns }, { count }) {
       const whole = [...grouped(columns[by] as ArrayLike<unknown>).values()].filter(({ length }) => length >= size);
       const wanted = Math.floor(count / size);

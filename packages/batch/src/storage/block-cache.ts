@@ -18,6 +18,11 @@ export class BlockCache {
     return entry.block;
   }
 
+  delete(number: number): void {
+    this.#used -= this.#blocks.get(number)?.bytes ?? 0;
+    this.#blocks.delete(number);
+  }
+
   set(number: number, block: ReadBlock, bytes: number): void {
     if (bytes > this.#budget / 4 || this.#blocks.has(number)) return;
     this.#blocks.set(number, { block, bytes });

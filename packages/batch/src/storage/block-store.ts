@@ -1,4 +1,8 @@
+import { systemEntropy } from '@muster/base';
 import type { CallOptions, Reply } from '@muster/store';
+
+/** A beginning for names that no other catalog or checkpoint has. */
+export const newPrefix = (): string => Buffer.from(systemEntropy.bytes(9)).toString('base64url').replaceAll('_', '-');
 
 export interface NamedBlock {
   /** Up to 100 letters, digits, dots and dashes. */

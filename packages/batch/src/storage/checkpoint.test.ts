@@ -49,13 +49,73 @@ it('A checkpoint that is damaged or incomplete is refused, and nothing of it bec
   await batches.put({ text: ['a'] });
   await expect(batches.checkpoint(storage, 'a/b')).rejects.toMatchObject({ code: 'bad_request' });
   await batches.checkpoint(storage, 'one');
-  const last = objects.get('one.1') as Uint8Array;
+  const name = [...objects.keys()].find((each) => each.endsWith('.1')) as string;
+  const last = objects.get(name) as Uint8Array;
   objects.set(
-    'one.1',
+    name,
     last.map((byte, at) => (at === last.length - 1 ? byte ^ 1 : byte)),
   );
   const later = await open();
   await expect(later.restore(storage, 'one')).rejects.toThrow('object 1 of checkpoint "one" is damaged');
   await expect(later.restore(storage, 'two')).rejects.toThrow('there is no checkpoint "two"');
   expect(BatchMeta.count(await later.list())).toBe(0);
+});
+
+async function textsOf(storage: BlockStore, name: string): Promise<unknown> {
+  await using batches = await open();
+  await batches.restore(storage, name);
+  return (await batches.get(await batches.list()))['text'];
+}
+
+it('A checkpoint replaces the one of its name with its last write, and leaves nothing of the one that lost', async () => {
+  const { objects, storage } = place();
+  const batches = await open();
+  await batches.put({ text: ['monday'] });
+  await batches.checkpoint(storage, 'nightly');
+  const monday = [...objects.keys()];
+  await batches.put({ text: ['tuesday'] });
+  for (let writes = 0; writes < monday.length; writes += 1) {
+    let left = writes;
+    const putMany: BlockStore['putMany'] = (items) =>
+      left-- > 0 ? storage.putMany(items) : Promise.reject(new Error('The disk is full.'));
+    await expect(batches.checkpoint({ ...storage, putMany }, 'nightly')).rejects.toThrow('The disk is full.');
+    expect(await textsOf(storage, 'nightly')).toEqual(['monday']);
+    // Nobody knows whether a last write that failed has arrived, so only its segments stay.
+    if (writes < monday.length - 1) expect([...objects.keys()]).toEqual(monday);
+  }
+  await batches.checkpoint(storage, 'nightly');
+  expect(await textsOf(storage, 'nightly')).toEqual(['monday', 'tuesday']);
+  expect(monday.filter((name) => objects.has(name))).toEqual(['nightly']);
+});
+
+it('The checkpoints v1 and v1.1 do not meet, and none overwrites a segment of version 1', async () => {
+  const { objects, storage } = place();
+  const batches = await open();
+  await batches.put({ text: ['a'] });
+  await batches.checkpoint(storage, 'old');
+  const { prefix, segments } = JSON.parse(Buffer.from(objects.get('old') as Uint8Array).toString());
+  for (const at of [0, 1]) objects.set(`old.${at}`, objects.get(`${prefix}.${at}`) as Uint8Array);
+  objects.set('old', Buffer.from(JSON.stringify({ version: 1, segments })));
+  await batches.checkpoint(storage, 'v1');
+  await batches.put({ text: ['b'] });
+  await batches.checkpoint(storage, 'v1.1');
+  await expect(batches.checkpoint(storage, 'old.1')).rejects.toThrow('use another name');
+  const texts = await Promise.all(['old', 'v1', 'v1.1'].map((name) => textsOf(storage, name)));
+  expect(texts).toEqual([['a'], ['a'], ['a', 'b']]);
+});
+
+it('A restored copy in the same storage neither overwrites nor deletes cells of the original', async () => {
+  const [{ storage }, { storage: backup }] = [place(), place()];
+  const client = (catalog = memoryCatalog()) => BatchClient.open({ catalog, storage, cacheBytes: 1 });
+  const catalog = memoryCatalog();
+  const [live, copy, early] = [await client(), await client(catalog), await client(catalog)];
+  await live.put({ text: ['old'] });
+  await live.checkpoint(backup, 'monday');
+  await copy.restore(backup, 'monday');
+  await live.put({ text: ['real'] });
+  await copy.put({ text: ['test'] });
+  await expect(early.put({ text: ['unreadable'] })).rejects.toThrow('restored after this client was opened');
+  expect(await (await client(catalog)).get(await copy.list())).toEqual({ text: ['old', 'test'] });
+  await copy.clear();
+  expect(await live.get(await live.list())).toEqual({ text: ['old', 'real'] });
 });

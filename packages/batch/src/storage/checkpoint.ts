@@ -4,7 +4,7 @@ import type { StoredCatalog } from '../catalog/snapshot.ts';
 import { values } from '../columns/column.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
-import type { BlockName, BlockStore } from './block-store.ts';
+import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 
 /** What a checkpoint has. */
 export interface CheckpointFacts {
@@ -19,9 +19,11 @@ interface Segment {
   readonly blocks?: readonly (readonly [number: number, length: number])[];
 }
 
-/** Is written last, so a checkpoint without it does not exist. */
+/** Is written last, under the checkpoint's name. That one write replaces an earlier checkpoint of this name. */
 interface Manifest {
-  readonly version: 1;
+  readonly version: number;
+  /** What the names of its segments begin with. Version 1 has none, and uses the checkpoint's name. */
+  readonly prefix?: string;
   readonly segments: readonly Segment[];
 }
 
@@ -48,17 +50,20 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
       'bad_request',
       `a checkpoint is named with 1 to 80 letters, digits, dots and dashes; got "${name}"`,
     );
+  const prefix = newPrefix();
   const segments: Segment[] = [];
   let written = 0;
   let saved: string | undefined;
+  let mayBeSaved = false;
   const write = async (bytes: Uint8Array, blocks?: Segment['blocks']): Promise<void> => {
-    one(await to.putMany([{ name: `${name}.${segments.length}`, bytes }]));
     segments.push({ hash: hashOf(bytes), ...(blocks && { blocks }) });
+    one(await to.putMany([{ name: `${prefix}.${segments.length - 1}`, bytes }]));
     written += bytes.length;
   };
   await link.ask({ op: 'hold', ms: holdMs });
   try {
     const state = await stateOf(link);
+    await manifestOf(to, name); // Refuses a name that is taken before all is copied.
     for (let at = 0; at < state.length; at += segmentBytes) await write(state.subarray(at, at + segmentBytes));
     const { blocks: triples, notes } = values.unpack(state) as StoredCatalog;
     const known = Object.fromEntries(notes);
@@ -81,13 +86,37 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
       }
     }
     await flush();
-    const manifest: Manifest = { version: 1, segments };
+    const manifest: Manifest = { version: 2, prefix, segments };
+    const replaced = await manifestOf(to, name);
+    mayBeSaved = true;
     one(await to.putMany([{ name, bytes: Buffer.from(JSON.stringify(manifest)) }]));
     saved = name;
+    if (replaced !== undefined) await removeSegments(to, replaced);
     return { objects: segments.length + 1, bytes: written };
   } finally {
+    if (!mayBeSaved) await removeSegments(to, { prefix, segments });
     await link.ask({ op: 'hold', ms: 0, saved });
   }
+}
+
+/** Undefined: there is no object of this name. @throws BatchError `storage` if the object is something else */
+async function manifestOf(storage: BlockStore, name: string): Promise<Manifest | undefined> {
+  const found = one(await storage.getMany([{ name }]));
+  if (found === undefined) return undefined;
+  try {
+    const manifest = JSON.parse(Buffer.from(found).toString()) as Manifest;
+    if (typeof manifest.version === 'number') return manifest;
+    throw new TypeError('It has no version.');
+  } catch (cause) {
+    const why = `the object "${name}" is damaged, or a part of something else; use another name for the checkpoint`;
+    throw new BatchError('storage', why, { cause });
+  }
+}
+
+/** Segments of version 1 stay, since their names may belong to another checkpoint by now. A failure only wastes room. */
+async function removeSegments(storage: BlockStore, { prefix, segments }: Omit<Manifest, 'version'>): Promise<void> {
+  if (prefix === undefined) return;
+  await storage.deleteMany(segments.map((_, at) => ({ name: `${prefix}.${at}` }))).catch(() => undefined);
 }
 
 async function stateOf(link: CatalogLink): Promise<Buffer> {
@@ -103,12 +132,17 @@ async function stateOf(link: CatalogLink): Promise<Buffer> {
 interface Reading extends Omit<Writing, 'nameOf'> {}
 
 export async function readCheckpoint({ link, from, to, name }: Reading): Promise<CheckpointFacts & { born: string }> {
-  const found = one(await from.getMany([{ name }]));
-  if (found === undefined) throw new BatchError('bad_request', `there is no checkpoint "${name}"`);
-  const { version, segments } = JSON.parse(Buffer.from(found).toString()) as Manifest;
-  if (version !== 1) throw new BatchError('storage', `checkpoint "${name}" has version ${String(version)}, not 1`);
+  const manifest = await manifestOf(from, name);
+  if (manifest === undefined) throw new BatchError('bad_request', `there is no checkpoint "${name}"`);
+  const { version, prefix = name, segments } = manifest;
+  if (version > 2) throw new BatchError('storage', `checkpoint "${name}" has version ${version}, not 1 or 2`);
+  const { partitions } = await link.ask({ op: 'status' });
+  if (Object.values(partitions).some(({ made }) => made > 0))
+    throw new BatchError('bad_request', 'a checkpoint needs a catalog without rows');
+  // The catalog that was saved may still use its names, in the same storage.
+  const born = newPrefix();
   const read = async (at: number): Promise<Uint8Array> => {
-    const bytes = one(await from.getMany([{ name: `${name}.${at}` }]));
+    const bytes = one(await from.getMany([{ name: `${prefix}.${at}` }]));
     if (bytes !== undefined && hashOf(bytes) === segments[at]?.hash) return bytes;
     throw new BatchError('storage', `object ${at} of checkpoint "${name}" is ${bytes ? 'damaged' : 'missing'}`);
   };
@@ -121,7 +155,7 @@ export async function readCheckpoint({ link, from, to, name }: Reading): Promise
     const segment = await read(at);
     let start = 0;
     const blocks = (segments[at]?.blocks ?? []).map(([block, length]) => {
-      return { block, name: `${state.born}.${block}`, bytes: segment.slice(start, (start += length)) };
+      return { block, name: `${born}.${block}`, bytes: segment.slice(start, (start += length)) };
     });
     const replies = await to.putMany(blocks);
     for (const [index, { block }] of blocks.entries()) {
@@ -131,12 +165,12 @@ export async function readCheckpoint({ link, from, to, name }: Reading): Promise
     bytes += segment.length;
   }
   // Rows appear when all of their cells are there.
-  const packed = values.pack({ ...state, notes });
+  const packed = values.pack({ ...state, born, notes });
   for (let at = 0; at < packed.length; at += segmentBytes) {
     const piece = packed.subarray(at, at + segmentBytes);
     await link.ask({ op: 'load', piece, isLast: at + segmentBytes >= packed.length });
   }
-  return { born: state.born, objects: segments.length + 1, bytes };
+  return { born, objects: segments.length + 1, bytes };
 }
 
 const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('base64url');

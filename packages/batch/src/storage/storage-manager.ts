@@ -1,12 +1,11 @@
-import { systemEntropy } from '@muster/base';
-import type { Begun, BlockList, ColumnForm, ColumnPlaces, Joined, UnitList } from '../catalog/ops.ts';
+import type { Begun, BlockList, Change, ColumnForm, ColumnPlaces, Joined, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
 import { builderFor, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
-import type { BlockName, BlockStore } from './block-store.ts';
+import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { BlockCache } from './block-cache.ts';
 import { rowFigures } from '../row-figures.ts';
@@ -19,6 +18,8 @@ export interface PutTarget extends CallBounds {
   readonly token?: string | undefined;
   /** The number of the room that is reserved for it. */
   readonly room?: number | undefined;
+  /** The number of the claim that has the rows. After its lease, the put is refused. */
+  readonly claim?: number | undefined;
 }
 
 export interface StorageManagerOptions {
@@ -32,7 +33,7 @@ export interface StorageManagerOptions {
 
 /** Milliseconds for writing the blocks of a put. After it, what was written is removed. */
 const putLease = 60_000;
-/** Blocks that one call of `sweep` deletes. */
+/** Blocks that `sweep` deletes at a time. */
 const mostSwept = 1_000;
 /** Blocks that are read at a time to move them. */
 const mostSettled = 64;
@@ -59,8 +60,7 @@ export class StorageManager {
   /** Agrees with the catalog on where blocks are. @throws BatchError `bad_request` if they are in another storage */
   static async open(options: StorageManagerOptions): Promise<StorageManager> {
     const { link, blocks, called: storage } = options;
-    const born = Buffer.from(systemEntropy.bytes(9)).toString('base64url').replaceAll('_', '-');
-    return new StorageManager(options, await link.ask({ op: 'join', born, storage, units: blocks.units }));
+    return new StorageManager(options, await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units }));
   }
 
   /** Stores columns and returns where they are. Either all of it becomes visible or nothing. @throws BatchError */
@@ -71,7 +71,7 @@ export class StorageManager {
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
   async putOnce(
     columns: Columns,
-    { partition, rows: existing, token, room, ...bounds }: PutTarget,
+    { partition, rows: existing, token, room, claim, ...bounds }: PutTarget,
   ): Promise<{ readonly meta: BatchMeta; readonly isRepeated: boolean }> {
     const { link, blockBytes } = this.#options;
     const count = lengthOf(columns);
@@ -84,7 +84,7 @@ export class StorageManager {
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
     const begun = await link.wait(call, bounds);
     if (begun.put === 0) return { meta: await this.#locate(partition, begun.rows, forms), isRepeated: true };
-    const { earlier, notes } = await this.#publish(blocks, begun, bounds);
+    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim }, bounds);
     if (earlier === null) {
       rowFigures.put(partition, count);
       const meta = { partition, rows: begun.rows, ...placesOf(forms, blocks, begun.block, notes) };
@@ -97,15 +97,16 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    begun: Begun,
+    { claim, ...begun }: Begun & Pick<PutTarget, 'claim'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
+      const born = this.#born;
       const notes = await this.#write(blocks, begun, bounds);
       const facts = blocks.map(({ bytes, ...block }, at) => ({ ...block, bytes: bytes.length, note: notes[at] }));
       try {
         // The put may be visible although its caller has left, so nobody can cancel this.
-        const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version } as const;
+        const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version, born, claim } as const;
         const earlier = await this.#options.link.ask(call);
         if (!isUnitList(earlier)) return { earlier, notes };
         this.#learn(earlier); // Readers look there.
@@ -131,16 +132,27 @@ export class StorageManager {
     throw new BatchError('storage', `blocks of "${meta.partition}" are missing`);
   }
 
+  /** Those of these rows that still have these columns, and where their cells are now. */
+  async remaining({ partition, rows, columns }: BatchMeta): Promise<BatchMeta> {
+    const current = await this.#locate(partition, rows, columns);
+    const all = [...eachOf(rows)];
+    const gone = new Set<number>();
+    for (const { blocks } of current.columns)
+      for (let at = 0, start = 0; at < blocks.length; start += blocks[at + 1] as number, at += 2)
+        if (blocks[at] === 0) for (const row of all.slice(start, start + (blocks[at + 1] as number))) gone.add(row);
+    return gone.size === 0 ? current : this.#locate(partition, runsOf(all.filter((row) => !gone.has(row))), columns);
+  }
+
   /** Removes rows, or only these columns of them, everywhere. */
-  async clearData(meta: Pick<BatchMeta, 'partition' | 'rows'>, columns?: readonly string[]): Promise<void> {
-    const { partition, rows } = meta;
-    await this.remove(await this.#options.link.ask({ op: 'clear', partition, rows, columns }));
+  async clearData(clear: Omit<Extract<Change, { op: 'clear' }>, 'op'>): Promise<void> {
+    await this.remove(await this.#options.link.ask({ op: 'clear', ...clear }));
   }
 
   /** Deletes blocks that nobody needs. What fails is deleted by a later `sweep`. */
   async remove(garbage: BlockList): Promise<number> {
     if (garbage.blocks.length === 0) return 0;
     const all = [...eachOf(garbage.blocks)];
+    for (const block of all) this.#cache.delete(block);
     const replies = await this.#options.blocks.deleteMany(all.map((block) => this.#nameOf(block, garbage.notes)));
     const deleted = all.filter((_, at) => replies[at]?.ok === true);
     if (deleted.length === 0) return 0;
@@ -152,7 +164,11 @@ export class StorageManager {
 
   /** Deletes what failed puts and lost clients have left. Returns the number of blocks. */
   async sweep(): Promise<number> {
-    return this.remove(await this.#options.link.ask({ op: 'sweep', count: mostSwept, lease: putLease }));
+    for (let all = 0; ;) {
+      const some = await this.remove(await this.#options.link.ask({ op: 'sweep', count: mostSwept, lease: putLease }));
+      all += some;
+      if (some < mostSwept) return all;
+    }
   }
 
   /**
