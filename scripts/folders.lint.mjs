@@ -10,6 +10,7 @@ const mayImport = {
   },
   base: {},
   batch: {
+    arrow: ['columns'],
     catalog: ['columns'], // upward: columns
     columns: ['catalog'],
     storage: ['catalog', 'columns'],

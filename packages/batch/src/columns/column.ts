@@ -82,7 +82,6 @@ export function lengthOf(columns: Columns): number {
         `columns need the same length; "${first[0]}" has ${first[1].length} cells, "${name}" has ${column.length}`,
       );
   }
-  if (first[1].length === 0) throw new BatchError('bad_request', 'a put needs at least one row');
   return first[1].length;
 }
 

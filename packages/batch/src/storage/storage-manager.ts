@@ -78,6 +78,7 @@ export class StorageManager {
     if (existing !== undefined && countOf(existing) !== count)
       throw new BatchError('bad_request', `there are ${countOf(existing)} rows, and columns with ${count} cells`);
     const forms = Object.entries(columns).map(([name, column]) => formOf(name, column));
+    if (count === 0) return { meta: { partition, rows: [], ...placesOf(forms, [], 0, []) }, isRepeated: false };
     const blocks = blocksOf(columns, { forms, count, blockBytes });
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room };
