@@ -158,3 +158,28 @@ it('One sweep deletes all replaced cells, however many there are', async () => {
   for (let n = 1; n <= 1_100; n += 1) await batches.put({ n: [n] }, { rows: meta });
   expect(await batches.sweep()).toBe(1_100);
 });
+
+it.each(['fails', 'dies'])('A consumer that %s of one row costs that row, and no other', async (end) => {
+  const { clock, batches, claim } = await lab({ n: Array.from({ length: 20 }, (_, n) => n) });
+  await batches.finish();
+  for (let some = await claim(20); some !== undefined; some = await claim(20))
+    if (![...some].includes(7)) await some.ack();
+    else await (end === 'fails' ? some.nack() : clock.pass(60_000));
+  const { done, setAside } = (await batches.status()).partitions['main']?.tasks['work'] ?? {};
+  expect([done, setAside]).toMatchObject([19, [{ row: 7, attempts: 5 }]]);
+});
+
+it.each<[string, unknown[], unknown[]]>([
+  ['texts', ['a', 'b'], [null, 'c']],
+  ['vectors', [Float32Array.of(1), Float32Array.of(2)], [Float32Array.of(3, 4), null]],
+])('A column of %s takes nulls, before and after parts without any', async (_, whole, holed) => {
+  for (const parts of [
+    [whole, holed, [null], whole],
+    [[null], whole, holed],
+  ]) {
+    const { batches } = await lab({ n: parts[0]! });
+    for (const n of parts.slice(1)) expect(await batches.get(await batches.put({ n }))).toEqual({ n });
+    expect(await batches.get(await batches.list())).toEqual({ n: parts.flat() });
+  }
+  await expect((await lab({ n: whole })).batches.put({ n: [1, null] })).rejects.toMatchObject({ code: 'schema' });
+});

@@ -33,7 +33,6 @@ export interface LoggedCall {
   readonly ops: readonly Change[];
 }
 
-const defaultAttempts = 5;
 /** Puts and claims whose end is remembered, so that a late call is refused. */
 const keptFailures = 100_000;
 /** Steps of a task whose rows are remembered. */
@@ -442,7 +441,7 @@ export class Catalog implements CatalogState {
   #failed(partition: Partition, task: Task, row: number, reason: string | undefined): void {
     const attempts = (task.failures.get(row) ?? 0) + 1;
     task.failures.set(row, attempts);
-    const isPoison = attempts >= (partition.options.attempts ?? defaultAttempts);
+    const isPoison = attempts >= partition.attempts;
     task.settle(row, isPoison ? 'aside' : 'back');
     if (isPoison) task.setAside.set(row, { attempts, reason });
     else if (partition.isComplete(row, task.columns)) task.offer(row, this.now);

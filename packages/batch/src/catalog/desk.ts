@@ -1,7 +1,7 @@
 import { refusalOf } from './ops.ts';
 import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
-import { checkWriter, forgetTokens } from './guards.ts';
+import { checkWriter, forgetTokens, narrowed } from './guards.ts';
 import type { OpOutcome, Change, Op, Question } from './ops.ts';
 import { isAdding } from './room.ts';
 
@@ -85,7 +85,10 @@ export class Desk {
         flush();
         answers[at] = this.#options.catalog.ask(op, this.#options.now());
       } else if (this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
-      else changes.push({ op, at });
+      else if (op.op === 'claim' && this.#hasFailures(op, changes)) {
+        flush();
+        answers[at] = this.#run(op, record) as OpOutcome;
+      } else changes.push({ op, at });
       if (op.op !== 'clear' || op.freesTokens !== true || op.columns !== undefined) return;
       flush();
       const forgets = forgetTokens(this.#options.catalog, op);
@@ -129,7 +132,20 @@ export class Desk {
   }
 
   #run(op: Op, record: Record): OpOutcome | undefined {
-    return isChange(op) ? record({ at: this.#options.now(), ops: [op] })[0] : this.#options.catalog.ask(op);
+    const { catalog, now } = this.#options;
+    if (!isChange(op)) return catalog.ask(op);
+    const at = now();
+    if (op.op !== 'claim') return record({ at, ops: [op] })[0];
+    if (catalog.nextDeadline <= at) record({ at, ops: [] }); // Leases that have ended are failures too.
+    return record({ at, ops: [narrowed(catalog, op)] })[0];
+  }
+
+  /** Whether a claim may get rows that have failed, once these earlier calls have had their effect. */
+  #hasFailures(claim: Extract<Change, { op: 'claim' }>, earlier: readonly { readonly op: Change }[]): boolean {
+    const { catalog, now } = this.#options;
+    const task = catalog.partitions.get(claim.partition)?.tasks.get(claim.task);
+    if (task !== undefined && task.failures.size > task.setAside.size) return true;
+    return catalog.nextDeadline <= now() || earlier.some(({ op }) => op.op === 'nack');
   }
 
   /** Ends what is overdue. */

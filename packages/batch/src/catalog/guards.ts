@@ -16,6 +16,16 @@ export function checkWriter(catalog: CatalogState, op: Change, now: number): voi
     throw new BatchError('expired', `claim ${op.claim}`);
 }
 
+/** A row that has failed before has its last attempt alone, so that it takes no good rows with it. */
+export function narrowed(catalog: CatalogState, claim: Extract<Change, { op: 'claim' }>): Change {
+  const partition = catalog.partitions.get(claim.partition);
+  const task = partition?.tasks.get(claim.task);
+  if (partition === undefined || task === undefined || task.failures.size === task.setAside.size) return claim;
+  const isLast = (row: number): boolean => (task.failures.get(row) ?? 0) >= Math.max(1, partition.attempts - 1);
+  const before = [...eachOf(task.peek(claim.count))].findIndex(isLast);
+  return before === -1 ? claim : { ...claim, count: Math.max(1, before) };
+}
+
 /** The calls that forget the tokens whose last rows a `clear` has removed. Such a token stores its rows again. */
 export function forgetTokens(catalog: CatalogState, clear: Extract<Change, { op: 'clear' }>): Change[] {
   const partition = catalog.partitions.get(clear.partition);

@@ -43,6 +43,11 @@ export class Partition {
     this.name = name;
   }
 
+  /** Failures after which a task sets a row aside. */
+  get attempts(): number {
+    return this.options.attempts ?? 5;
+  }
+
   /** The number of a column. Tasks may wait for one that nobody has written. */
   column(name: string): number {
     const known = this.#numbers.get(name);

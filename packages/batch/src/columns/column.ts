@@ -68,6 +68,14 @@ export function formOf(name: string, column: Column): ColumnForm {
   return { name, type: `${nameOf(first)}[]`, width: isEven ? first.length : -1 };
 }
 
+/** Whether a column of this type can have these cells if they are stored as values: its readers get a list, which holds any cell. */
+export function fitsAsValues({ name, type }: ColumnForm, column: Column): boolean {
+  if (type === 'value') return true;
+  if (isArray(column) || (type !== 'string' && !type.endsWith('[]'))) return false;
+  const present = column.filter((cell) => cell !== null && cell !== undefined);
+  return present.length === 0 || formOf(name, present).type === type;
+}
+
 /** Checks the columns of a put. Returns the number of their rows. @throws BatchError `bad_request` */
 export function lengthOf(columns: Columns): number {
   const entries = Object.entries(columns);

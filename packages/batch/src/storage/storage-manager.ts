@@ -1,7 +1,7 @@
 import type { Begun, BlockList, Change, ColumnForm, ColumnPlaces, Joined, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
-import { builderFor, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { builderFor, fitsAsValues, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
@@ -20,6 +20,11 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
+}
+
+interface PutResult {
+  readonly meta: BatchMeta;
+  readonly isRepeated: boolean;
 }
 
 export interface StorageManagerOptions {
@@ -69,17 +74,39 @@ export class StorageManager {
   }
 
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
-  async putOnce(
-    columns: Columns,
+  async putOnce(columns: Columns, target: PutTarget): Promise<PutResult> {
+    try {
+      return await this.#put(columns, target, []);
+    } catch (error) {
+      if (!(error instanceof BatchError && error.code === 'schema')) throw error;
+      // Cells look like another type if some are null, or if the first put had nulls and this one has none.
+      const { columns: known } = await this.#options.link.ask({ op: 'locate', partition: target.partition, rows: [] });
+      return this.#put(columns, target, known);
+    }
+  }
+
+  /** `known`: the forms that columns have in the catalog. Cells that fit them are stored as values. */
+  async #put(
+    given: Columns,
     { partition, rows: existing, token, room, claim, ...bounds }: PutTarget,
-  ): Promise<{ readonly meta: BatchMeta; readonly isRepeated: boolean }> {
+    known: readonly ColumnForm[],
+  ): Promise<PutResult> {
     const { link, blockBytes } = this.#options;
-    const count = lengthOf(columns);
+    const count = lengthOf(given);
     if (existing !== undefined && countOf(existing) !== count)
       throw new BatchError('bad_request', `there are ${countOf(existing)} rows, and columns with ${count} cells`);
-    const forms = Object.entries(columns).map(([name, column]) => formOf(name, column));
+    const columns = { ...given };
+    const stored = Object.entries(columns).map(([name, column]) => formOf(name, column));
+    const forms = stored.map((own, at) => {
+      const { name } = own;
+      const form = known.find((each) => each.name === name);
+      if (form === undefined || form.type === own.type || !fitsAsValues(form, given[name] as Column)) return own;
+      columns[name] = Array.from<unknown>(given[name] as Column);
+      stored[at] = { name, type: 'value', width: 0 };
+      return { name, type: form.type, width: form.type.endsWith('[]') ? -1 : 0 };
+    });
     if (count === 0) return { meta: { partition, rows: [], ...placesOf(forms, [], 0, []) }, isRepeated: false };
-    const blocks = blocksOf(columns, { forms, count, blockBytes });
+    const blocks = blocksOf(columns, { forms: stored, count, blockBytes });
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
