@@ -30,6 +30,7 @@ async function run(value: unknown, inlineUpTo: number | undefined, full = false)
     send: (word: FromExecutor) => said.push(word),
     inside: (_task: unknown, work: () => unknown) => work(),
     as: (_task: unknown, work: () => unknown) => work(),
+    release: (_task: unknown, then: () => void) => then(),
     ended: () => undefined,
     store: {
       put: async (one: unknown) => {

@@ -39,6 +39,7 @@ class Rig {
       step: () => undefined,
       inside: (_task: unknown, run: () => unknown) => run(),
       congested: () => false,
+      release: (_task: unknown, then: () => void) => then(),
       ended: () => void (this.ends += 1),
     } as unknown as Host;
     const nothing = new Uint8Array(0);
