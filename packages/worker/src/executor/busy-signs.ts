@@ -41,8 +41,8 @@ export class BusySigns {
   readonly #hook: AsyncHook = createHook({
     before: () => this.#before(executionAsyncResource()),
   });
-  /** The jobs that have taken a step since the last tick, and the last of them. */
-  readonly #stepped: Set<HostedTask> = new Set();
+  /** The ids of the jobs that have taken a step since the last tick. The jobs themselves would outlive their end here, which is slow. */
+  readonly #stepped: Set<number> = new Set();
   #last: HostedTask | undefined;
   #signAt = 0;
   /** Whether a job that was not aborted has taken a step since the last sign. */
@@ -83,8 +83,8 @@ export class BusySigns {
   }
 
   #count(task: HostedTask | undefined): void {
-    const isFirst = task !== undefined && !this.#stepped.has(task);
-    if (isFirst) this.#stepped.add(task);
+    const isFirst = task !== undefined && !this.#stepped.has(task.id);
+    if (isFirst) this.#stepped.add(task.id);
     this.#last = task;
     this.#hasProgress ||= task === undefined ? this.#crowd.mayBeForJobs : task.state !== 'aborting';
     const now = this.#clock.now();
