@@ -1,7 +1,9 @@
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
-import { isNextState } from './next-state.ts';
-import { StatePicture } from './state-picture.ts';
+import type { ApplyText } from './apply-text.ts';
+import { readApply } from './apply-text.ts';
+import { isNextState, mayBeNextState, replacesState } from './next-state.ts';
+import { isObject, StatePicture } from './state-picture.ts';
 
 /** Maximum number of values in a picture of the state. */
 const maxValues = 50_000;
@@ -13,8 +15,17 @@ const maxAwaitMs = 2_000;
 export interface ApplyCheckOptions {
   readonly apply: (state: unknown, event: never) => unknown;
   readonly clock: Clock;
-  /** An async `apply` goes on after it has changed the state. Called once. */
+  /** Reports what may be a mistake. Called once for each text. */
   readonly warn: (text: string) => void;
+}
+
+interface Outcome {
+  readonly state: unknown;
+  readonly event: unknown;
+  readonly result: unknown;
+  /** A picture in which the call has changed nothing. */
+  readonly before?: StatePicture | undefined;
+  readonly hasChanged?: boolean;
 }
 
 /** The mistake was found before anything had changed. */
@@ -32,18 +43,18 @@ export class NextStateError extends ClusterError {
  */
 export class ApplyCheck {
   readonly #options: ApplyCheckOptions;
-  readonly #source: string;
-  readonly #mayReturn: boolean;
+  readonly #text: ApplyText;
+  readonly #warnings: Set<string> = new Set();
+  /** Results that were looked at. A large part of the state may be returned for each event. */
+  readonly #harmless: WeakSet<object> = new WeakSet();
   /** Values that pictures may still cost. */
   #credit = maxValues;
   /** Number of calls that may have changed the state at once. */
   #changes = 0;
-  #hasWarned = false;
 
   constructor(options: ApplyCheckOptions) {
     this.#options = options;
-    this.#source = String(options.apply);
-    this.#mayReturn = /\b(return|async)\b|=>|\[native code]/.test(this.#source);
+    this.#text = readApply(String(options.apply));
   }
 
   /** Called once per list of events. */
@@ -57,7 +68,7 @@ export class ApplyCheck {
    */
   apply(state: unknown, event: unknown): Promise<void> | undefined {
     const { apply } = this.#options;
-    if (!this.#mayReturn) return void apply(state, event as never);
+    if (!this.#text.returns) return void apply(state, event as never);
     const picture = this.#picture(state);
     // It runs after the handler's code, and before the rest of an async `apply`.
     let isAsync = false;
@@ -65,12 +76,14 @@ export class ApplyCheck {
     const result = apply(state, event as never);
     isAsync = result instanceof Promise;
     const before = picture?.isCurrent === true ? picture : undefined;
+    const hasChanged = picture !== before;
     if (before === undefined) this.#changes += 1;
     if (!(result instanceof Promise)) {
-      if (before !== undefined) this.#refuseNextState(before, event, result);
+      this.#judge({ state, event, result, before, hasChanged });
       return undefined;
     }
-    if (before === undefined || before.has(result)) return this.#briefly(result);
+    if (before === undefined || before.has(result))
+      return this.#briefly(result.then((value) => this.#judge({ state, event, result: value, hasChanged })));
     return this.#toItsEnd(result, before, event, isLeftAlone);
   }
 
@@ -86,8 +99,24 @@ export class ApplyCheck {
     }
   }
 
-  #refuseNextState(before: StatePicture, event: unknown, result: unknown): void {
-    if (isNextState({ before, event, result, source: this.#source })) throw new NextStateError();
+  /** Refuses what is surely the next state, and warns of what may be. */
+  #judge({ state, event, result, before, hasChanged = false }: Outcome): void {
+    if (result === undefined || Object.is(result, state)) return;
+    const text = this.#text;
+    const isPure = text.isPure && !hasChanged;
+    if (isPure ? replacesState(state, result, text) : before && isNextState({ before, event, result, text }))
+      throw new NextStateError();
+    if (this.#warnings.has(unusedResult) || (result === event && before === undefined)) return;
+    if (isObject(result)) {
+      if (this.#harmless.has(result) || before?.has(result) === true) return;
+      this.#harmless.add(result);
+    }
+    if (mayBeNextState(state, result, text, before?.isWhole === true)) this.#warn(unusedResult);
+  }
+
+  #warn(text: string): void {
+    if (!this.#warnings.has(text)) this.#options.warn(text);
+    this.#warnings.add(text);
   }
 
   /** It has done its work, so only an error of this turn counts. A later one is uncaught. */
@@ -105,8 +134,7 @@ export class ApplyCheck {
       this.#options.clock.soon(() => {
         if (state === 'settled') return;
         state = 'passed';
-        if (!this.#hasWarned) this.#options.warn(`apply goes on after it has returned. ${awaitNothing}`);
-        this.#hasWarned = true;
+        this.#warn(`apply goes on after it has returned. ${awaitNothing}`);
         resolve();
       });
     });
@@ -123,11 +151,14 @@ export class ApplyCheck {
       const timer = this.#options.clock.after(maxAwaitMs, () => reject(tooLate()));
       void result.then(resolve, reject).then(() => timer.cancel());
     });
-    if (before.isCurrent) return this.#refuseNextState(before, event, value);
+    if (before.isCurrent) return this.#judge({ state: before.state, event, result: value, before });
     if (before.isWhole && changes === this.#changes && (await isLeftAlone) === true) throw tooLate();
+    this.#judge({ state: before.state, event, result: value, hasChanged: true });
   }
 }
 
+const unusedResult =
+  'apply has returned what may be a new state. Muster does not use it, so changes that only it has are lost. Make each change in place, and return nothing.';
 const awaitNothing = 'It must await nothing: await in the handler, and record what you found.';
 
 function tooLate(): ClusterError {
