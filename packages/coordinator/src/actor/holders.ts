@@ -131,7 +131,13 @@ export class Holders {
     const ask = (node: ActorHost): Promise<Heard> => rosters.ask('where', name, node, { isHome: node.name === home });
     const first = asked.find((node) => node.name === home && knowsRosters(node));
     const ofFirst = first && (await ask(first));
-    const heard = await Promise.all(asked.map(async (node) => (node === first && ofFirst ? ofFirst : ask(node))));
+    const answers = asked.map((node) => ({ node, answer: node === first && ofFirst ? ofFirst : ask(node) }));
+    // A log is in one place. If that is found, nobody waits for nodes that are known to be away.
+    const early = await Promise.all(
+      answers.map(async ({ node, answer }): Promise<Heard> => (isAway(node) ? { node, reason: 'unknown' } : answer)),
+    );
+    const late = Promise.all(answers.map(async ({ answer }) => answer));
+    const heard = early.some((each) => each.reason === 'here' && !rosters.isGivenUp(each)) ? early : await late;
     for (const each of heard) {
       if (rosters.isGivenUp(each)) this.#givenUp.add(each.node);
       else if (each.reason !== 'unknown') this.#givenUp.delete(each.node);
@@ -260,6 +266,10 @@ class BusyError extends ClusterError {
     const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
     super('unavailable', text, { detail: 'log', cause });
   }
+}
+
+function isAway({ state, trouble }: ActorHost): boolean {
+  return state === 'dialling' && trouble !== undefined;
 }
 
 function answering(heard: readonly Heard[]): ActorHost[] {
