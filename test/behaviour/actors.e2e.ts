@@ -173,6 +173,24 @@ describe('an actor', () => {
     expect(await slow).toEqual(keys.map(() => expect.objectContaining({ count: 1 }) as unknown));
   });
 
+  it('takes its last snapshot when its node drains, although a stream of it never ends', async () => {
+    const nodes = await lab.nodes(['h', 'i'], {
+      jobs,
+      args: ['--snapshots', join(lab.dir, 'watched')],
+      set: { drain: 12_000 },
+    });
+    const pair = await lab.cluster(nodes.map(({ address }) => address));
+    const here = pair.actor('watched', 'w', { node: 'h' });
+    await here.call('add');
+    const rows = here.stream('watch')[Symbol.asyncIterator]();
+    await rows.next();
+    const end = failureOf(rows.next());
+    nodes[0]?.signal('SIGTERM');
+    await nodes[0]?.ended;
+    expect(await pair.actor('watched', 'w', { node: 'i' }).call('add')).toBe(2);
+    expect(await end).toMatchObject({ code: 'maintenance' });
+  });
+
   it('that is linked to one of another node ends with it, and one that traps exits hears of that', async () => {
     const [here, there] = await apart('linked');
     await cluster.actor('counter', there).call('add', 5);

@@ -2,8 +2,9 @@ import type { MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
+import type { PlainActor } from './typed-actor.ts';
 import { all, DiskScene, keys } from '../../test/disk-scene.ts';
-import { told } from '../../test/durable-scene.ts';
+import { DurableScene, told } from '../../test/durable-scene.ts';
 import type { InProcess } from '../../test/in-process.ts';
 import { LivesScene, places } from '../../test/lives-scene.ts';
 
@@ -16,6 +17,8 @@ function moduleOf({ clock }: InProcess, options: object = {}): object {
   const handlers = {
     deposit: async (state: State, amount: number, ctx: Context) => (ctx.record(amount), state.balance),
     slow: async (state: State, ms: number, ctx: Context) => (ctx.record(1), await sleep(ms), state.balance),
+    add: async (state: State, amount: number) => (state.balance += amount),
+    poll: () => new Promise(() => undefined),
     async *watch(state: State, _: unknown, ctx: Context) {
       yield state.balance;
       await aborted(ctx);
@@ -61,7 +64,7 @@ async function beforeDrain(options?: object) {
 describe('A node that drains hands over the logs of actors', () => {
   it.each([
     ['watch', 2_000],
-    ['deaf', 8_000],
+    ['deaf', 2_000],
   ])('that have the open stream %s', async (handler, ms) => {
     const { scene, cluster, drain } = await beforeDrain();
     const streams = keys.map((key) => cluster.actor('account', key).stream(handler).toArray().catch(told));
@@ -97,6 +100,18 @@ describe('A node that drains hands over the logs of actors', () => {
     expect([await call, (await pages).length]).toEqual([3, 8]);
     expect(await scene.deposit(await scene.listing('a'))).toEqual([4, ...all(3).slice(1)]);
   });
+});
+
+it('A drain does not wait for a listed node that has drained before', async () => {
+  const scene = await DiskScene.with('abc');
+  const { clock } = scene.world;
+  const cluster = await scene.array('abc');
+  await scene.drain('a');
+  await clock.pass(300);
+  const since = clock.now();
+  await scene.drain('b');
+  expect(clock.now() - since).toBeLessThan(1_000);
+  expect(await scene.deposit(cluster)).toEqual(all(2));
 });
 
 it('A call has all the time of a drain if no other node can take its actor', async () => {
@@ -151,5 +166,43 @@ describe.each(places)('With logs in %s, an open stream', (place) => {
     expect(await Promise.race([stream, scene.pass(10_000).then(() => 'open')])).toBe('open');
     expect(await soon(ada.call('deposit', 5))).toBe(6);
     expect(await stream).toMatch(/^maintenance: /);
+  });
+});
+
+describe('An actor with snapshots keeps its state', () => {
+  async function opened(open: (ada: PlainActor) => Promise<unknown>) {
+    const scene = new DurableScene();
+    const module = moduleOf(scene.world, {
+      durable: false,
+      apply: undefined,
+      snapshot: (state: State) => state,
+      restore: (_key: string, state: State) => state,
+      concurrent: ['watch', 'deaf', 'poll'],
+    });
+    const { ada, node } = await scene.start(module);
+    await scene.outcome(ada.call('add', 1));
+    const end = open(ada).catch(told);
+    await scene.world.clock.pass(100);
+    const drain = () => scene.world.run(node.agent.drain(30_000).then(() => node.close()));
+    const next = async () => scene.outcome((await scene.start(module)).ada.call('add', 1));
+    return { scene, ada, node, end, drain, next };
+  }
+
+  it.each(['watch', 'deaf'])('if the stream %s is open while its node drains', async (handler) => {
+    const { end, drain, next } = await opened((ada) => ada.stream(handler).toArray());
+    await drain();
+    expect([await next(), await end]).toEqual([2, expect.stringMatching(/^maintenance: .*Open it again/)]);
+  });
+
+  it('if a concurrent call outlasts the drain', async () => {
+    const { end, drain, next } = await opened((ada) => ada.call('poll', undefined, { timeout: 1e6 }));
+    await drain();
+    expect([await next(), await end]).toEqual([2, expect.stringMatching(/^maintenance: /)]);
+  });
+
+  it.each(['watch', 'deaf'])('and takes messages after a reload, although the stream %s is open', async (handler) => {
+    const { scene, ada, node } = await opened((ada) => ada.stream(handler).toArray());
+    node.agent.jobs.actors.renew();
+    expect(await scene.outcome(ada.call('add', 1, { timeout: 3_000 }))).toBe(2);
   });
 });

@@ -161,6 +161,8 @@ export class Actors implements HandOver {
       if (late.aborted) evict();
       else onAbort(late, evict);
     };
+    for (const signal of [late, deadline])
+      onAbort(signal, () => this.#live.forEach((actor) => actor.hurry(signal === deadline)));
     await this.close();
     await this.#logOrders.givenAway(deadline);
   }

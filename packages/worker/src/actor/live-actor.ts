@@ -21,7 +21,7 @@ import { SnapshotWriter } from './keeping.ts';
 import type { Life, Lives } from './lives.ts';
 import type { Letter } from './mailbox.ts';
 import type { ActorDown, ActorExit } from './orders.ts';
-import { remindOf } from './orders.ts';
+import { homeOf, nameOf, remindOf, unreachable } from './orders.ts';
 import { mayBeEndless, Overstay } from './overstay.ts';
 import type { ActorRules } from './rules.ts';
 import { Watchers } from './watchers.ts';
@@ -62,6 +62,7 @@ export interface MessageListener {
 /** A message in the mailbox. */
 interface Message extends Letter, MessageListener {
   readonly job: Job;
+  hasStarted?: boolean;
   /** Its delayed events after its start, for a durable actor. */
   held?: HeldEvents;
   /** The reminder that it delivers. */
@@ -107,7 +108,8 @@ export class LiveActor {
     this.#core = new ActorCore(options.rules);
     this.#snapshots = new SnapshotWriter({ ...options, name: this.name });
     this.#former = new FormerState({ ...options, name: this.name, snapshots: this.#snapshots });
-    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running() });
+    const dismiss = (job: Job): void => this.#dismiss(job);
+    this.#overstay = new Overstay({ ...options, name: this.name, running: () => this.#running(), dismiss });
     this.#perform(this.#core.begin());
   }
 
@@ -197,7 +199,7 @@ export class LiveActor {
     return new Promise((resolve) => {
       this.#exitListeners.push(resolve);
       if (this.#supervisor === undefined) return this.#notifyExit();
-      if (why === 'moved' && this.#rules.durable) this.#overstay.endStreams();
+      if (why === 'moved' && this.keeps) this.#overstay.endStreams();
       this.#perform(this.#core.end(why, this.#now));
     });
   }
@@ -207,10 +209,23 @@ export class LiveActor {
     if (this.#rules.durable) this.#overstay.endAll((why) => void this.#instance?.executor.kill(why));
   }
 
-  /** The messages that have started with this log; default: with any. */
+  /** Its node drains, and it may need time for a last snapshot. `isOver`: its process is about to be killed. */
+  hurry(isOver: boolean): void {
+    if (!this.keeps || this.#rules.durable) return;
+    return isOver ? this.#overstay.endConcurrent() : this.#overstay.endStreams();
+  }
+
+  #dismiss(job: Job): void {
+    const message = this.#messages.get(job);
+    if (message !== undefined) this.#perform(this.#core.left(message, this.#now));
+  }
+
+  /** The messages that have started; default: with any log, or none. */
   #running(journal?: Journal): Job[] {
     const all = [...this.#messages.values()];
-    return all.flatMap(({ job, held }) => (held && held.journal === (journal ?? held.journal) ? [job] : []));
+    return all.flatMap(({ job, held, hasStarted }) =>
+      (journal ? held?.journal === journal : hasStarted) ? [job] : [],
+    );
   }
 
   get #now(): number {
@@ -247,7 +262,7 @@ export class LiveActor {
 
   #perform(effects: readonly ActorEffect<Message>[]): void {
     for (const effect of effects) this.#do(effect);
-    if (this.#core.isAwaited && this.#rules.durable) this.#overstay.endStreams();
+    if (this.#core.isAwaited && this.keeps) this.#overstay.endStreams();
     this.#offer();
     this.#scheduleTick();
   }
@@ -501,6 +516,7 @@ export class LiveActor {
     if (due !== undefined) message.reminder = due.reminder;
     life?.journal.confirmBlank();
     life?.schedule?.use();
+    message.hasStarted = true;
     message.turn({
       ...(due && { args: due.args }),
       executor: instance.executor,
@@ -597,18 +613,3 @@ export class LiveActor {
 }
 
 const codec = new ValueCodec();
-
-/** Tells callers the actor's current node: `home b`. */
-function homeOf(node: string | undefined): string {
-  return node === undefined ? 'moved' : `home ${node}`;
-}
-
-function nameOf({ kind, key }: Pick<ActorExit, 'kind' | 'key'>): string {
-  return `${kind}/${key}`;
-}
-
-/** Kinds contain no slash. */
-function unreachable(name: string, cause: string): ActorExit {
-  const at = name.indexOf('/');
-  return { kind: name.slice(0, at), key: name.slice(at + 1), reason: 'unreachable', cause };
-}

@@ -67,3 +67,18 @@ export function readExit(args: Uint8Array): ActorExit {
   const cause = text('cause');
   return { kind: text('kind'), key: text('key'), reason: text('reason'), ...(cause !== '' && { cause }) };
 }
+
+/** Tells callers the actor's current node: `home b`. */
+export function homeOf(node: string | undefined): string {
+  return node === undefined ? 'moved' : `home ${node}`;
+}
+
+export function nameOf({ kind, key }: Pick<ActorExit, 'kind' | 'key'>): string {
+  return `${kind}/${key}`;
+}
+
+/** Kinds contain no slash. */
+export function unreachable(name: string, cause: string): ActorExit {
+  const at = name.indexOf('/');
+  return { kind: name.slice(0, at), key: name.slice(at + 1), reason: 'unreachable', cause };
+}

@@ -7,14 +7,16 @@ export interface OverstayOptions extends Pick<ActorsOptions, 'clock' | 'fail'> {
   readonly name: string;
   /** The messages that have started. */
   readonly running: () => readonly Job[];
+  /** The actor no longer waits for this message. */
+  readonly dismiss: (job: Job) => void;
 }
 
 /** How long a concurrent stream may go on while others wait for the end of its actor, in ms. */
 const streamMs = 1_000;
-/** How long a handler may ignore the order to end when a drain is nearly over, in ms. */
+/** How long a handler may ignore the order to end, in ms. */
 const killMs = 500;
 
-/** Ends the messages that keep a durable actor from ending. Its state is in its log, so that loses nothing that was acknowledged. */
+/** Ends the messages that keep an actor with a log or snapshots from ending. */
 export class Overstay {
   readonly #options: OverstayOptions;
   #streams: Timer | undefined;
@@ -24,11 +26,24 @@ export class Overstay {
     this.#options = options;
   }
 
-  /** Somebody waits for the actor's next run. */
+  /** Somebody waits for the actor's next run, or its node ends soon. */
   endStreams(): void {
-    const { clock, name, running } = this.#options;
+    const { clock, name, running, dismiss } = this.#options;
     const text = `The stream was ended, because the actor ${name} moves or restarts. Open it again.`;
-    this.#streams ??= clock.after(streamMs, () => this.#end(running().filter(mayBeEndless), text));
+    this.#streams ??= clock.after(streamMs, () => {
+      const streams = running().filter(mayBeEndless);
+      // To kill the process of one that goes on would cost the last snapshot. It ends with its actor.
+      this.#streams = clock.after(killMs, () => streams.forEach(dismiss));
+      this.#end(streams, text);
+    });
+  }
+
+  /** The drain is over. The actor may still take its last snapshot, before its process is killed for these messages. */
+  endConcurrent(): void {
+    const { running, dismiss } = this.#options;
+    const jobs = running().filter(({ entry }) => entry.actor?.concurrent === true);
+    this.#end(jobs, 'The time for draining the node is over.');
+    jobs.forEach(dismiss);
   }
 
   /** The log would stay on a node that ends. `kill` ends the actor's process. */
