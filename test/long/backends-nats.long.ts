@@ -1,8 +1,10 @@
+import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsCluster, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks, poll } from '../../packages/store/src/testing/servers.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
@@ -44,6 +46,55 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     const suite = await opened(members[0], 3);
     await suite.writeDuring(async () => members[0]?.freeze());
     await suite.expectRecovery();
+  });
+
+  it.for(['killed', 'frozen'])('finish their calls, each once, when two leaders in turn are %s', async (fault) => {
+    const members = await prepared(3);
+    const [bystander, ...others] = members as [NatsServer, ...NatsServer[]];
+    const options = { servers: [bystander.url], replicas: 3, timeout: 40_000 };
+    const [store, connector] = [await natsLogs(options), await natsConnector(options)];
+    onTestFinished(async () => void (await Promise.all([store.close(), connector.close()])));
+    const [key, short] = [await connector.put(Buffer.of(7)), store.open('short')];
+    const logs = ['a', 'b', 'c', 'd'].map((name) => ({ log: store.open(name), sent: [] as string[] }));
+    const calls: (() => Promise<unknown>)[] = [
+      ...logs.map(({ log, sent }, n) => async () => {
+        const [value, after] = [`${sent.length}`, sent.length];
+        sent.push(value);
+        expect(await log.append([Buffer.from(value)], n % 2 ? { after } : {})).toBe(after + 1);
+      }),
+      async () => short.trim(await short.append([Buffer.of(1)])),
+      () => short.end(),
+      async () => expect(await connector.get(key)).toHaveLength(1),
+      async () => expect(await connector.exists(await connector.put(Buffer.of(1)))).toBe(true),
+      () => connector.put(Buffer.alloc(1_100_000)).then(() => short.end()),
+    ];
+    const repeat = (count: number): Promise<unknown> =>
+      Promise.all(
+        calls.map(async (call, at) => {
+          for (let n = 0; n < (at < logs.length ? count : count / 50); n += 1) await call();
+        }),
+      );
+    /** The server of the connections stays, so that nothing but the election tells of the fault. */
+    const leaderElsewhere = (stream: string): Promise<NatsServer> =>
+      poll(async () => {
+        const leader = await leaderOf(members, stream);
+        if (others.includes(leader)) return leader;
+        const operator = await connect({ servers: bystander.url });
+        await operator.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`).catch(() => {});
+        return void (await operator.close());
+      });
+    for (const stream of ['MUSTER_LOG', 'MUSTER']) {
+      const leader = await leaderElsewhere(stream);
+      const working = repeat(500);
+      await Promise.all([working, short.end().then(() => (fault === 'killed' ? leader.kill() : leader.freeze()))]);
+      await (fault === 'killed' ? leader.revive() : leader.thaw());
+      await repeat(100);
+    }
+    for (const { log, sent } of logs) {
+      const found: string[] = [];
+      for await (const { value } of log.read()) found.push(Buffer.from(value).toString());
+      expect(found).toEqual(sent);
+    }
   });
 
   it('give each position of a log with three replicas to one of the writers that race for it', async () => {

@@ -4,6 +4,7 @@ import { innermost, reasonOf } from '../reason.ts';
 /** The errors of JetStream that callers tell apart, by their numbers. */
 const meanings = {
   noStream: [10_059],
+  noLeader: [10_008],
   noConsumer: [10_014],
   noMessage: [10_037],
   notDeleted: [10_043, 10_057],

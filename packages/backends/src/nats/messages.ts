@@ -4,6 +4,7 @@ import { Slots, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer, refusalOf } from './errors.ts';
+import { Leader } from './leader.ts';
 
 /** A message of a stream. */
 export interface StoredMessage {
@@ -34,6 +35,7 @@ const never = new AbortController().signal;
 export class Messages {
   /** Counts the answers, by which callers tell a long line from a silent server. */
   readonly answers: { count: number } = { count: 0 };
+  readonly leader: Leader;
   readonly #nats: NatsConnection;
   readonly #stream: string;
   /** With several replicas, any of them may answer a direct request, also with what is outdated. */
@@ -51,6 +53,7 @@ export class Messages {
   constructor(nats: NatsConnection, { config }: StreamInfo) {
     this.#nats = nats;
     this.#stream = config.name;
+    this.leader = new Leader(nats, config.name);
     this.#isDirect = config.num_replicas === 1 && config.allow_direct;
   }
 
@@ -130,7 +133,7 @@ export class Messages {
   async #hiddenNewest(subject: string): Promise<Newest | undefined> {
     let found = await this.#fromLeader({ next_by_subj: subject, seq: 1 });
     if (found === undefined) return undefined;
-    let to = (await this.#nats.ask(({ streams }) => streams.info(this.#stream))).state.last_seq;
+    let to = (await this.leader.ask(({ streams }) => streams.info(this.#stream))).state.last_seq;
     while (found.sequence < to) {
       const middle: number = Math.ceil((found.sequence + to) / 2);
       const later = await this.#fromLeader({ next_by_subj: subject, seq: middle });
@@ -143,7 +146,7 @@ export class Messages {
   }
 
   async #fromLeader(query: Query): Promise<StoredMessage | undefined> {
-    const found = await this.#nats.ask(({ streams }) => streams.getMessage(this.#stream, query));
+    const found = await this.leader.ask(({ streams }) => streams.getMessage(this.#stream, query));
     return found ? { data: found.data, sequence: found.seq, headers: found.header } : undefined;
   }
 

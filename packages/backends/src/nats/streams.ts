@@ -2,6 +2,7 @@ import type { StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
 import { isAnswer } from './errors.ts';
+import { Leader } from './leader.ts';
 import type { JetStreamOptions } from './options.ts';
 
 /** A stream as a feature needs it. */
@@ -22,7 +23,7 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   const { name, subjects } = config;
   // Nothing goes to make room for something else.
   const whole = { ...config, num_replicas: replicas, max_bytes: budget, discard: 'new' } as const;
-  const find = (): Promise<StreamInfo> => nats.ask(({ streams }) => streams.info(name));
+  const find = (): Promise<StreamInfo> => new Leader(nats, name).ask(({ streams }) => streams.info(name));
   const stream = await find()
     .catch((error: unknown) =>
       isAnswer(error, 'noStream') ? nats.ask(({ streams }) => streams.add(whole)) : Promise.reject(error),

@@ -172,11 +172,13 @@ export class Appends {
   #isStored(draft: Buffer, id: Uint8Array, span: Span): Promise<boolean | undefined> {
     const { log, backend } = this.#options;
     const record = stamp(draft, id, span.first);
+    let isOver = false;
+    const wanted = { ...span, isGivenUp: () => isOver };
     return patiently(
-      async (attempt) => (await backend.append(log, record, span)) || (attempt > 0 && this.#isThere(id, span.first)),
+      async (attempt) => (await backend.append(log, record, wanted)) || (attempt > 0 && this.#isThere(id, span.first)),
       // A backend that counts answers may have to read before it appends.
       { ...this.#options, answers: backend.answers },
-    );
+    ).finally(() => (isOver = true));
   }
 
   async #isThere(id: Uint8Array, first: number): Promise<boolean | undefined> {

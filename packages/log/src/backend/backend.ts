@@ -6,6 +6,8 @@ export interface Span {
   readonly last: number;
   /** The id of the record before it, if the writer is fenced. Only backends with `removeAt` get it, and refuse the record behind another one. */
   readonly behind?: Uint8Array | undefined;
+  /** Whether the writer has been told that the append has failed. A backend that has not sent the record by then keeps it back. */
+  readonly isGivenUp?: () => boolean;
 }
 
 /**

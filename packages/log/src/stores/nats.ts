@@ -171,9 +171,11 @@ class NatsBackend implements LogBackend {
     const wakeAll = (): void => this.#watchers.wakeAll();
   }
 
-  async append(log: string, record: Uint8Array, { first, last, behind }: Span): Promise<boolean> {
+  async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
     let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
     while (end !== undefined) {
+      // The question for the end may have waited for a leader, and the writer may since have read that its append is not there.
+      if (isGivenUp?.()) throw new BackendError('timeout', 'the end of the log was found too late');
       this.#ends.delete(log);
       const stored = await this.#store(this.#subject(log), record, end.sequence, log, end.id);
       if (stored !== undefined) {
@@ -354,7 +356,7 @@ class NatsBackend implements LogBackend {
   }
 
   #info(options?: { readonly subjects_filter: string }): Promise<Stream> {
-    return this.#nats.ask(({ streams }) => streams.info(this.#wanted.config.name, options));
+    return this.#messages.leader.ask(({ streams }) => streams.info(this.#wanted.config.name, options));
   }
 
   /** A follower that wakes fetches a whole record, so only those wake whose log has grown or is empty. */
@@ -421,7 +423,7 @@ class NatsBackend implements LogBackend {
     // With replicas, a server of 2.9 checks that before it orders the messages, so two can pass. It checks ids afterwards.
     if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
       headers.set('Nats-Msg-Id', `behind-${behind}`);
-    const stored = this.#nats.storeNew(subject, data, headers);
+    const stored = this.#messages.leader.once(() => this.#nats.storeNew(subject, data, headers));
     return stored.catch((error: unknown) => (isAnswer(error, 'wrongSequence') ? undefined : this.#mend(error)));
   }
 
@@ -430,8 +432,10 @@ class NatsBackend implements LogBackend {
     return this.#messages.get({ seq, next_by_subj: this.#subject(log) }).catch((error: unknown) => this.#mend(error));
   }
 
+  /** Without `seq`, a late copy would remove what was appended since. */
   #purge(which: { readonly filter: string; readonly seq?: number }): Promise<unknown> {
-    const purged = this.#nats.ask(({ streams }) => streams.purge(this.#wanted.config.name, which));
+    const asked = which.seq === undefined ? this.#nats : this.#messages.leader;
+    const purged = asked.ask(({ streams }) => streams.purge(this.#wanted.config.name, which));
     return purged.catch((error: unknown) => this.#mend(error));
   }
 

@@ -122,7 +122,7 @@ export class BackendConnector implements Connector {
   #put(id: string, bytes: Uint8Array, options: PutOptions): Promise<string> {
     let writing: MaybePromise<unknown>;
     const write = (signal: AbortSignal): MaybePromise<string> =>
-      after((writing = this.#write(id, bytes, signal)), () => this.#keys.keyOf(id));
+      after((writing = this.#write(id, bytes, signal, true)), () => this.#keys.keyOf(id));
     return this.call(options, { store: this.name, isWrite: true }, write, () => this.#undoing.add([id], writing));
   }
 
@@ -187,7 +187,7 @@ export class BackendConnector implements Connector {
     checkBytes([bytes]);
     const id = this.#idOf(key);
     if (id === undefined) throw new StoreError('bad_key', { ...about, detail: 'newKey() did not make it' });
-    await this.call(options, about, (signal) => this.#write(id, bytes, signal));
+    await this.call(options, about, (signal) => this.#write(id, bytes, signal, false));
   }
 
   config(): ConnectorConfig {
@@ -270,9 +270,9 @@ export class BackendConnector implements Connector {
     }
   }
 
-  #write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown> {
+  #write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew: boolean): MaybePromise<unknown> {
     const { largest } = this.capabilities;
-    if (bytes.length <= largest) return this.#calls.write(id, unshared(bytes), signal);
+    if (bytes.length <= largest) return this.#calls.write(id, unshared(bytes), signal, isNew);
     const detail = `an object may have ${largest} bytes, not ${bytes.length}`;
     throw new StoreError('full', { store: this.name, detail });
   }
@@ -282,7 +282,7 @@ export class BackendConnector implements Connector {
     if (this.#backend.writeMany && items.every(({ bytes }) => bytes.length <= largest)) {
       return this.#backend.writeMany(items, signal);
     }
-    return settleEach(items, width, ({ id, bytes }) => this.#write(id, bytes, signal));
+    return settleEach(items, width, ({ id, bytes }) => this.#write(id, bytes, signal, true));
   }
 
   #readMany(ids: readonly string[], signal: AbortSignal): Promise<PromiseSettledResult<Uint8Array | undefined>[]> {

@@ -16,8 +16,9 @@ export interface Backend {
   /**
    * Stores the bytes atomically for readers. Settles when nothing more can happen, also after an abort of `signal`,
    * because a failed or cancelled object is removed then. A synchronous error means that nothing was stored.
+   * `isNew`: it is a put, so nothing else is ever stored under this ID.
    */
-  write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown>;
+  write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew?: boolean): MaybePromise<unknown>;
   /** Size of the object in bytes. Undefined: it does not exist. */
   size(id: string, signal: AbortSignal): MaybePromise<number | undefined>;
   /** Removes the object and the remains of an unfinished write. A missing object is not an error. */

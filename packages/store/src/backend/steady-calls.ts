@@ -76,8 +76,8 @@ export class SteadyCalls implements BackendCalls {
     return this.#call(signal, () => this.#options.backend.read(id, signal));
   }
 
-  write(id: string, bytes: Uint8Array, signal: AbortSignal): MaybePromise<unknown> {
-    return this.#call(signal, () => this.#options.backend.write(id, bytes, signal), true);
+  write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew?: boolean): MaybePromise<unknown> {
+    return this.#call(signal, () => this.#options.backend.write(id, bytes, signal, isNew), true);
   }
 
   size(id: string, signal: AbortSignal): MaybePromise<number | undefined> {

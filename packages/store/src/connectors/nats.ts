@@ -31,6 +31,8 @@ const rules: Rules<Omit<NatsConnectorOptions, 'name' | keyof ConnectorSeams>> = 
   stream: aStreamName,
 };
 
+type Headers = ReturnType<NatsConnection['newHeaders']>;
+
 /** Bytes of the largest message, headers included. The server's own bound is the same, unless it is told otherwise. */
 const messageBytes = 2 ** 20;
 /** What of it is left to the headers. */
@@ -142,10 +144,14 @@ class NatsBackend implements Backend {
   }
 
   /** What tells of the chunks comes last: with it the object is there. */
-  async write(id: string, bytes: Uint8Array, signal: AbortSignal): Promise<unknown> {
+  async write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew = false): Promise<unknown> {
+    signal.throwIfAborted();
     const chunk = this.#chunk;
-    const publish = (index: number, data: Uint8Array): Promise<number> =>
-      this.#nats.store(this.#subject(id, index), data, { signal });
+    const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
+      const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, signal });
+      // The late copy of a `set` could replace a later one.
+      return isNew ? this.#messages.leader.resending(send, signal) : send();
+    };
     if (bytes.length <= chunk) return publish(0, bytes);
     const count = Math.ceil(bytes.length / chunk);
     for (let at = 0; at < count; at += chunksUnderWay) {
@@ -159,7 +165,7 @@ class NatsBackend implements Backend {
     const headers = this.#nats.newHeaders();
     headers.set(sizeHeader, String(bytes.length));
     headers.set(chunksHeader, String(count));
-    return this.#nats.store(this.#subject(id, 0), undefined, { headers, signal });
+    return publish(0, undefined, { headers });
   }
 
   async size(id: string, signal: AbortSignal): Promise<number | undefined> {
@@ -167,6 +173,7 @@ class NatsBackend implements Backend {
     return first && sizeOf(first);
   }
 
+  /** Never sent again, because a late copy could remove what a later `set` has stored. */
   async remove(id: string): Promise<void> {
     // To look for whatever begins with the id takes the server three times as long.
     const filter = this.#subject(id, id.length > 22 ? 0 : '*');

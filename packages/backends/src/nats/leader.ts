@@ -1,0 +1,96 @@
+import type { JetStreamManager, StreamInfo } from '@nats-io/jetstream';
+import type { Timer } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import type { NatsConnection } from './connection.ts';
+import { isAnswer, isUnheard } from './errors.ts';
+
+/** Milliseconds between two questions for the leader. */
+const askMs = 250;
+
+/**
+ * The server that leads a stream. Until a cluster has replaced one that is lost, it drops requests without a word, or refuses them.
+ */
+export class Leader {
+  readonly #nats: NatsConnection;
+  readonly #stream: string;
+  #question: { readonly at: number; readonly answer: Promise<StreamInfo> } | undefined;
+
+  constructor(nats: NatsConnection, stream: string) {
+    this.#nats = nats;
+    this.#stream = stream;
+  }
+
+  /**
+   * Calls `send` again when a leader has answered a later question, but not this request. So a slow line gets no second copy, and an
+   * election none before its end. The first answer counts, and any copy can still arrive after it.
+   */
+  resending<T>(send: (copy: number) => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const { clock, timeout, isInCluster } = this.#nats;
+    if (!isInCluster) return send(0);
+    const until = clock.now() + timeout;
+    let [copies, isOver] = [0, false];
+    let timer: Timer | undefined;
+    return new Promise<T>((resolve, reject) => {
+      /** Why the newest copy has failed. */
+      let refusal: unknown;
+      /** The copy that a leader has passed over. */
+      let overtaken = 0;
+      const later = (ms: number, step: () => void): void => {
+        timer?.cancel();
+        if (!isOver) timer = clock.after(ms, step);
+      };
+      const failed = (error: unknown): void => {
+        if (isUnheard(error) || isAnswer(error, 'noLeader')) refusal = error;
+        else reject(error);
+      };
+      const attempt = (): void => {
+        if (signal?.aborted) return refusal === undefined ? undefined : reject(refusal);
+        refusal = undefined;
+        send(copies).then(resolve, failed);
+        copies += 1;
+        later(2 * askMs, ask);
+      };
+      const ask = (): void => {
+        if (refusal !== undefined && (signal?.aborted ?? clock.now() >= until)) return reject(refusal);
+        const copy = copies;
+        later(askMs, ask);
+        this.#info().then(
+          ({ cluster }) => {
+            if (!cluster?.leader || copy !== copies || overtaken === copy) return;
+            overtaken = copy;
+            // A leader answers questions sooner than it stores.
+            later(askMs * 2 ** (copy - 1), attempt);
+          },
+          (error: unknown) => {
+            const isElection = isAnswer(error, 'noLeader') || (error as BackendError).code === 'timeout';
+            if (refusal !== undefined && !isElection) reject(refusal);
+          },
+        );
+      };
+      attempt();
+    }).finally(() => {
+      isOver = true;
+      timer?.cancel();
+    });
+  }
+
+  /** Uses the API of JetStream, for what may happen twice. */
+  ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T> {
+    return this.resending(() => this.#nats.ask(question));
+  }
+
+  /** For a request whose copies would refuse each other. It fails instead, so that its caller finds out what became of it. */
+  once<T>(send: () => Promise<T>): Promise<T> {
+    const dropped = (): Promise<T> =>
+      Promise.reject(new BackendError('unreachable', `the leader of the stream ${this.#stream} has not answered`));
+    return this.resending((copy) => (copy === 0 ? send() : dropped()));
+  }
+
+  /** All late requests share one question. */
+  #info(): Promise<StreamInfo> {
+    const at = this.#nats.clock.now();
+    if (this.#question === undefined || at - this.#question.at >= askMs)
+      this.#question = { at, answer: this.#nats.ask(({ streams }) => streams.info(this.#stream)) };
+    return this.#question.answer;
+  }
+}
