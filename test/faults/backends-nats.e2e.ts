@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { inspect } from 'node:util';
 import { connect as connectToNats, nkeys } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -223,6 +223,39 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       await suite.expectNothingLost();
     });
 
+    it.for(['max_payload', 'max_msg_size'])('keep to %s, and name it when it is too small', async (limit) => {
+      const limited = async (bytes: number): Promise<NatsOptions> => {
+        const server = await natsServer(limit === 'max_payload' ? `max_payload: ${bytes}` : '');
+        const options = { servers: [server.url] };
+        if (limit === 'max_payload') return options;
+        await Promise.all([closing(natsLogs(options)), closing(natsConnector(options))]);
+        for (const name of ['MUSTER', 'MUSTER_LOG'])
+          await manage([server], ({ streams }) => streams.update(name, { max_msg_size: bytes }));
+        return options;
+      };
+      const [small, tiny] = [await limited(20_000), await limited(1_024)];
+      const [connector, store] = [await closing(natsConnector(small)), await closing(natsLogs(small))];
+      expect(await connector.get(await connector.put(Buffer.alloc(100_000)))).toHaveLength(100_000);
+      const [log, message] = [store.open('a'), expect.stringContaining(limit) as string];
+      await Promise.all(Array.from({ length: 50 }, () => log.append([Buffer.alloc(1_000)])));
+      await expect(log.append([Buffer.alloc(20_000)])).rejects.toMatchObject({ code: 'too_large', message });
+      for (const open of [natsConnector, natsLogs])
+        await expect(open(tiny)).rejects.toMatchObject({ code: 'bad_options', message });
+    });
+
+    it('name a max_msg_size that was set after they have opened', async () => {
+      const server = await natsServer();
+      const log = (await closing(natsLogs({ servers: [server.url] }))).open('a');
+      await manage([server], ({ streams }) => streams.update('MUSTER_LOG', { max_msg_size: 1_000 }));
+      await expect(log.append([Buffer.alloc(2_000)])).rejects.toThrow('max_msg_size');
+    });
+
+    it('get the last connection that a server allows, and then name max_connections', async () => {
+      const servers = [(await natsServer('max_connections: 30')).url];
+      for (let n = 0; n < 30; n += 1) await closing(natsCore({ servers, report: () => {} }));
+      await expectNoneOpens({ servers }, /max_connections/);
+    });
+
     it('read a long log in an account that has no room for another consumer', async () => {
       const server = await natsServer(
         'no_auth_user: a\naccounts { A { jetstream { max_consumers: 1 }, users: [{ user: a }] } }',
@@ -299,7 +332,15 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       const servers = [(await natsServer(tls)).url];
       await expectAllWork({ servers, tls: { caFile, certFile, keyFile } });
       await uses.natsCore({ servers, tls: { ca: authority.cert, cert, key } });
-      await expectNoneOpens({ servers, tls: { cert, key } }, /certificate/, key.slice(40, 80));
+      await expectNoneOpens({ servers, tls: { cert, key } }, /certificate.* as tls.ca/, key.slice(40, 80));
+      await expectNoneOpens({ servers, tls: { caFile, cert, key, servername: 'other.test' } }, /tls.servername/);
+      await expectNoneOpens({ servers, tls: { caFile, cert: certFile, key: keyFile } }, /texts in PEM/);
+      const near = Object.entries({ caFile, certFile, keyFile }).map(([name, path = '']) => [
+        name,
+        relative('.', path),
+      ]);
+      const connector = await closing(natsConnector({ servers, tls: Object.fromEntries(near) as object }));
+      expect(connector.config(), 'a job has another directory').toMatchObject({ tls: { caFile, certFile, keyFile } });
       await expectNoneOpens({ servers: [`tls://127.0.0.1:${(await natsServer()).port}`] }, /does not support 'tls'/);
     });
   });
@@ -327,6 +368,15 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       const failure = await uses[feature]((await restricted(subject))(feature)).catch((error: Error) => error);
       expect(failure?.message).toContain('lacks a permission');
       expect(failure?.message).toContain(subject);
+    });
+
+    it('of jetStream is warned that it cannot tell consumers of the end of a topic', async () => {
+      const said = warnings();
+      const events = await jetStream((await restricted('muster.changes'))('jetStream'));
+      await events.open('t', { producer });
+      await events.end('t', producer);
+      await events.close();
+      expect(said()).toMatch(/lacks a permission.*muster.changes/);
     });
 
     it('of natsCore is told that an event was not published', async () => {

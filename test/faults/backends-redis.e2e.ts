@@ -6,6 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { quickRedisFaults } from '../../packages/backends/src/testing/redis-faults.ts';
 import { RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
+import { redisConnector } from '../../packages/store/src/connectors/redis.ts';
 import { freePort, lacks, newFolder } from '../../packages/store/src/testing/servers.ts';
 import { redisSubjects } from '../harness/redis-subjects.ts';
 
@@ -15,7 +16,7 @@ describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an even
   const lab = new RedisLab('redis-server');
   quickRedisFaults(lab, redisSubjects);
 
-  it('use TLS with certificates of a private authority, and name one that they do not trust', async () => {
+  it('use TLS with certificates of a private authority, and name what is wrong with it', async () => {
     const [folder, port] = [newFolder('redis-tls'), await freePort()];
     onTestFinished(() => rmSync(folder, { recursive: true }));
     execFileSync(process.execPath, [muster, 'certs', join(folder, 'certs'), '--node', 'redis'], { stdio: 'ignore' });
@@ -23,10 +24,24 @@ describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an even
     const [ca, cert, key] = [path('ca.pem'), path('redis.pem'), path('redis.key')];
     const files = [`tls-ca-cert-file ${ca}`, `tls-cert-file ${cert}`, `tls-key-file ${key}`];
     const tls = { ca: readFileSync(ca, 'utf8'), cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
-    await lab.server(`tls-port ${port}`, ...files);
+    const plain = await lab.server(`tls-port ${port}`, ...files);
     const url = `rediss://127.0.0.1:${port}`;
     const suite = await FaultSuite.open(redisSubjects({ url, tls }));
     await suite.expectRecovery();
-    for (const open of Object.values(redisSubjects({ url }))) await expect(open()).rejects.toThrow(/certificate/);
+    for (const [options, cause] of [
+      [{ url }, /certificate.* as tls.ca/],
+      [{ url, tls: { ...tls, servername: 'other.test' } }, /tls.servername/],
+      [{ url, tls: { ca: tls.ca } }, /tls.cert and tls.key/],
+      [{ url, tls: { ca, cert, key } }, /texts in PEM/],
+      [{ url: url.replace('rediss', 'redis') }, /demands TLS/],
+      [{ url: plain.url, tls, timeout: 500 }, /has no TLS/],
+    ] as const)
+      for (const open of Object.values(redisSubjects(options))) await expect(open()).rejects.toThrow(cause);
+  });
+
+  it.for(['proto-max-bulk-len', 'client-query-buffer-limit'])('name %s for a value above it', async (limit) => {
+    const connector = await redisConnector({ url: (await lab.server(`${limit} 1mb`)).url, report: () => {} });
+    onTestFinished(() => connector.close());
+    await expect(connector.put(Buffer.alloc(1_100_000))).rejects.toThrow(limit);
   });
 });

@@ -66,6 +66,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       () => short.end(),
       async () => expect(await connector.get(key)).toHaveLength(1),
       async () => expect(await connector.exists(await connector.put(Buffer.of(1)))).toBe(true),
+      async () => connector.evict(await connector.put(Buffer.of(1))),
       () => connector.put(Buffer.alloc(1_100_000)).then(() => short.end()),
     ];
     const repeat = (count: number): Promise<unknown> =>
@@ -87,7 +88,9 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       const leader = await leaderElsewhere(stream);
       const working = repeat(500);
       await Promise.all([working, short.end().then(() => (fault === 'killed' ? leader.kill() : leader.freeze()))]);
-      await (fault === 'killed' ? leader.revive() : leader.thaw());
+      // After a thaw, a leader of 2.9.10 can keep other messages than the rest of its cluster, whichever client writes.
+      if (fault === 'frozen') await leader.kill();
+      await leader.revive();
       await repeat(100);
     }
     for (const { log, sent } of logs) {

@@ -5,7 +5,7 @@ import { backoffDelay, holdProcess, systemClock, type Clock, type Timer } from '
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
-import { dial, type DialOptions } from './dial.ts';
+import { dial, filesOf, type DialOptions } from './dial.ts';
 import { failureOf, refusalOf, type ApiError } from './errors.ts';
 import type { NatsOptions } from './options.ts';
 import { Requests, type Patience } from './requests.ts';
@@ -48,6 +48,8 @@ export class NatsConnection {
   readonly servers: readonly string[];
   readonly timeout: number;
   readonly clock: Clock;
+  /** The options that name files, with full paths. */
+  readonly files: ReturnType<typeof filesOf>;
   readonly #options: DialOptions;
   readonly #library: typeof JetStream | undefined;
   readonly #requests: Requests;
@@ -70,7 +72,8 @@ export class NatsConnection {
 
   private constructor(options: DialOptions, library: typeof JetStream | undefined) {
     ({ servers: this.servers, timeout: this.timeout, clock: this.clock } = options);
-    this.#options = options;
+    this.files = filesOf(options);
+    this.#options = { ...options, ...this.files };
     this.#library = library;
     this.#ticksOfTimeout = Math.max(8, Math.ceil(options.timeout / longestTick));
     this.#requests = new Requests(options.timeout, this.#ticksOfTimeout);

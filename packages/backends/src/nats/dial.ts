@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { connect, isIP, type Socket } from 'node:net';
+import { resolve as fullPath } from 'node:path';
 import type * as Transport from '@nats-io/transport-node';
 import { systemEntropy, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
@@ -27,6 +28,9 @@ interface Insides {
   };
 }
 
+/** Most milliseconds to wait until a server has closed the socket on which it has greeted. */
+const partingMs = 250;
+
 /**
  * Logs in at one of the servers. The client does not reconnect, and does not keep the process alive.
  * `last`: what the server of the previous connection has said, with the other members of its cluster.
@@ -34,7 +38,6 @@ interface Insides {
  */
 export async function dial(options: DialOptions, last?: Transport.ServerInfo): Promise<Transport.NatsConnection> {
   const given = options.servers.map((address) => partsOf(address).host);
-  checkPaths(options);
   const login = await loginOf(options);
   const all = [...new Set([...given, ...(last?.connect_urls ?? [])])];
   const start = (systemEntropy.bytes(1)[0] ?? 0) % all.length;
@@ -60,12 +63,23 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
 }
 
-/** Errors about a file show its path, so that must not be the secret itself. */
-function checkPaths({ credentialsFile, tls }: DialOptions): void {
-  const { caFile, certFile, keyFile } = typeof tls === 'object' ? tls : {};
-  for (const [name, path = ''] of Object.entries({ credentialsFile, caFile, certFile, keyFile }))
-    if (/\n|---+ ?BEGIN|^SU[A-Z2-7]{56}$/.test(path))
+/**
+ * The options that name files, with full paths: later connections, and jobs, may have another working directory.
+ * @throws BackendError `refused`
+ */
+export function filesOf({ credentialsFile, tls }: NatsOptions): Pick<NatsOptions, 'credentialsFile' | 'tls'> {
+  return { ...withFullPaths({ credentialsFile }), tls: typeof tls === 'object' ? withFullPaths(tls) : tls };
+}
+
+function withFullPaths<T extends object>(options: T): T {
+  const entries = Object.entries(options).map(([name, value]: [string, unknown]) => {
+    if (!name.endsWith('File') || typeof value !== 'string') return [name, value];
+    // Errors about a file show its path, so that must not be the secret itself.
+    if (/\n|---+ ?BEGIN|^SU[A-Z2-7]{56}$/.test(value))
       throw new BackendError('refused', `"${name}" must be the path of a file, not its content`);
+    return [name, fullPath(value)];
+  });
+  return Object.fromEntries(entries) as T;
 }
 
 async function logIn(
@@ -88,7 +102,10 @@ async function logIn(
   return client;
 }
 
-/** The client would wait for one silent server after the other, and leave its socket to each of them open. */
+/**
+ * The client would wait for one silent server after the other, and leave its socket to each of them open. It would also miss what a
+ * full server says behind its greeting. The server closes first, so that this socket does not take the last place from the client.
+ */
 async function firstToGreet(hosts: readonly string[], { tls, clock, timeout }: DialOptions): Promise<string> {
   const greeting = typeof tls === 'object' && tls.handshakeFirst ? 'connect' : 'data';
   const sockets: Socket[] = [];
@@ -99,8 +116,16 @@ async function firstToGreet(hosts: readonly string[], { tls, clock, timeout }: D
     new Promise((resolve, reject) => {
       const socket = connect(Number(new URL(`nats://${host}`).port || 4222), hostnameOf(host)).unref();
       sockets.push(socket);
-      socket.once(greeting, () => resolve(host)).on('error', reject);
-      socket.once('close', () => reject(new Error('the server has closed the connection')));
+      let failure: Error | undefined = new Error('the server has closed the connection');
+      socket.on('error', (error) => failure && reject(error));
+      socket.once('close', () => (failure ? reject(failure) : resolve(host)));
+      socket.once(greeting, () => {
+        failure = undefined;
+        socket.setTimeout(partingMs, () => socket.destroy()).end();
+      });
+      socket.on('data', (said) => {
+        if (said.includes("-ERR 'maximum connections")) reject(new Error('the server has reached its max_connections'));
+      });
     });
   try {
     return await Promise.any(hosts.map(greets));

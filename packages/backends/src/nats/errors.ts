@@ -1,5 +1,6 @@
 import { BackendError, type BackendErrorCode } from '../backend-error.ts';
 import { innermost, reasonOf } from '../reason.ts';
+import { tlsMistakeIn } from '../tls.ts';
 
 /** The errors of JetStream that callers tell apart, by their numbers. */
 const meanings = {
@@ -25,6 +26,7 @@ const passing: ReadonlySet<number> = new Set([10_005, 10_118, 10_119, 10_158, 10
 /** What to do about errors that trying again does not change. */
 const advice: Readonly<Record<number, string>> = {
   10_039: 'give the account JetStream',
+  10_054: 'raise max_msg_size of the stream',
   10_074: 'run a cluster, or ask for one replica',
   10_076: 'start the server with --jetstream',
   10_113: 'set "budget"',
@@ -81,7 +83,7 @@ export function failureOf(cause: unknown): BackendError {
     default:
       return failure(
         /^maximum (subscriptions|control line)/i.test(message) ? 'refused' : 'unreachable',
-        reasonOf(cause),
+        tlsMistakeIn(cause) ?? reasonOf(cause),
       );
   }
 }

@@ -3,5 +3,5 @@ export { isAnswer, isUnheard } from './errors.ts';
 export { factsOf, Messages } from './messages.ts';
 export type { Newest, StoredMessage } from './messages.ts';
 export { aStreamName, jetStreamRules, natsRules } from './options.ts';
-export { haveStream, riskOf } from './streams.ts';
+export { haveStream, riskOf, roomIn } from './streams.ts';
 export type { WantedStream } from './streams.ts';

@@ -44,7 +44,7 @@ export class Leader {
         else reject(error);
       };
       const attempt = (): void => {
-        if (signal?.aborted) return refusal === undefined ? undefined : reject(refusal);
+        if (signal?.aborted) return ask();
         refusal = undefined;
         send(copies).then(resolve, failed);
         copies += 1;

@@ -39,6 +39,21 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
   throw new BackendError('refused', `"replicas" is ${replicas}, but the stream ${name} has ${kept}: ${todo}`);
 }
 
+/**
+ * The bytes of a message that are left beside `headroom`, and the setting that decides it.
+ * @throws BackendError `refused` if none are left
+ */
+export function roomIn(
+  { maxPayload }: NatsConnection,
+  { config: { name, max_msg_size: size } }: StreamInfo,
+  headroom: number,
+): { readonly bytes: number; readonly limit: string } {
+  const [most, limit] =
+    size > 0 && size < maxPayload ? [size, `max_msg_size of the stream ${name}`] : [maxPayload, 'max_payload of NATS'];
+  if (most > headroom) return { bytes: most - headroom, limit };
+  throw new BackendError('refused', `${limit} is ${most} bytes: raise it to ${2 * headroom} or more`);
+}
+
 /** A warning if the stream can lose what it has acknowledged. `storage`: what the user has asked for. */
 export function riskOf({ config }: StreamInfo, storage: string = 'file'): string | undefined {
   const { name, discard } = config;

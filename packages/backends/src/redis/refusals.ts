@@ -27,6 +27,7 @@ const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
   'The user executing the script': ['denied', denied],
   'cluster support disabled': ['refused', 'this server is no member of a cluster: use the option url'],
   'No such master': ['refused', 'check sentinel.name'],
+  'invalid bulk length': ['refused', 'a value is larger than proto-max-bulk-len: raise that'],
   NOGROUP: ['refused'],
   NOSCRIPT: ['refused'],
   WRONGTYPE: ['refused', 'another program uses this key: choose another prefix'],

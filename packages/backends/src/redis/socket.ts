@@ -2,6 +2,7 @@ import { onAbort, withoutSecrets, type Clock, type Timer } from '@muster/base';
 import type * as Redis from '@redis/client';
 import { BackendError } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
+import { tlsMistakeIn } from '../tls.ts';
 import { Refusal } from './refusals.ts';
 
 export type Argument = string | Buffer;
@@ -41,6 +42,8 @@ export interface SocketOptions {
 const roleMs = 1_000;
 /** Bytes from which on a request leaves the client's queue when its time is up, so that a silent server keeps no memory. */
 const heavy = 16 * 1024;
+/** The least `client-query-buffer-limit`. At that limit, Redis closes the connection without a word. */
+const leastBuffer = 2 ** 20;
 
 /** One network connection to one server. It never reconnects, so that all of its commands reach the same process. */
 export class RedisSocket {
@@ -58,6 +61,8 @@ export class RedisSocket {
   /** The timer has fired. Before that, a long silence may only mean that this process is busy. */
   #isDue = false;
   #sent = 0;
+  /** The last request that may be too large for the server. */
+  #large: { readonly number: number; readonly bytes: number } | undefined;
   #unanswered = 0;
   /** Writes that still need this socket for their WAIT. */
   #unconfirmed = 0;
@@ -100,7 +105,9 @@ export class RedisSocket {
     if (this.#opening) return this.#opening.then(() => this.send(args));
     const { clock, timeout, linger } = this.#options;
     if (clock.now() - this.#checked >= roleMs) this.probe();
-    const isTimed = linger > 0 && args.some(({ length }) => length >= heavy);
+    const bytes = args.reduce((sum, { length }) => sum + length, 0);
+    if (bytes >= leastBuffer) this.#large = { number: this.#sent + 1, bytes };
+    const isTimed = linger > 0 && bytes >= heavy;
     const reply = this.#request(() => this.#client.sendCommand(args, isTimed ? { timeout } : undefined)) as Promise<T>;
     return this.#probing ? Promise.all([reply, this.#probing]).then(([answer]) => answer) : reply;
   }
@@ -273,13 +280,27 @@ export class RedisSocket {
 
   #silent(): BackendError {
     const { url, timeout } = this.#options;
-    return new BackendError('timeout', `no Redis answers at ${withoutSecrets(url)} within ${timeout} ms`);
+    const hint =
+      this.#opening && url.startsWith('rediss:') ? ' (if this port has no TLS, use redis: and leave out tls)' : '';
+    return new BackendError('timeout', `no Redis answers at ${withoutSecrets(url)} within ${timeout} ms${hint}`);
   }
 
   #unreachable(cause: unknown): BackendError {
-    const known = cause instanceof BackendError ? cause.detail : undefined;
-    const detail = known ?? `no Redis answers at ${withoutSecrets(this.#options.url)}: ${reasonOf(cause)}`;
+    const detail = cause instanceof BackendError ? cause.detail : this.#explained(cause);
     return new BackendError('unreachable', detail, { cause });
+  }
+
+  #explained(cause: unknown): string {
+    const { url, library } = this.#options;
+    const [at, mistake] = [withoutSecrets(url), tlsMistakeIn(cause)];
+    if (mistake) return `TLS with Redis at ${at} has failed: ${mistake}`;
+    const text = `no Redis answers at ${at}: ${reasonOf(cause)}`;
+    const { code } = cause as NodeJS.ErrnoException;
+    if (!(cause instanceof library.SocketClosedUnexpectedlyError) && code !== 'ECONNRESET' && code !== 'EPIPE')
+      return text;
+    if (this.#opening && url.startsWith('redis:')) return `${text} (if this port demands TLS, use rediss:)`;
+    if (this.#large === undefined || this.#large.number <= this.#sent - this.#unanswered) return text;
+    return `${text} (a request of ${this.#large.bytes} bytes was under way: check that client-query-buffer-limit is above that)`;
   }
 
   #translated(cause: unknown): BackendError {

@@ -10,6 +10,7 @@ export interface AppendsOptions extends Omit<Patience, 'signals'> {
   readonly backend: LogBackend;
   readonly ids: RecordIds;
   readonly maxBytes: number;
+  readonly limit?: string | undefined;
   readonly figures: LogFigures;
   /** Counts the reads and trims that the store has answered, for all of its logs. */
   readonly reads: { count: number };
@@ -47,9 +48,11 @@ export class Appends {
 
   add(values: readonly Uint8Array[], after: number | undefined): Promise<number> {
     const bytes = values.reduce((sum, { length }) => sum + length + bytesPerValue, 0);
-    const { maxBytes, clock, log } = this.#options;
-    if (bytes > maxBytes)
-      return Promise.reject(new LogError('too_large', { log, detail: `${bytes} bytes, at most ${maxBytes}` }));
+    const { maxBytes, limit, clock, log } = this.#options;
+    if (bytes > maxBytes) {
+      const detail = `${bytes} bytes, at most ${maxBytes}${limit ? ` because of ${limit}` : ''}`;
+      return Promise.reject(new LogError('too_large', { log, detail }));
+    }
     return new Promise((resolve, reject) => {
       this.#line.push({ draft: draftOf(values), count: values.length, after, bytes, resolve, reject });
       this.#writing ??= new Promise<void>((begin) => clock.soon(begin)).then(() => this.#write());

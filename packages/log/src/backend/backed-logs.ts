@@ -23,6 +23,8 @@ export interface BackedLogsOptions extends LogSeams, Pick<LogStore, 'name' | 're
   readonly timeout?: number | undefined;
   /** Default 1,000,000, which every bundled store can take. */
   readonly maxBytes?: number | undefined;
+  /** The setting of a server that `maxBytes` follows from. Named in errors. */
+  readonly limit?: string | undefined;
 }
 
 /** What the failure of a connection means for a log. */
@@ -40,6 +42,7 @@ export class BackedLogs implements LogStore {
   readonly #clock: Clock;
   readonly #entropy: Entropy;
   readonly #timeout: number | undefined;
+  readonly #limit: string | undefined;
   readonly #figures: LogFigures;
   readonly #open: Set<Log> = new Set();
   readonly #removals: Set<Promise<unknown>> = new Set();
@@ -49,11 +52,12 @@ export class BackedLogs implements LogStore {
   #release: (() => void) | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor({ name, reach, backend, clock, entropy, timeout, maxBytes = 1_000_000 }: BackedLogsOptions) {
+  constructor({ name, reach, backend, clock, entropy, timeout, maxBytes = 1_000_000, limit }: BackedLogsOptions) {
     this.name = name;
     this.#figures = new LogFigures(name);
     this.reach = reach;
     this.maxBytes = maxBytes;
+    this.#limit = limit;
     this.#backend = backend;
     this.#reads = backend.answers ?? { count: 0 };
     this.#clock = clock ?? systemClock;
@@ -73,6 +77,7 @@ export class BackedLogs implements LogStore {
       ids: new RecordIds(this.#entropy.bytes(8)),
       timeout: this.#timeout,
       maxBytes: this.maxBytes,
+      limit: this.#limit,
       figures: this.#figures,
       errorOf: (error) => this.#errorOf(error, name),
       begin: () => this.#begin(),

@@ -10,6 +10,7 @@ import {
   NatsConnection,
   natsRules,
   riskOf,
+  roomIn,
   type Newest,
   type StoredMessage,
   type WantedStream,
@@ -122,9 +123,10 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
     const risk = riskOf(found);
     if (risk) report(risk);
     nats.reportOutages(`The log store "${name}"`, report);
-    const maxBytes = Math.min(1_000_000, nats.maxPayload - headroom);
+    const { bytes, limit } = roomIn(nats, found, headroom);
+    const bound = bytes < 1_000_000 && { maxBytes: bytes, limit };
     const backend = new NatsBackend(nats, found, wanted);
-    return new BackedLogs({ ...options, name, reach: 'network', timeout: nats.timeout, maxBytes, backend });
+    return new BackedLogs({ ...options, name, reach: 'network', timeout: nats.timeout, ...bound, backend });
   } catch (cause) {
     await nats?.close();
     if (!(cause instanceof BackendError)) throw cause;

@@ -8,6 +8,7 @@ import {
   Messages,
   NatsConnection,
   natsRules,
+  roomIn,
   type StoredMessage,
   type WantedStream,
 } from '@muster/backends/nats';
@@ -65,9 +66,13 @@ export async function natsConnector(options: NatsConnectorOptions = {}): Promise
   let nats: NatsConnection | undefined;
   try {
     nats = await NatsConnection.open('nats connector', options);
-    const backend = new NatsBackend(nats, new Messages(nats, await haveStream(nats, wanted)), wanted);
+    const found = await haveStream(nats, wanted);
+    const chunk = Math.min(messageBytes - headerBytes, roomIn(nats, found, headerBytes).bytes);
+    const backend = new NatsBackend(nats, new Messages(nats, found), wanted, chunk);
     const { servers, timeout } = nats;
-    const given = Object.entries(options).filter(([option, value]) => option in rules && value !== undefined);
+    const given = Object.entries({ ...options, ...nats.files }).filter(
+      ([option, value]) => option in rules && value !== undefined,
+    );
     return new BackendConnector({
       clock,
       entropy,
@@ -95,11 +100,11 @@ class NatsBackend implements Backend {
   /** Bytes of an object in one message. */
   readonly #chunk: number;
 
-  constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream) {
+  constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream, chunk: number) {
     this.#nats = nats;
     this.#messages = messages;
     this.#wanted = wanted;
-    this.#chunk = Math.min(messageBytes, nats.maxPayload) - headerBytes;
+    this.#chunk = chunk;
     nats.hold(false);
   }
 
@@ -173,12 +178,14 @@ class NatsBackend implements Backend {
     return first && sizeOf(first);
   }
 
-  /** Never sent again, because a late copy could remove what a later `set` has stored. */
   async remove(id: string): Promise<void> {
+    const isSmallPut = id.length > 22;
     // To look for whatever begins with the id takes the server three times as long.
-    const filter = this.#subject(id, id.length > 22 ? 0 : '*');
+    const filter = this.#subject(id, isSmallPut ? 0 : '*');
+    // Under other ids, a late copy could remove what a later `set` has stored.
+    const asked = isSmallPut ? this.#messages.leader : this.#nats;
     try {
-      await this.#nats.ask(({ streams }) => streams.purge(this.#wanted.config.name, { filter }));
+      await asked.ask(({ streams }) => streams.purge(this.#wanted.config.name, { filter }));
     } catch (error) {
       if (!isAnswer(error, 'noStream')) throw error;
     }

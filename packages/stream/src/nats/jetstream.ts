@@ -210,7 +210,9 @@ class JetStream implements Topics {
     await this.#stop(topic, producer);
     await new Producers(this.#places, topic).end(producer);
     this.#opened.get(topic)?.producers.delete(producer);
-    this.#nats.connection.send(this.#places.changes(topic));
+    const changes = this.#places.changes(topic);
+    this.#nats.connection.send(changes);
+    await this.#nats.call((connection) => connection.flush(changes)).catch(this.#nats.warnOfRefusal);
   }
 
   async leave(topic: string, producer: string): Promise<void> {
