@@ -17,6 +17,12 @@ async function leaderOf(members: readonly NatsServer[], stream: string): Promise
   });
 }
 
+async function stepDown({ url }: NatsServer, stream: string): Promise<void> {
+  const operator = await connect({ servers: url });
+  await operator.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`).catch(() => {});
+  await operator.close();
+}
+
 /** Makes the streams, which takes its time in a cluster. */
 async function prepared(replicas: number): Promise<readonly NatsServer[]> {
   const members = await natsCluster();
@@ -80,9 +86,7 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       poll(async () => {
         const leader = await leaderOf(members, stream);
         if (others.includes(leader)) return leader;
-        const operator = await connect({ servers: bystander.url });
-        await operator.request(`$JS.API.STREAM.LEADER.STEPDOWN.${stream}`).catch(() => {});
-        return void (await operator.close());
+        return void (await stepDown(bystander, stream));
       });
     for (const stream of ['MUSTER_LOG', 'MUSTER']) {
       const leader = await leaderElsewhere(stream);
@@ -98,6 +102,31 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       for await (const { value } of log.read()) found.push(Buffer.from(value).toString());
       expect(found).toEqual(sent);
     }
+  });
+
+  it('keep the other objects and logs on a replica that crashes after an eviction and a trim', async () => {
+    const members = await prepared(3);
+    const [bystander, victim] = members as [NatsServer, NatsServer];
+    const options = { servers: [bystander.url], replicas: 3, timeout: 40_000 };
+    const [store, connector] = [await natsLogs(options), await natsConnector(options)];
+    onTestFinished(async () => void (await Promise.all([store.close(), connector.close()])));
+    const [key, kept, short] = [await connector.put(Buffer.of(7)), store.open('kept'), store.open('short')];
+    await kept.append([Buffer.of(7)]);
+    await store.open('gone').append([Buffer.of(1)]);
+    await store.remove('gone');
+    for (let n = 0; n < 5; n += 1) await short.append([Buffer.of(n)]);
+    await Promise.all([short.trim(3), short.trim(3)]);
+    for (const size of [1, 2_500_000]) await connector.evict(await connector.put(Buffer.alloc(size)));
+    await victim.kill();
+    await victim.revive();
+    for (const stream of ['MUSTER', 'MUSTER_LOG'])
+      while ((await leaderOf(members, stream)) !== victim) await stepDown(bystander, stream);
+    expect(await connector.get(key)).toHaveLength(1);
+    expect([await kept.end(), await store.open('gone').end()]).toEqual([1, 0]);
+    const positions: number[] = [];
+    for await (const { position } of short.read()) positions.push(position);
+    expect(positions).toEqual([4, 5]);
+    expect((await manage(members, ({ streams }) => streams.info('MUSTER'))).state.messages).toBe(1);
   });
 
   it('give each position of a log with three replicas to one of the writers that race for it', async () => {

@@ -31,7 +31,7 @@ const consumerLife = 60_000;
 
 const never = new AbortController().signal;
 
-/** Reads the messages of one stream. What is under way is bounded by bytes, however many callers read. */
+/** Reads and removes the messages of one stream. What is under way is bounded by bytes, however many callers read. */
 export class Messages {
   /** Counts the answers, by which callers tell a long line from a silent server. */
   readonly answers: { count: number } = { count: 0 };
@@ -40,6 +40,7 @@ export class Messages {
   readonly #stream: string;
   /** With several replicas, any of them may answer a direct request, also with what is outdated. */
   readonly #isDirect: boolean;
+  readonly #hasReplicas: boolean;
   readonly #singles = new Slots(singlesUnderWay);
   readonly #pages = new Slots(pagesUnderWay);
   /** Ends the wait of those in line who have no signal of their own. */
@@ -54,6 +55,7 @@ export class Messages {
     this.#nats = nats;
     this.#stream = config.name;
     this.leader = new Leader(nats, config.name);
+    this.#hasReplicas = config.num_replicas > 1;
     this.#isDirect = config.num_replicas === 1 && config.allow_direct;
   }
 
@@ -77,6 +79,43 @@ export class Messages {
   /** Whether the subject has a message from this sequence on. */
   async hasFrom(subject: string, seq: number): Promise<boolean> {
     return (await this.#inTurn(() => this.#fromLeader({ next_by_subj: subject, seq }))) !== undefined;
+  }
+
+  /**
+   * Removes the messages of these subjects, or those before `seq`. If they go one by one, those of `first` begin, and then the oldest.
+   * `isFinal`: nothing is stored there later that a late copy of the request could remove.
+   */
+  async remove(
+    which: { readonly filter: string; readonly seq?: number },
+    isFinal: boolean,
+    first?: string,
+  ): Promise<void> {
+    const [stream, asked] = [this.#stream, isFinal ? this.leader : this.#nats];
+    // A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all that the stream had until then.
+    if (!this.#hasReplicas || !this.#nats.version.startsWith('2.9.'))
+      return void (await asked.ask(({ streams }) => streams.purge(stream, which)));
+    const end = which.seq ?? (await asked.ask(({ streams }) => streams.info(stream))).state.last_seq + 1;
+    for (const filter of new Set([first ?? which.filter, which.filter])) await this.#deleteEach(filter, end);
+  }
+
+  async #deleteEach(filter: string, end: number): Promise<void> {
+    const [stream, leader] = [this.#stream, this.leader];
+    for (let seq = 1; seq < end; seq += 1) {
+      const query = { next_by_subj: filter, seq };
+      const found = await this.#inTurn(() => this.#fromLeader(query));
+      if (found === undefined || found.sequence >= end) return;
+      seq = found.sequence;
+      await leader
+        .ask(({ streams }) => streams.deleteMessage(stream, found.sequence, false))
+        .catch(async (error: unknown) => {
+          // Somebody else, or another copy of the request, may have been first.
+          if (
+            !isAnswer(error, 'notDeleted', 'noMessage') ||
+            (await this.#fromLeader(query))?.sequence === found.sequence
+          )
+            throw error;
+        });
+    }
   }
 
   /** Silence fails the whole line: its callers have given up by then, and would be served before their own next attempts. */

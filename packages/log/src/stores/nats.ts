@@ -434,11 +434,8 @@ class NatsBackend implements LogBackend {
     return this.#messages.get({ seq, next_by_subj: this.#subject(log) }).catch((error: unknown) => this.#mend(error));
   }
 
-  /** Without `seq`, a late copy would remove what was appended since. */
   #purge(which: { readonly filter: string; readonly seq?: number }): Promise<unknown> {
-    const asked = which.seq === undefined ? this.#nats : this.#messages.leader;
-    const purged = asked.ask(({ streams }) => streams.purge(this.#wanted.config.name, which));
-    return purged.catch((error: unknown) => this.#mend(error));
+    return this.#messages.remove(which, which.seq !== undefined).catch((error: unknown) => this.#mend(error));
   }
 
   /** Makes the stream again if the server has lost it, for the next attempt. Writers then get `conflict`. */

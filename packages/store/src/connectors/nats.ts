@@ -182,10 +182,9 @@ class NatsBackend implements Backend {
     const isSmallPut = id.length > 22;
     // To look for whatever begins with the id takes the server three times as long.
     const filter = this.#subject(id, isSmallPut ? 0 : '*');
-    // Under other ids, a late copy could remove what a later `set` has stored.
-    const asked = isSmallPut ? this.#messages.leader : this.#nats;
     try {
-      await asked.ask(({ streams }) => streams.purge(this.#wanted.config.name, { filter }));
+      // While its first message is there, an object without one of its parts counts as damaged.
+      await this.#messages.remove({ filter }, isSmallPut, this.#subject(id, 0));
     } catch (error) {
       if (!isAnswer(error, 'noStream')) throw error;
     }
