@@ -86,7 +86,8 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       poll(async () => {
         const leader = await leaderOf(members, stream);
         if (others.includes(leader)) return leader;
-        return void (await stepDown(bystander, stream));
+        await stepDown(bystander, stream);
+        return undefined;
       });
     for (const stream of ['MUSTER_LOG', 'MUSTER']) {
       const leader = await leaderElsewhere(stream);
