@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { ClusterError, encodeName, systemClock, type Clock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import type { JetStreamManager } from '@nats-io/jetstream';
@@ -7,6 +8,7 @@ import { command, userFor } from '../../backends/src/testing/redis-servers.ts';
 import { lacks, poll, startBroker, type TestServer } from '../../store/src/testing/servers.ts';
 import { decodeName, producerTimes, signsOfLife } from './brokers.ts';
 import type { Delivery, DurablePublisher, Subscriber, Subscription } from './events.ts';
+import { dispatch, StreamConsumer, StreamProducer, type StreamEvent } from './index.ts';
 import { MemoryEvents } from './memory/memory-events.ts';
 import { Attempts } from './nats/attempts.ts';
 import { jetStream } from './nats/index.ts';
@@ -85,6 +87,48 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect(await looking.close()).toEqual([]);
       const reader = await events.subscribe('look', { group: 'a' });
       expect(await acknowledge(reader, await take(reader, 20))).toEqual(upTo(20));
+    });
+
+    it('messages of another program become dead letters at any size, and the group goes on', async () => {
+      const events = await open(kind);
+      await events.open('foreign', { groups: ['a'] });
+      const large = Buffer.alloc(Math.min(events.largest + 800, 2 ** 21), 'other');
+      const foreign = [Buffer.alloc(0), Buffer.from('c14d450100', 'hex'), large];
+      const sent = foreign.map((bytes, at) => ({ bytes, number: at + 1, hasObject: false }));
+      await events.publish('foreign', sent, { producer });
+      const ours = new StreamProducer({ publisher: events });
+      await Promise.all([ours.send('foreign', 1), ours.close()]);
+      const consumer = await StreamConsumer.open({ subscriber: events, topic: 'foreign', group: 'a' });
+      const values = [];
+      for await (const value of consumer.values()) values.push(value);
+      await consumer.close();
+      expect(values).toEqual([1]);
+      const dead = await StreamConsumer.open<Buffer>({
+        subscriber: events,
+        topic: 'foreign.dead',
+        group: 'dead-letters',
+      });
+      const parts: Buffer[] = [];
+      for (let left = await dead.behind(); left > 0; left -= 1)
+        parts.push((await (await dead.receive())?.get()) as Buffer);
+      await dead.close();
+      expect(Buffer.concat(parts).equals(Buffer.concat(foreign))).toBe(true);
+    });
+
+    it('dispatch reaches another key behind thousands of events of a busy one, and hands those back in order', async () => {
+      const events = await open(kind);
+      const ours = new StreamProducer({ publisher: events, groups: ['a'] });
+      await Promise.all([...upTo(2_000).map((n) => ours.send('busy', n, { metadata: n === 2_000 })), ours.close()]);
+      const consumer = await StreamConsumer.open<number>({ subscriber: events, topic: 'busy', group: 'a' });
+      const stop = new AbortController();
+      const job = async (n: number): Promise<unknown> =>
+        n === 2_000 || once(stop.signal, 'abort').then(() => Promise.reject(new Error('killed')));
+      const onResult = (_: unknown, event: StreamEvent<number>) => event.acknowledge().then(() => stop.abort());
+      await dispatch(consumer, job, { key: ({ metadata }) => String(metadata), onResult, signal: stop.signal });
+      const values = [];
+      for await (const value of consumer.values()) values.push(value);
+      await consumer.close();
+      expect(values).toEqual(upTo(1_999));
     });
 
     it('a late group keeps the values that it has not acknowledged', async () => {

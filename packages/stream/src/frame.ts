@@ -4,7 +4,7 @@ import { ClusterError } from '@muster/base';
  * A message of an event system. Where messages are broadcast, one carries all events that left together; where they are stored, each
  * carries one event, which is then acknowledged by itself.
  *
- *     frame = c1 'M' 'E' 01  flags u8  length u8  first u48  producer  event*       flags: 1 the producer has ended the topic
+ *     frame = c1 'M' 'E' 01  flags u8  length u8  first u48  producer  event*       flags: 1 the producer has ended the topic, or see `sign`
  *     event = flags u8  length u32  body  [length u32  metadata]  [length u8  id]    flags: 1 body is a key, 2 metadata, 4 id
  *
  * Numbers are little-endian. `first` is the number of the first event.
@@ -12,6 +12,7 @@ import { ClusterError } from '@muster/base';
 const magic = 0x01_45_4d_c1;
 const headBytes = 12;
 const flags = { key: 1, metadata: 2, id: 4 } as const;
+const signs = { lives: 2, left: 4 } as const;
 
 /** An event as it travels: its value, or the key of its value. */
 export interface PackedEvent {
@@ -28,6 +29,8 @@ export interface Frame {
   readonly producer: string;
   readonly first: number;
   readonly isEnd: boolean;
+  /** Only where messages are broadcast, of a producer without a name. `lives` (2): it sends signs of life. `left` (4): it has closed. */
+  readonly sign?: 'lives' | 'left' | undefined;
   readonly events: readonly PackedEvent[];
 }
 
@@ -40,12 +43,12 @@ export function frameBytes(producer: string): number {
   return headBytes + producer.length;
 }
 
-export function encodeFrame({ producer, first, isEnd, events }: Frame): Buffer {
+export function encodeFrame({ producer, first, isEnd, sign, events }: Frame): Buffer {
   let size = frameBytes(producer);
   for (const event of events) size += eventBytes(event);
   const frame = Buffer.allocUnsafe(size);
   frame.writeUInt32LE(magic, 0);
-  frame[4] = isEnd ? 1 : 0;
+  frame[4] = isEnd ? 1 : sign ? signs[sign] : 0;
   frame[5] = producer.length;
   frame.writeUInt32LE(first % 2 ** 32, 6);
   frame.writeUInt16LE(Math.floor(first / 2 ** 32), 10);
@@ -80,10 +83,10 @@ export function decodeFrame(bytes: Uint8Array): Frame {
 }
 
 function checkVersion(frame: Buffer): void {
-  if (frame.length >= headBytes && frame.readUInt32LE(0) === magic) return;
-  const isOurs = frame.length >= 4 && frame.readUIntLE(0, 3) === (magic & 0xff_ff_ff);
-  if (isOurs) {
-    const text = `A later build of Muster has sent a message of version ${frame[3]}, and this build reads version 1: upgrade this process.`;
+  const version = frame.length >= 4 && frame.readUIntLE(0, 3) === (magic & 0xff_ff_ff) ? frame.readUInt8(3) : 0;
+  if (version === 1) return;
+  if (version > 1) {
+    const text = `A later build of Muster has sent a message of version ${version}, and this build reads version 1: upgrade this process.`;
     throw new ClusterError('version_mismatch', text);
   }
   const start = frame.toString('hex', 0, 4);
@@ -113,7 +116,8 @@ function decode(frame: Buffer): Frame {
   }
   if (at > frame.length) throw new RangeError(`byte ${at} of ${frame.length}`);
   const first = frame.readUInt32LE(6) + frame.readUInt16LE(10) * 2 ** 32;
-  return { producer, first, isEnd: frame[4] === 1, events };
+  const sign = frame[4] === signs.lives ? 'lives' : frame[4] === signs.left ? 'left' : undefined;
+  return { producer, first, isEnd: frame[4] === 1, sign, events };
 }
 
 /** The keys of the objects that a message names. None if this build cannot read it. */

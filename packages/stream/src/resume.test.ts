@@ -80,3 +80,21 @@ describe('Where events are only broadcast, a consumer continues by itself when i
     await broker.stop();
   });
 });
+
+describe('Where events are only broadcast, a topic ends after a producer without a name has come back:', () => {
+  it.for(['redisPubSub', 'natsCore', 'serverEvents'] as const)('%s', async (system, { skip, onTestFinished }) => {
+    skip(lacks(programs[system]), `${programs[system]} is missing`);
+    const broker = await broadcasting[system]();
+    const events = await broker.open();
+    onTestFinished(() => events.close().finally(() => broker.stop()));
+    await using consumer = await StreamConsumer.open<boolean>({ subscriber: events, topic: 'news' });
+    for (const end of [false, true]) {
+      const producer = new StreamProducer({ publisher: events });
+      await producer.send('news', end);
+      await producer.close({ end });
+    }
+    const values = [];
+    for await (const value of consumer.values()) values.push(value);
+    expect(values).toEqual([false, true]);
+  });
+});

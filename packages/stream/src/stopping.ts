@@ -33,6 +33,10 @@ export function cancelledBy(signal: AbortSignal | undefined, text: string): Clus
 export class Pending {
   readonly #all = new Set<Promise<unknown>>();
 
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
   add<T>(work: Promise<T>): Promise<T> {
     if (this.#all.has(work)) return work;
     const forget = (): void => void this.#all.delete(work);

@@ -1,6 +1,8 @@
 import { ClusterError, Slots, type Clock } from '@muster/base';
 import { findStore, StoreError, storeNameOf, type Store } from '@muster/store';
 import type { Delivery, Publisher } from '../events.ts';
+import { encodeFrame, type PackedEvent } from '../frame.ts';
+import { isRetryable } from '../pause.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
 import { messageOf, warn } from '../warning.ts';
@@ -16,7 +18,7 @@ export function deadLetterTopic(topic: string): string {
 
 /** The metadata of a dead letter. */
 export interface DeadLetter {
-  /** The deduplication key of the event; empty if it was no event of ours. */
+  /** The deduplication key of the event; empty if it was no event of ours, or is too large for one letter. */
   readonly id: string;
   /** The metadata of the event. */
   readonly metadata: unknown;
@@ -33,6 +35,12 @@ export interface DeadLettersOptions {
   readonly group: string | undefined;
   readonly store: Store | undefined;
   readonly clock: Clock;
+  /** Letters are made only while the topic has no group. */
+  readonly yieldsToGroups: boolean;
+}
+
+interface MayKnowGroups {
+  describe?(topic: string): Promise<{ readonly groups: readonly unknown[] } | undefined>;
 }
 
 const closePatience = 5_000;
@@ -51,9 +59,21 @@ export class DeadLetters {
   /** By the store that gets the copies. */
   readonly #producers = new Map<Store | undefined, StreamProducer>();
   readonly #copies = new Slots(maxCopies);
+  #hasGroups = false;
 
   constructor(options: DeadLettersOptions) {
     this.#options = options;
+  }
+
+  /** Whether to make a letter. Of other event systems, and without the permission to ask, no group is known. */
+  async areWanted(): Promise<boolean> {
+    const { publisher, topic, yieldsToGroups } = this.#options;
+    if (!yieldsToGroups) return true;
+    if (this.#hasGroups) return false;
+    const asking = (publisher as MayKnowGroups).describe?.(topic);
+    const report = await asking?.catch((error: unknown) => (isRetryable(error) ? Promise.reject(error) : undefined));
+    this.#hasGroups ||= report?.groups[0] !== undefined;
+    return !this.#hasGroups;
   }
 
   /** @throws if the letter was not accepted, or would lack a value that may still exist */
@@ -77,10 +97,14 @@ export class DeadLetters {
   }
 
   /** Adds a message that is no event, as bytes. */
-  async addForeign({ bytes, attempt }: Delivery, error: unknown): Promise<void> {
-    const { topic, group, store } = this.#options;
-    const letter: DeadLetter = { id: '', metadata: undefined, group, attempts: attempt, error: reasonOf(error) };
-    await this.#producerFor(store).send(deadLetterTopic(topic), Buffer.from(bytes), { metadata: letter });
+  async addForeign({ bytes, attempt }: Delivery, error: unknown, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const [reason, producer] = [reasonOf(error), this.#producerFor(this.#options.store)];
+    // A store may have a limit too, and parts need none.
+    const isWhole = await fits(this.#sendBare(producer, Buffer.from(bytes), reason, attempt)).catch((cause: unknown) =>
+      cause instanceof StoreError ? false : Promise.reject(cause),
+    );
+    if (!isWhole) await this.#sendParts(bytes, reason, attempt, signal);
   }
 
   /** Gives up letters that are not accepted within 5 s. Their events were not acknowledged. */
@@ -102,17 +126,42 @@ export class DeadLetters {
     const { group, store = await storeOf(event) } = this.#options;
     signal.throwIfAborted(); // Nobody would close a producer that is made now.
     const [producer, topic, { id }] = [this.#producerFor(store), deadLetterTopic(event.topic), event];
-    const packed = event.arrival.frame.events[event.at];
-    const metadata = decodedOr(() => event.metadata, packed?.metadata);
+    const { frame } = event.arrival;
+    const packed = frame.events[event.at] as PackedEvent;
+    const metadata = decodedOr(() => event.metadata, packed.metadata);
     const letter: DeadLetter = { id, metadata, group, attempts, error };
-    try {
-      await producer.send(topic, value, { metadata: letter, id });
-    } catch (cause) {
-      if (!(cause instanceof ClusterError && cause.code === 'not_serializable')) throw cause;
-      // The event has fitted into a message, so it fits again if nothing is added.
-      await producer.send(topic, value, { metadata, id: packed?.id });
-      warn(`The event ${id} went to "${topic}" unchanged, since it is too large to carry its error: ${error}`);
-    }
+    if (await fits(producer.send(topic, value, { metadata: letter, id }))) return;
+    if (await fits(producer.send(topic, value, { metadata, id: packed.id })))
+      return warn(`The event ${id} went to "${topic}" unchanged, since it is too large to carry its error: ${error}`);
+    // It has come through another event system, or before a limit was lowered.
+    const reason = `the event ${id}, which is too large for one letter: ${error}`;
+    if (packed.isKey) await this.#sendBare(producer, value, `The value of ${reason}`, attempts);
+    const bytes = encodeFrame({ ...frame, first: frame.first + event.at, events: [packed] });
+    await this.#sendParts(bytes, reason, attempts, signal);
+  }
+
+  /** Sends a letter that is no event, and so cannot be sent again. */
+  #sendBare(producer: StreamProducer, value: unknown, error: string, attempts: number): Promise<void> {
+    const { publisher, topic, group } = this.#options;
+    const short = error.slice(0, Math.min(maxErrorLength, publisher.largest / 16));
+    const letter: DeadLetter = { id: '', metadata: undefined, group, attempts, error: short };
+    return producer.send(deadLetterTopic(topic), value, { metadata: letter });
+  }
+
+  async #sendParts(bytes: Uint8Array, error: string, attempts: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const size = Math.floor(this.#options.publisher.largest / 2);
+    const count = Math.ceil(bytes.length / size);
+    const send = (at: number): Promise<void> => {
+      const part = Buffer.from(bytes.subarray(at * size, (at + 1) * size));
+      return this.#sendBare(
+        this.#producerFor(undefined),
+        part,
+        `Part ${at + 1} of ${count} of a message: ${error}`,
+        attempts,
+      );
+    };
+    await Promise.all(Array.from({ length: count }, (_, at) => send(at)));
   }
 
   #producerFor(store: Store | undefined): StreamProducer {
@@ -132,6 +181,17 @@ const unlimited = { room: Infinity, behind: Number.MAX_SAFE_INTEGER, lease: Infi
 async function storeOf({ ref }: StreamEvent<unknown>): Promise<Store | undefined> {
   const name = ref && storeNameOf(ref.key);
   return name === undefined ? undefined : findStore(name);
+}
+
+/** @returns false if the letter was refused for what it holds, so that it would be refused again */
+async function fits(sending: Promise<void>): Promise<boolean> {
+  try {
+    await sending;
+    return true;
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'not_serializable') return false;
+    throw error;
+  }
 }
 
 /** What cannot be decoded travels as bytes. */

@@ -72,7 +72,7 @@ export class Decisions {
 
   /** For a message that is no event. */
   buryForeign(delivery: Delivery, error: unknown): Promise<void> {
-    return this.#bury({ delivery, left: 1 }, (letters) => letters.addForeign(delivery, error));
+    return this.#bury({ delivery, left: 1 }, (letters) => letters.addForeign(delivery, error, this.#stop.signal));
   }
 
   /** Waits up to 10 s for what is under way. */
@@ -97,9 +97,9 @@ export class Decisions {
    */
   async #bury(arrival: Pick<Arrival, 'delivery' | 'left'>, add: (to: DeadLetters) => Promise<void>): Promise<void> {
     const { deadLetters, figures, clock, fail } = this.#options;
-    if (deadLetters === undefined) this.#dropping();
     const attempt = async (): Promise<{ readonly acknowledged: Promise<void> }> => {
-      if (deadLetters) await this.#untilClosed(add(deadLetters));
+      if (deadLetters && (await this.#untilClosed(deadLetters.areWanted()))) await this.#untilClosed(add(deadLetters));
+      else this.#dropping();
       figures.dead.add();
       return { acknowledged: this.acknowledge(arrival) };
     };
@@ -114,7 +114,9 @@ export class Decisions {
 
   #dropping(): void {
     if (!this.#hasDropped)
-      warn(`Events of "${this.#options.topic}" that fail for good are dropped: give the consumer "deadLetters".`);
+      warn(
+        `Events of "${this.#options.topic}" that fail for good are dropped by this consumer: give it "deadLetters".`,
+      );
     this.#hasDropped = true;
   }
 

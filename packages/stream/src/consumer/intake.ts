@@ -1,6 +1,7 @@
 import { ClusterError, onAbort, type Clock, type Timer } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
+import { tickEvery, type HeardProducers } from '../heard-producers.ts';
 import { holding } from '../pause.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { ReadAhead } from './read-ahead.ts';
@@ -19,8 +20,9 @@ export interface IntakeOptions<T> {
   window(): number;
   /** Whether the user is to get this event. Otherwise it has been settled. */
   sift(event: StreamEvent<T>): boolean;
-  /** Whether the topic ends with this message. */
-  isLast(frame: Frame): boolean;
+  readonly producers: HeardProducers;
+  /** The event system knows the producers, and says when the topic has ended. */
+  readonly isDurable: boolean;
   /** Takes a message that no producer of ours has sent. It counts as held until `release`. */
   foreign(delivery: Delivery, error: unknown): void;
   /** Takes a message without events. */
@@ -64,6 +66,7 @@ export class Intake<T> {
   #end: 'topic' | { readonly error: unknown } | undefined;
   /** Why the user gets no more events. */
   #stop: 'closed' | { readonly error: unknown } | undefined;
+  #tick: Timer | undefined;
   /** Calls of `receive` that wait for something to change. */
   readonly #waiting = new Set<() => void>();
 
@@ -132,6 +135,11 @@ export class Intake<T> {
     this.#wake();
   }
 
+  /** The window has grown. */
+  widened(): void {
+    this.#wake();
+  }
+
   /** Offers a settled event again after `ms`, since its event system has forgotten it. */
   retry({ arrival, at, attempt }: StreamEvent<T>, ms: number): void {
     const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, attempt + 1)]);
@@ -179,6 +187,7 @@ export class Intake<T> {
     this.#stop ??= why;
     this.#suspects.stopWaiting();
     for (const timer of this.#retries) timer.cancel();
+    this.#tick?.cancel();
     this.#wake();
   }
 
@@ -253,14 +262,14 @@ export class Intake<T> {
   }
 
   #take(deliveries: readonly Delivery[]): void {
-    const { handler, figures, sift, isLast } = this.#options;
+    const { handler, figures, sift, producers, isDurable } = this.#options;
     this.#isCareful &&= !deliveries.some(({ attempt }) => attempt === 1);
     this.#ready = this.#ready.slice(this.#at);
     this.#at = 0;
     for (const delivery of deliveries) {
       const frame = this.#decoded(delivery);
       if (frame === undefined) continue;
-      if (isLast(frame)) this.#end = 'topic';
+      if ((!isDurable || frame.isEnd) && producers.hear(frame)) this.#end = 'topic';
       if (frame.events.length === 0) this.#options.empty(delivery);
       const arrival: Arrival = { delivery, frame, left: frame.events.length };
       this.#held += arrival.left;
@@ -271,6 +280,20 @@ export class Intake<T> {
         else this.#ahead?.took();
       }
     }
+    this.#countSilence();
+  }
+
+  /** Only time in which a read waits is silence: a consumer that is busy or blocked has not heard what producers have said. */
+  #countSilence(): void {
+    const { producers, clock, ended } = this.#options;
+    if (this.#tick || this.#end || this.#stop || !producers.mayFallSilent) return;
+    this.#tick = clock.after(tickEvery, () => {
+      this.#tick = undefined;
+      if (!(this.#reading && producers.tick())) return this.#countSilence();
+      this.#end = 'topic';
+      ended();
+      this.#wake();
+    });
   }
 
   /** Undefined for a message that no producer of ours has sent. @throws ClusterError `version_mismatch` */

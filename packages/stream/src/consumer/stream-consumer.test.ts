@@ -274,6 +274,56 @@ describe('A dead letter', () => {
     expect(publish.mock.calls.map(([topic]) => topic)).toEqual(['t.dead']);
   });
 
+  it.each([
+    ['is not made by a consumer without a group that looks at old events', { from: 'oldest' }, 0],
+    ['is made by such a consumer if it names a publisher', { from: 'oldest', isNamed: true }, 1],
+    ['is not made by a consumer without a group that follows new events beside a group', { from: 'new' }, 0],
+  ] as const)('%s', async (_what, how, count) => {
+    const { events, store, clock } = lab;
+    const deadLetters = 'isNamed' in how ? events : undefined;
+    const options = { subscriber: events, topic: 't', from: how.from, deadLetters, store, clock, attempts: 1 };
+    if (how.from === 'oldest') await lab.fill(2, stored);
+    const consumer = await StreamConsumer.open(options);
+    if (how.from === 'new') await lab.fill(2, stored);
+    await lab.within(0, (await next(consumer)).retry());
+    await lab.within(0, consumer.close());
+    expect(await lab.rest()).toEqual(untried(1, 2));
+    expect([(await lab.letters()).length, lab.connector.count]).toEqual([count, 0]);
+  });
+
+  it('is made by a consumer without a group where no group gets the event', async () => {
+    const consumer = await StreamConsumer.open({ subscriber: lab.events, topic: 't', clock: lab.clock });
+    await lab.fill(1, { groups: [] });
+    await lab.within(0, (await next(consumer)).reject('bad'));
+    await lab.within(0, consumer.close());
+    expect(await lab.letters()).toMatchObject([{ value: 1, error: 'bad' }]);
+  });
+
+  it('is made in parts of a foreign message that is too large for one', async () => {
+    Object.assign(lab.events, { largest: 10_000 });
+    const bytes = Buffer.from(numbers(1, 12_000));
+    await lab.events.open('t', { groups: ['g'] });
+    await lab.events.publish('t', [{ bytes, number: 1, hasObject: false }], { producer: 'other' });
+    await lab.fill(1);
+    expect(await lab.within(0, lab.rest(await lab.consumer({ store: undefined })))).toEqual(['1/1']);
+    const letters = await lab.letters();
+    expect(Buffer.concat(letters.map(({ value }) => value as Buffer))).toEqual(bytes);
+    expect(letters[2]).toMatchObject({ id: '', error: expect.stringMatching(/^Part 3 of 3 .*no StreamProducer/) });
+  });
+
+  it.each([{}, stored])('is made in parts of an event that is too large even without additions: %o', async (how) => {
+    const [producer, metadata] = [lab.producer(how), 'x'.repeat(12_000)];
+    await Promise.all([producer.send('t', 7, { metadata }), producer.close()]);
+    Object.assign(lab.events, { largest: 10_000 });
+    const consumer = await lab.consumer();
+    await lab.within(0, (await next(consumer)).reject('bad'));
+    expect(await lab.within(0, lab.rest(consumer))).toEqual([]);
+    const parts = await lab.letters();
+    expect(parts.filter(({ id, error }) => id !== '' || !error?.endsWith('bad'))).toEqual([]);
+    if (how === stored) expect(parts.shift()?.value).toBe(7);
+    expect(Buffer.concat(parts.map(({ value }) => value as Buffer)).includes(metadata)).toBe(true);
+  });
+
   it('is missed with one warning if it has nowhere to go', async () => {
     await lab.fill(2);
     for await (const event of await lab.consumer({ deadLetters: undefined })) await event.reject('bad');

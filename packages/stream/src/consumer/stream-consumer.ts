@@ -49,12 +49,16 @@ export interface StreamConsumerOptions {
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
   /**
    * Most events that this consumer has at a time without having acknowledged them. It fetches ahead until it has so many. Default 256,
-   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work.
+   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work. `dispatch` with `key` may go
+   * beyond the default, but not beyond a window that is set.
    */
   readonly window?: number | undefined;
   /** How often an event is tried before it goes to the dead letters. Default 5. */
   readonly attempts?: number | undefined;
-  /** Where dead letters go. Default: the event system itself, if it stores messages. */
+  /**
+   * Where dead letters go. Default: the event system itself, if it stores messages. A consumer without a group then makes them only
+   * for new events of a topic that has no group.
+   */
   readonly deadLetters?: Publisher | undefined;
   /** Where events are only broadcast: the topic ends when this many producers have ended it, and all that were heard. Default 1. */
   readonly producers?: number | undefined;
@@ -87,6 +91,7 @@ const rules: Rules<StreamConsumerOptions> = {
   clock: anObject,
 };
 
+const defaultWindow = 256;
 /** Values that are fetched before it is their turn. */
 const fetchedAhead = 4;
 /** Milliseconds for which `close` waits for the subscription, which should end within 5 s. */
@@ -104,6 +109,8 @@ export interface Controls<T> {
   readonly closing: AbortSignal;
   /** Says that a dispatch takes the events, until the returned function is called. */
   enter(): () => void;
+  /** Allows so many events beyond the window, unless the user has chosen its size. */
+  widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
   expect(work: Promise<unknown>): void;
   /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
@@ -135,6 +142,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #attempts: number;
   /** Most events that this consumer has at a time without having acknowledged them. */
   window: number;
+  #beyondWindow = 0;
   /** What the filter has thrown. The user hears it when it is the event's turn. */
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
@@ -162,7 +170,16 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   private constructor(options: StreamConsumerOptions, subscription: Subscription) {
-    const { subscriber, topic, store, group, clock = systemClock, window = 256, attempts = 5 } = options;
+    const {
+      subscriber,
+      topic,
+      store,
+      group,
+      from = 'new',
+      clock = systemClock,
+      window = defaultWindow,
+      attempts = 5,
+    } = options;
     const figures = receivedFigures(topic);
     this.#options = options;
     this.#subscription = subscription;
@@ -172,8 +189,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.window = window;
     this.#removal = new Removal(clock);
     const own = isPublisher(subscriber) && isDurable(subscriber) ? subscriber : undefined;
-    const publisher = options.deadLetters ?? own;
-    if (publisher) this.#deadLetters = new DeadLetters({ publisher, topic, group, store, clock });
+    // A consumer without a group changes nothing for others. But where it is the only one, its letters are all that is left of an event.
+    const yieldsToGroups = group === undefined && options.deadLetters === undefined;
+    const publisher = options.deadLetters ?? (yieldsToGroups && from !== 'new' ? undefined : own);
+    if (publisher) this.#deadLetters = new DeadLetters({ publisher, topic, group, store, clock, yieldsToGroups });
     this.#decisions = new Decisions({
       topic,
       subscription,
@@ -183,7 +202,6 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       over: (deliveries) => this.#remove(deliveries),
       fail: (error) => this.#intake.fail(error),
     });
-    const producers = new HeardProducers(options.producers ?? 1);
     this.#intake = new Intake<T>({
       subscription,
       handler: this.#handler(),
@@ -191,9 +209,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       clock,
       attempts,
       shares: group !== undefined && options.window === undefined,
-      window: () => this.window,
+      window: () => this.window + this.#beyondWindow,
       sift: (event) => this.#sift(event),
-      isLast: (frame) => (own === undefined || frame.isEnd) && producers.hear(frame),
+      producers: new HeardProducers(options.producers ?? 1),
+      isDurable: own !== undefined,
       foreign: (delivery, error) => this.#watch(this.#releasing(this.#decisions.buryForeign(delivery, error))),
       empty: (delivery) => this.#watch(this.#decisions.acknowledge({ delivery, left: 1 })),
       tell: (call) => this.#decisions.tell(call),
@@ -204,6 +223,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       enter: () => {
         this.#intake.dispatches += 1;
         return () => void (this.#intake.dispatches -= 1);
+      },
+      widen: (count) => {
+        const before = this.#beyondWindow;
+        this.#beyondWindow = options.window === undefined && this.window === defaultWindow ? count : 0;
+        if (this.#beyondWindow > before) this.#intake.widened();
       },
       expect: (work) => this.#decisions.expect(work),
       handBack: (events) => this.#intake.handBack(events),

@@ -1,6 +1,6 @@
 import type { CallOptions, ObjectRef } from '@muster/store';
 import type { Delivery } from '../events.ts';
-import type { Frame, PackedEvent } from '../frame.ts';
+import { eventBytes, type Frame, type PackedEvent } from '../frame.ts';
 
 export interface RetryOptions {
   /** Milliseconds before the next attempt. Default 0. */
@@ -93,6 +93,11 @@ export class StreamEvent<T> {
   /** @internal Whether the value came with the event. */
   get isInline(): boolean {
     return !this.#packed.isKey;
+  }
+
+  /** @internal Bytes that it has in its message. */
+  get size(): number {
+    return eventBytes(this.#packed);
   }
 
   /** @internal The value that came with the event. */

@@ -257,6 +257,53 @@ describe('In virtual time, dispatch', () => {
     expect(attempts).toEqual([1, 2]);
   });
 
+  /** Sends `count` events of the key `busy`, whose jobs take for ever, and then one of another key. @returns what dispatch has taken */
+  async function takenBehind(
+    count: number,
+    { window, concurrency, size = 0 }: Record<string, number | undefined> = {},
+  ) {
+    const [producer, value] = [at.producer({ store: undefined, behind: 1e6, room: Infinity }), Buffer.alloc(size)];
+    const keys = [...Array<string>(count).fill('busy'), 'other'];
+    await Promise.all([...keys.map((metadata) => producer.send('t', value, { metadata })), producer.flush()]);
+    const [stop, taken] = [new AbortController(), [] as string[]];
+    const key = ({ metadata }: StreamEvent<number>) => (taken.push(String(metadata)), String(metadata));
+    const options = { key, concurrency, signal: stop.signal, clock: at.clock };
+    const over = dispatch(await at.consumer({ window }), (_: number, { signal }) => sleep(1e6, signal), options);
+    await at.clock.pass(100);
+    stop.abort();
+    await at.within(0, over);
+    return taken;
+  }
+
+  it('finds another key behind more events of a busy one than its window holds', async () => {
+    expect((await takenBehind(1_000)).at(-1)).toBe('other');
+  });
+
+  it.each([
+    ['10,000 events beyond its window', 10_300, {}, 10_256],
+    ['64 MiB beyond its window', 600, { size: 2 ** 18 }, 512],
+    ['a window that the user has set', 300, { window: 20 }, 20],
+  ])('looks for other keys no further than %s', async (_what, count, options, most) => {
+    expect(await takenBehind(count, options)).toHaveLength(most);
+  });
+
+  it('does not look beyond its window while as many keys run as may', async () => {
+    await at.fill(2_000);
+    let [taken, done, most] = [0, 0, 0];
+    const key = () => ((most = Math.max(most, (taken += 1) - done)), 'one');
+    const job = () => sleep(1).then(() => (done += 1));
+    await at.within(3_000, dispatch(await at.consumer(), job, { key, concurrency: 1, clock: at.clock }));
+    expect(most).toBeLessThanOrEqual(256);
+  });
+
+  it('finds another key while the busy one waits for its next attempt', async () => {
+    await at.fill(1_000);
+    const [stop, key] = [new AbortController(), ({ position }: StreamEvent<number>) => String(position === '1000')];
+    const job = (n: number) => (n === 1_000 ? Promise.resolve(stop.abort()) : Promise.reject(new Error('not yet')));
+    const options = { key, concurrency: 1, backoff: 60_000, signal: stop.signal, clock: at.clock };
+    expect(await at.within(100, dispatch(await at.consumer(), job, options))).toMatchObject({ done: 1 });
+  });
+
   it('shares slow jobs with another member of its group', async () => {
     await at.fill(40);
     const run = async () => dispatch(await at.consumer(), () => sleep(1_000), { concurrency: 4, clock: at.clock });

@@ -20,6 +20,7 @@ import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stre
 import type { StreamEvent } from '../consumer/stream-event.ts';
 import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
 import { messageOf } from '../warning.ts';
+import { LookAhead } from './look-ahead.ts';
 
 /** A job of a cluster, such as `cluster.jobs.resize`, or any function like it. */
 export type DispatchedJob<Args, Result> = (
@@ -119,6 +120,9 @@ class Dispatch<T, Args, Result> {
   readonly #events = new Set<StreamEvent<T>>();
   /** The last event of each key. */
   readonly #lastOf = new Map<string, Promise<void>>();
+  readonly #lookAhead = new LookAhead();
+  /** Events that wait for their next attempt. */
+  #pausing = 0;
   #started = 0;
   #done = 0;
   #failed = 0;
@@ -154,6 +158,7 @@ class Dispatch<T, Args, Result> {
     if (onProgress) this.#report();
     await this.#receive().catch((error: unknown) => this.#fail(error));
     const behind = await this.#finish();
+    this.#controls.widen(0);
     for (const forget of undo) forget();
     stream.window = window;
     if (this.#failure) throw this.#failure.error;
@@ -221,9 +226,18 @@ class Dispatch<T, Args, Result> {
       .then(() => {
         if (event.state.is === 'settled') this.#events.delete(event);
         if (key !== undefined && this.#lastOf.get(key) === handled) this.#lastOf.delete(key);
+        if (key !== undefined) this.#widen();
       });
-    if (key !== undefined) this.#lastOf.set(key, handled);
     void this.#handling.add(handled);
+    if (key === undefined) return;
+    this.#lastOf.set(key, handled);
+    this.#widen();
+  }
+
+  /** While jobs lack keys to run, events that wait for their key do not fill the window. */
+  #widen(): void {
+    const hasRoom = this.#lastOf.size - this.#pausing < this.#queue.concurrency && !this.#stop.signal.aborted;
+    this.#controls.widen(hasRoom ? this.#lookAhead.size : 0);
   }
 
   /** @throws what `key` throws. The event has then used an attempt, so that it cannot stop every restart. */
@@ -237,7 +251,12 @@ class Dispatch<T, Args, Result> {
   }
 
   async #handle(event: StreamEvent<T>, before: Promise<void> | undefined): Promise<void> {
-    if (before) await before;
+    if (before) {
+      const bytes = event.size;
+      this.#lookAhead.add(bytes);
+      await before;
+      this.#lookAhead.remove(bytes);
+    }
     const { attempts = 5, backoff = 200 } = this.#options;
     const { signal } = this.#stop;
     const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
@@ -262,7 +281,10 @@ class Dispatch<T, Args, Result> {
       if (counts) attempt += 1;
       this.#retried += 1;
       const delay = backoffDelay({ first: backoff, max: longestPause }, tries);
+      this.#pausing += 1;
+      this.#widen();
       await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
+      this.#pausing -= 1;
     }
   }
 

@@ -104,6 +104,12 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     return this.#subscription(topic, joined, own, group === undefined);
   }
 
+  /** @internal */
+  async describe(name: string): Promise<{ readonly groups: readonly string[] }> {
+    const groups = [...this.#topic(name).groups.keys()];
+    return { groups: groups.filter((group) => typeof group === 'string') };
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const topic of this.#topics.values()) this.#changed(topic);

@@ -369,7 +369,7 @@ class Run {
         this.#log(`letter of ${n} for ${group} after ${attempts} attempts: ${error}`);
         const isWhole = id === `id-${n}` && (value?.equals(valueOf(n, size)) ?? true);
         this.#model.expect(isWhole, `Dead letters: that of ${n} has changed.`);
-        // A letter does not tell which of the readers without a group has made it.
+        this.#model.expect(group !== '', `Dead letters: a reader without a group has made that of ${n}.`);
         if (group !== '') this.#model.lettered({ n, group, attempts, error, hasValue: value !== undefined });
         await event.acknowledge();
       }

@@ -16,6 +16,7 @@ import {
   type Timer,
 } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
+import { signsOfLife } from '../brokers.ts';
 import {
   isDurable,
   type Draft,
@@ -24,7 +25,7 @@ import {
   type PublishOptions,
   type TopicSettings,
 } from '../events.ts';
-import { encodeFrame, eventBytes, frameBytes, keysOf, type PackedEvent } from '../frame.ts';
+import { encodeFrame, eventBytes, frameBytes, keysOf, type Frame, type PackedEvent } from '../frame.ts';
 import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
 import { Removal } from '../removal.ts';
@@ -41,7 +42,7 @@ export interface StreamProducerOptions extends TopicSettings {
   readonly publisher: Publisher;
   /**
    * The producer succeeds the last one with this name, which then no longer keeps a topic open. Default: it succeeds one without a name
-   * that has left, or has been dead for 30 s; where events are only broadcast, it succeeds nobody.
+   * that has left, or has been dead for 30 s.
    */
   readonly name?: string | undefined;
   /** Keeps the values that are too large for an event. Without a store all values travel in events. */
@@ -144,6 +145,10 @@ interface Sending {
   readonly underWay: Pending;
   /** The number of the next event. */
   next: number;
+  /** Where events are only broadcast, a producer without a name says that it lives, from its first event on. */
+  signs?: Timer;
+  /** Events have their numbers and are not accepted yet, so no sign may overtake them. */
+  isPublishing?: boolean;
   /** Aborted when a closing gives up. */
   readonly stop: AbortController;
   /** Tells a closing that events were accepted. */
@@ -164,6 +169,8 @@ export class StreamProducer implements AsyncDisposable {
   readonly #codec: StoreCodec = storeCodec(this.#unresolved.hook);
   readonly #batch: Batch;
   readonly #inlineUpTo: number;
+  /** Its frames tell consumers whether it lives, since no broker does. */
+  readonly #sendsSigns: boolean;
   /** Bytes of the largest event. */
   readonly #largest: number;
   readonly #topics = new Map<string, Sending>();
@@ -181,6 +188,7 @@ export class StreamProducer implements AsyncDisposable {
     this.#options = options;
     this.#clock = clock;
     this.#id = idWithName(new IdSource(entropy).next(), isDurable(publisher) ? undefined : options.name);
+    this.#sendsSigns = !isDurable(publisher) && options.name === undefined;
     this.#largest = publisher.largest - frameBytes(this.#id);
     this.#inlineUpTo = inlineUpTo;
     this.#batch = {
@@ -398,9 +406,9 @@ export class StreamProducer implements AsyncDisposable {
       await sending.opened;
       const { publisher } = this.#options;
       if (isDurable(publisher)) return this.#retrying(() => publisher.end(topic, this.#id), signal);
-      await this.#accepted(topic, sending, [this.#message(sending, [], true)], signal);
+      await this.#accepted(topic, sending, [this.#message(sending, [], 'end')], signal);
     }).catch((error: unknown) => {
-      void this.#sayLeft(topic);
+      void this.#sayLeft(topic, sending);
       throw error;
     });
   }
@@ -408,21 +416,37 @@ export class StreamProducer implements AsyncDisposable {
   async #leave(topic: string, sending: Sending): Promise<void> {
     // If the topic could not be opened, each send has said so.
     await this.#draining(topic, sending, () => sending.opened.catch(() => {})).catch((error: unknown) => {
-      void this.#sayLeft(topic);
+      void this.#sayLeft(topic, sending);
       throw error;
     });
-    await untilAborted(endsWithin(this.#sayLeft(topic), closePatience, this.#clock), sending.stop.signal);
+    await untilAborted(endsWithin(this.#sayLeft(topic, sending), closePatience, this.#clock), sending.stop.signal);
   }
 
   /** Otherwise the event system would go on saying that this producer lives, and no successor could end the topic. */
-  async #sayLeft(topic: string): Promise<void> {
+  async #sayLeft(topic: string, sending: Sending): Promise<void> {
     const { publisher } = this.#options;
     try {
       if (isDurable(publisher)) await publisher.leave?.(topic, this.#id);
+      else if (sending.signs) await this.#sign(topic, sending, 'left');
     } catch (error) {
       if (!(error instanceof ClusterError && error.code === 'closed'))
         warn(`A producer has left "${topic}" without a word, so a successor waits for it: ${messageOf(error)}`);
     }
+  }
+
+  #beginSigns(topic: string, sending: Sending): Timer {
+    const send = async (): Promise<void> => {
+      if (!sending.isPublishing && sending.underWay.isEmpty) await this.#sign(topic, sending, 'lives');
+    };
+    return signsOfLife(this.#clock, send, (error) => {
+      if (error instanceof ClusterError && error.code === 'closed') sending.signs?.cancel();
+    });
+  }
+
+  async #sign(topic: string, sending: Sending, sign: Frame['sign']): Promise<void> {
+    const message = this.#message(sending, [], sign);
+    sending.next += 1;
+    await sending.underWay.add(this.#options.publisher.publish(topic, [message], { producer: this.#id }));
   }
 
   /** Publishes what waits, and then calls `last`. Gives up when nothing is accepted for too long. */
@@ -440,7 +464,7 @@ export class StreamProducer implements AsyncDisposable {
     };
     sending.progressed();
     try {
-      await flushed(sending);
+      await flushed(sending).finally(() => sending.signs?.cancel());
       await untilAborted(sending.underWay.settled(), stop.signal);
       await untilAborted(last(stop.signal), stop.signal);
     } finally {
@@ -457,6 +481,8 @@ export class StreamProducer implements AsyncDisposable {
       : [this.#message(sending, events)];
     // Also if it fails: some may have been accepted, and their numbers must not be used again.
     sending.next += events.length;
+    sending.isPublishing = true;
+    if (this.#sendsSigns) sending.signs ??= this.#beginSigns(topic, sending);
     let unread: ReadonlySet<Message> = new Set();
     const onUnsent = ({ length }: readonly Message[]): void => {
       if (isDurable(publisher)) this.#discard(topic, sending.drafts, events.slice(events.length - length));
@@ -466,6 +492,7 @@ export class StreamProducer implements AsyncDisposable {
         await this.#measured(sending.figures, () => this.#accepted(topic, sending, messages, signal, onUnsent)),
       );
     } finally {
+      sending.isPublishing = false;
       // After a failure, readers may have the events. Where events are stored, their drafts stay for that reason.
       if (!isDurable(publisher)) this.#removeLater(topic, events, unread.size > 0 ? 0 : lease);
     }
@@ -483,8 +510,10 @@ export class StreamProducer implements AsyncDisposable {
     return work().finally(() => duration.observe(this.#clock.now() - began));
   }
 
-  #message({ next }: Pick<Sending, 'next'>, events: readonly PackedEvent[], isEnd: boolean = false): Message {
-    const bytes = encodeFrame({ producer: this.#id, first: next, isEnd, events });
+  #message({ next }: Pick<Sending, 'next'>, events: readonly PackedEvent[], word?: Frame['sign'] | 'end'): Message {
+    const isEnd = word === 'end';
+    const sign = isEnd || !this.#sendsSigns ? undefined : (word ?? 'lives');
+    const bytes = encodeFrame({ producer: this.#id, first: next, isEnd, sign, events });
     return { bytes, number: next, hasObject: events.some(({ isKey }) => isKey), draft: events[0]?.draft };
   }
 
