@@ -5,6 +5,7 @@ import type { Msg } from '@nats-io/transport-node';
 import { inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
+import { endsWithin } from '../stopping.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
@@ -36,7 +37,9 @@ const retryAfter = 100;
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
 const lastLook = 50;
-/** Messages that one request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
+/** Milliseconds for which a reader that closes waits for its notes, before it gives their messages back. */
+const notesPatience = 2_000;
+/** Messages that the first request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
 const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
 /** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
@@ -208,7 +211,7 @@ export class JetStreamReader implements Subscription {
     const pending = this.#isLastFresh ? 0 : ((await places.consumer(topic, group))?.num_ack_pending ?? 0);
     const bytes = this.#waiting.reduce((sum, held) => sum + held.bytes.length, 0);
     const [size, endings] = [this.#held.size, this.#endings];
-    const batch = Math.min(pending - size, gathering.batch, this.#maxBatch);
+    const batch = Math.min(pending - size, Math.max(gathering.batch, this.#waiting.length), this.#maxBatch);
     if (batch > 0 && bytes < gathering.bytes && !this.#isLastFresh && !this.#closing) {
       const goal = this.#waiting.length + batch;
       this.#request({ batch, no_wait: true });
@@ -321,13 +324,23 @@ export class JetStreamReader implements Subscription {
     const { nats } = this.#options;
     const all = some.toSorted((a, b) => a.place - b.place);
     const known = all.filter(({ reply }) => reply !== '');
-    await Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step, ms)))));
+    const noted = Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step, ms)))));
+    const answer = (): Promise<void> => answerAll(nats, known, nakAfter(ms));
+    // A reader that closes has little time, and suspects are better than a wrong order.
+    const isLate = this.#closing !== undefined && !(await endsWithin(noted, notesPatience, nats.clock));
+    const isAnswered =
+      isLate &&
+      (await answer().then(
+        () => true,
+        () => false,
+      ));
+    await noted;
     for (const held of all) {
       this.#release(held);
       if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
     }
     // Without the answer the server delivers them again later.
-    await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
+    if (!isAnswered) await answer().catch(nats.warnOfRefusal);
     // A request that was still open may have brought later messages meanwhile.
     if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
