@@ -12,13 +12,17 @@ const jobs = fileURLToPath(new URL('../fixtures/jobs/owners.mjs', import.meta.ur
 let store: RegisteredStore;
 let owners: Owners;
 let cluster: Cluster;
+/** Two nodes with one shard. */
+let pair: Cluster;
 beforeAll(async () => {
   const connector = { kind: 'server', name: 'server', secret: lab.secret, server: `owners-${process.pid}` };
   store = await openStore({ name: 'reports', connector });
   owners = new Owners(store);
   writeFileSync(join(lab.dir, 'store.json'), JSON.stringify(store.config()));
-  const [node] = await lab.nodes(['a'], { jobs });
-  cluster = await lab.cluster([node?.address ?? '']);
+  const addresses = (await lab.nodes(['a', 'b'], { jobs })).map(({ address }) => address);
+  cluster = await lab.cluster(addresses.slice(0, 1));
+  pair = await lab.cluster(addresses, { shards: [{ id: 0, nodes: ['a', 'b'] }], constants: { hedgeInit: 1 } });
+  await until('both nodes are up', async () => (await pair.broadcast('ignore', {}, { partial: true })).replied === 2);
 });
 afterAll(async () => {
   await store.close();
@@ -166,5 +170,122 @@ describe('A borrow that was passed to a job', () => {
       break;
     }
     await isFree(owned);
+  });
+});
+
+describe('An owned or borrowed object goes to one job at a time', () => {
+  let files = 0;
+  const newFile = (): string => join(lab.dir, `go-${(files += 1)}`);
+
+  it('so no second replica is asked beside the first', async () => {
+    const streams = [
+      pair.stream('readRow', { held: await owners.put(1) }, { shard: 0 }),
+      pair.scatter('readRow', { held: await owners.put(1) }, { race: true }),
+    ];
+    for (const rows of streams) expect([await rows.toArray(), rows.stats.replaced]).toEqual([[1], 0]);
+  });
+
+  /** Reads the first row, lets the first attempt end, and returns the first row with what follows. */
+  async function resumed(by: string, args: object, options: object = {}): Promise<unknown[]> {
+    const end = { by, file: newFile() };
+    const rows = pair.scatter('resumes', { ...args, end }, options);
+    const { value } = await rows.next();
+    writeFileSync(end.file, '');
+    return [
+      value,
+      await rows
+        .next()
+        .then((next) => next.value, String)
+        .finally(() => rows.return()),
+    ];
+  }
+
+  it('and to the next one if the process of the first has died', async () => {
+    await using owned = await owners.put({ n: 1 });
+    expect(await resumed('die', { held: await owners.put(1) })).toEqual([1, 'updated']);
+    expect(await resumed('die', {}, { parts: [await owned.borrowMutably()] })).toEqual([{ n: 1 }, 'updated']);
+  });
+
+  it('but not if the first has released it, and the error says so', async () => {
+    const [, error] = await resumed('throw', { held: await owners.put(1) });
+    expect(error).toMatch(/the disk is broken.*owned or borrowed/);
+  });
+
+  it('and not if the first has passed it on', async () => {
+    const [back, error] = await resumed('die', { held: await owners.put(1), isPassedOn: true });
+    expect(error).toMatch(/owned or borrowed/);
+    await using owned = back as Owned<number>;
+    expect(await owned.get()).toBe(1);
+  });
+
+  it('also if the job is asked again, since it turns out to give rows', async () => {
+    await using owned = await owners.put(1);
+    for (const held of [await owners.put(1), await owned.borrow()])
+      expect(await cluster.scatter('hidesRows', { held }).toArray()).toEqual([1]);
+  });
+
+  it.each<[string, (owned: unknown) => Promise<unknown>]>([
+    ['the arguments of several parts', (owned) => pair.all('ignore', owned, { parts: [1, 2] })],
+    ['a broadcast', (owned) => pair.broadcast('ignore', owned)],
+    ['a quorum', (owned) => pair.quorum('ignore', owned, { shard: 0 })],
+    ['two parts', (owned) => pair.all('ignore', {}, { parts: [owned, owned] })],
+    ['a part and the arguments', (owned) => pair.all('ignore', owned, { parts: [owned] })],
+    ['two parts of groups', (owned) => pair.reduce('ignore', {}, { parts: [owned, owned], groupLevel: 1 })],
+  ])('so it is refused in %s, and stays with its caller', async (_, send) => {
+    await using owned = await owners.put(1);
+    await expect(send(owned)).rejects.toMatchObject({
+      code: 'bad_options',
+      message: expect.stringContaining('one job') as string,
+    });
+    await owned.update(2);
+  });
+
+  it('so a second request is refused while the first is open', async () => {
+    const owned = await owners.put({ n: 1 });
+    const calls = [1, 2].map(() => cluster.call('forget', { owned }).catch(({ code }: StoreError) => code));
+    expect(await Promise.all(calls)).toEqual([1, 'bad_options']);
+  });
+
+  it('also in the requests of a job', async () => {
+    expect(await cluster.call('lendToAll', { owned: await owners.put(1), parts: [1, 2] })).toBe('bad_options');
+    expect(await cluster.call('lendTwice', { owned: await owners.put({ n: 1 }) })).toEqual([1, 'bad_options']);
+  });
+
+  it('and ends with it if it is a part, read or not', async () => {
+    for (const isRead of [true, false]) {
+      const [owned, given] = [await owners.put({ n: 1 }), await owners.put({ n: 1 })];
+      await cluster.all('readPart', { isRead }, { parts: [await owned.borrow(), given] });
+      await owned.drop();
+      expect(await store.exists(given.key)).toBe(false);
+    }
+  });
+});
+
+describe('An owned result', () => {
+  it('is released if another part fails, so that the caller never gets it', async () => {
+    const file = join(lab.dir, 'fail');
+    let key = '';
+    const onProgress = (made: unknown): void => void (key = made as string);
+    const failure = cluster.all('makeOrFail', { file }, { parts: ['make', 'fail'], onProgress }).catch(String);
+    await until('the first part has answered', () => cluster.requests()[0]?.rows === 1);
+    writeFileSync(file, '');
+    expect(await failure).toContain('the part failed');
+    await until('the object is gone', async () => !(await store.exists(key)));
+  });
+
+  it('is released if it only agrees with the value of a quorum', async () => {
+    const keys: string[] = [];
+    const onProgress = (key: unknown): void => void keys.push(key as string);
+    const { value } = await pair.quorum('makeOrFail', {}, { shard: 0, digest: 'same' as never, onProgress });
+    await using report = (value as { report: Owned<number> }).report;
+    const other = keys.find((key) => key !== report.key) ?? '';
+    await until('the other object is gone', async () => !(await store.exists(other)));
+    expect(await report.get()).toBe(1);
+  });
+
+  it("travels in a large value of result: 'auto'", async () => {
+    const value = await cluster.call('wrap', { owned: await owners.put(1) }, { result: 'auto' });
+    await using owned = (value as { owned: Owned<number> }).owned;
+    expect(await owned.get()).toBe(1);
   });
 });

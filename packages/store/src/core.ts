@@ -9,6 +9,7 @@ export * from './object-ref.ts';
 export * from './objects/object-key.ts';
 export { objectOverhead } from './objects/object-table.ts';
 export * from './owned/arrived.ts';
+export * from './owned/escort.ts';
 export * from './owned/handover.ts';
 export * from './serial/store-codec.ts';
 export * from './store-registry.ts';

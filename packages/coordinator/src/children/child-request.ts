@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { ChildAnswer, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { childVerbs } from '@muster/rexi';
+import { forwardHolds } from '@muster/store';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import { ChildArgs } from '../request/request-spec.ts';
@@ -43,6 +44,7 @@ export class ChildRequest {
   /** Starts the request, and returns its value or its first rows. */
   async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest): Promise<ChildReply> {
     try {
+      if (begin.carries === true) forwardHolds(packed);
       const args = new ChildArgs(packed, (node, counters) => void this.casts.push({ node, counters }));
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
@@ -54,6 +56,7 @@ export class ChildRequest {
       this.#end();
       return this.#reply({ is: 'value', plan: this.#plan }, body);
     } catch (error) {
+      this.#letExpire(begin.options['parts']);
       return this.#failed(error);
     }
   }
@@ -78,6 +81,7 @@ export class ChildRequest {
   cancel(why: string): void {
     this.#cancelling.abort(new ClusterError('cancelled', why));
     void this.#stream?.return();
+    for (const row of this.#rows?.drop() ?? []) this.#letExpire(row);
     this.#end();
   }
 
@@ -93,6 +97,15 @@ export class ChildRequest {
     if (next !== undefined) return this.#reply({ is: 'rows', count: next.count }, next.batch);
     this.#end();
     return this.#reply({ is: 'end', missing: stream.missing, stats: { ...stream.stats }, plan: this.#plan });
+  }
+
+  /** This process has decoded the value only to pass it on. Encoding ends its renewal of owned and borrowed objects. */
+  #letExpire(value: unknown): void {
+    try {
+      this.#codec.snapshot(value);
+    } catch {
+      // It could not have been passed on either.
+    }
   }
 
   #failed(error: unknown): ChildReply {

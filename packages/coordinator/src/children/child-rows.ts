@@ -34,6 +34,13 @@ export class ChildRows {
     return { count: nextRows.length, batch: this.#codec.packRows(nextRows) };
   }
 
+  /** Gives up the rows that the job has not got, and returns them. */
+  drop(): readonly unknown[] {
+    const left = this.#rows.slice(this.#at);
+    this.#at = this.#rows.length;
+    return left;
+  }
+
   #nextRows(): Snapshot[] {
     const nextRows: Snapshot[] = [];
     let bytes = 0;

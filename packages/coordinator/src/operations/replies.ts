@@ -33,20 +33,31 @@ export async function quorum<Value>(
   let decided: ReturnType<typeof addOutcome>[1];
   // With `partial`, waits for every reply.
   const isOver = (): boolean => decided === 'agreed' || (decided === 'impossible' && !partial);
+  const outcomes: PartOutcome<Value>[] = [];
+  /** The values that the caller gets, in the result or in the error. */
+  let given: readonly unknown[] = [];
   try {
     for (let batch = await request.pull(); batch !== undefined; batch = await request.pull()) {
+      outcomes.push(...batch);
       for (const outcome of batch) if (!isOver()) [state, decided] = addOutcome(state, outcome, digest);
       if (isOver()) break;
     }
+    request.end();
+    const result = resultOf(state);
+    const { onDiffering } = options;
+    if (result !== undefined && result.differing.length > 0)
+      callBack(() => onDiffering?.(result.differing, result), { job, trace });
+    if (result !== undefined && (decided === 'agreed' || partial)) {
+      given = [result.value, ...valuesOf(result.differing)];
+      return result;
+    }
+    const error = new QuorumError(job, state, trace);
+    given = valuesOf(error.replies);
+    throw error;
   } finally {
     request.end();
+    coordinator.unread.release(valuesOf(outcomes).filter((value) => !given.includes(value)));
   }
-  const result = resultOf(state);
-  const { onDiffering } = options;
-  if (result !== undefined && result.differing.length > 0)
-    callBack(() => onDiffering?.(result.differing, result), { job, trace });
-  if (result !== undefined && (decided === 'agreed' || partial)) return result;
-  throw new QuorumError(job, state, trace);
 }
 
 /** Returns one outcome per part, in the order of the parts. */
@@ -69,6 +80,9 @@ export async function all<Value>(
       if (!partial && missing.length > 0) throw new ScatterError(job, missing, trace);
     }
     assertAnswered(job, outcomes, trace);
+  } catch (error) {
+    coordinator.unread.release(valuesOf(outcomes));
+    throw error;
   } finally {
     request.end();
   }
@@ -87,8 +101,9 @@ export async function broadcast<Value>(
   const { partial = false, ...rest } = options;
   const outcomes = await all<Value>(coordinator, job, args, { ...rest, over: 'nodes', partial: true }, partial);
   const { replies, missing } = separate(outcomes);
-  if (!partial && missing.length > 0) throw new ScatterError(job, missing, options.trace);
-  return { nodes: outcomes.length, replied: replies.length, replies, missing };
+  if (partial || missing.length === 0) return { nodes: outcomes.length, replied: replies.length, replies, missing };
+  coordinator.unread.release(valuesOf(replies));
+  throw new ScatterError(job, missing, options.trace);
 }
 
 function requestOutcomes<Value>(
@@ -141,6 +156,10 @@ function callBack(call: () => void, context: ErrorContext): void {
   } catch (cause) {
     throw new ClusterError('cancelled', 'A callback of the caller threw.', { ...context, cause });
   }
+}
+
+function valuesOf(outcomes: readonly PartOutcome<unknown>[]): unknown[] {
+  return separate(outcomes).replies.map(({ value }) => value);
 }
 
 /** Separates replies from missing parts. */

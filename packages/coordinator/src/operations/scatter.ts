@@ -82,7 +82,15 @@ export async function reduce(
   const { placement, codec } = coordinator;
   const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, partOptions, codec) }));
   const rows = scatterOver(coordinator, job, args, scatterOptions, { parts, partBuffer });
-  for await (const batch of rows.batches()) for (const row of batch) reducer.add(row);
+  for await (const batch of rows.batches()) {
+    let added = 0;
+    try {
+      for (; added < batch.length; added += 1) reducer.add(batch[added]);
+    } catch (error) {
+      coordinator.unread.release(batch.slice(added + 1));
+      throw error;
+    }
+  }
   return options.partial === true ? { value: reducer.value, missing: rows.missing } : reducer.value;
 }
 

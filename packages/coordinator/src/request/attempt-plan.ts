@@ -38,6 +38,8 @@ export interface AttemptPlanOptions {
   /** Never run two attempts at once, even if the first one is lost. Default: no. */
   readonly exclusive?: boolean;
   readonly retry?: RetryPolicy | undefined;
+  /** Those of the owned and borrowed objects that each attempt gets. Default: none. */
+  readonly escorts?: readonly { readonly isPassedOn: boolean }[];
   /** Wait in one node's queue instead of asking another node: all nodes may be busy. Default: no. */
   readonly patient?: boolean;
   /** The nodes hold replicas of one shard, so an error of a job may be the fault of one replica. Default: no. */
@@ -140,6 +142,8 @@ export class AttemptPlan {
     if (this.#handed && !this.#resumable)
       return this.#fail(this.#untried.length > 0 ? cannotBeginAgain(error) : error, true);
     if (this.#handed) this.#askAgain(ordinal);
+    if (this.#hasLostObjects(error))
+      return this.#fail(this.#untried.length > 0 || this.#mayRetry(error) ? lacksObjects(error) : error, true);
     // A message of an actor that has left may have been handled: it is never sent twice.
     if (this.#options.moves !== true) this.#missed(ordinal, error);
     if (this.#options.exclusive !== true) return this.#replace(error, ordinal);
@@ -149,7 +153,7 @@ export class AttemptPlan {
 
   /** Whether this error of the chosen attempt would end the part. */
   wouldEndWith(error: ClusterError): boolean {
-    if (this.#isFinal(error) || (this.#handed && !this.#resumable)) return true;
+    if (this.#isFinal(error) || (this.#handed && !this.#resumable) || this.#hasLostObjects(error)) return true;
     if (this.#mayWait && away.has(error.code)) return false;
     const isAlone = this.#live.length === 1 && this.#untried.length === 0 && this.#away.length === 0;
     // After progress, every replica may be asked to resume.
@@ -303,6 +307,11 @@ export class AttemptPlan {
     return !codes[code].retryable && !curable.has(code);
   }
 
+  /** Whether the owned and borrowed objects are no longer there for another attempt. */
+  #hasLostObjects(error: ClusterError): boolean {
+    return this.#options.escorts?.some(({ isPassedOn }) => isPassedOn || hasReleased(error)) === true;
+  }
+
   #fail(error: ClusterError, isFinal = false): PlanEffect[] {
     return [...this.end(), { do: 'fail', error, isFinal }];
   }
@@ -311,6 +320,19 @@ export class AttemptPlan {
 /** A draining node refuses new and waiting jobs. A job that ran until the drain's time limit has the detail `drain`. */
 function hasNotBegun({ code, detail }: ClusterError): boolean {
   return code === 'maintenance' && detail !== 'drain';
+}
+
+/** Whether a job has ended while its process lived on. It has released its owned and borrowed objects then. */
+function hasReleased({ code, detail }: ClusterError): boolean {
+  return code === 'job_failed' || code === 'timeout' || detail === 'drain' || detail === 'objects';
+}
+
+function lacksObjects(error: ClusterError): ClusterError {
+  const what = error.text.replace(/\.$/, '');
+  return retold(
+    error,
+    `${what}; the job has released or passed on its owned or borrowed objects, so it was not tried again. Send references to allow that.`,
+  );
 }
 
 /** There is another replica, but the caller would get its rows twice. */

@@ -248,7 +248,10 @@ export class Attempts {
 
   /** Casts of one turn share a message per node, as far as they fit. */
   #want(part: Part, { ordinal, node }: { readonly ordinal: number; readonly node: string }): void {
-    if (ordinal > 0) this.options.request.stats.replaced += 1;
+    if (ordinal > 0) {
+      this.options.request.stats.replaced += 1;
+      for (const escort of part.escorts) escort.renew();
+    }
     if (!this.#pendingCasts.want(new PendingCast(part, ordinal, node))) return;
     void settled.then(() => this.#flush());
   }
@@ -314,7 +317,7 @@ export class Attempts {
     const { readingCodec: codec } = this.#incarnation;
     const { mark, spec } = part;
     const place = mark === undefined ? positionOf(spec, this.#spec.startAfter, codec) : { after: rowAt(mark, codec) };
-    return place === undefined ? spec.value : valueAfter(spec, place.after, codec);
+    return place === undefined ? spec.value : valueAfter(spec, place.after, this.#incarnation.codec);
   }
 
   #commonOf({ incarnation, request, events }: AttemptsOptions): AttemptOptions<Part> {

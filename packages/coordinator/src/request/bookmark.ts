@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
+import { repack } from '@muster/store';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
 import type { PartSpec } from '../placement/placement.ts';
@@ -13,8 +14,10 @@ export function valueAfter(spec: PartSpec, after: unknown, codec: ValueCodec): U
 /** The part's value for its job: the shard, extended by `extra`. */
 export function valueWith(spec: PartSpec, extra: object, codec: ValueCodec): Uint8Array {
   if (Object.keys(extra).length === 0) return spec.value;
-  const shard = spec.value.length === 0 ? {} : (codec.unpack(spec.value) as object);
-  return codec.pack({ ...shard, ...extra }, 'the value of the part');
+  return repack(spec.value, () => {
+    const shard = spec.value.length === 0 ? {} : (codec.unpack(spec.value) as object);
+    return codec.pack({ ...shard, ...extra }, 'the value of the part');
+  });
 }
 
 export function rowAt({ bytes, count, at }: Mark, codec: ValueCodec): unknown {

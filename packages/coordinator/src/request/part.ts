@@ -1,4 +1,6 @@
 import type { ClusterError, Timer } from '@muster/base';
+import type { Escort } from '@muster/store';
+import { escortOf } from '@muster/store';
 import type { Reservation } from '../limits/reservation.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import { AttemptPlan } from './attempt-plan.ts';
@@ -7,7 +9,9 @@ import { listOf } from './attempt.ts';
 import type { RequestSpec } from './request-spec.ts';
 
 /** How the attempts of a part may run. */
-type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry'>;
+type AttemptRules = Pick<RequestSpec<never>, 'race' | 'hedge' | 'exclusive' | 'retry' | 'escorts'> & {
+  readonly args?: Uint8Array;
+};
 
 /** The part's strand of a cover, and the row of another part after which it resumes. */
 interface Strand {
@@ -39,6 +43,8 @@ export class Part {
   readonly rank: number;
   readonly plan: AttemptPlan;
   readonly strand: number;
+  /** Those of the owned and borrowed objects that its job gets. */
+  readonly escorts: readonly Escort[];
   /** Whether its rows count. They do not while an overlapping part may answer instead. */
   counts: boolean;
   /** Attempts that have not failed: usually one. */
@@ -86,13 +92,17 @@ export class Part {
     const { race, hedge, exclusive = false, retry } = spec;
     const sharded = shard !== undefined && !anywhere;
     const moves = follow !== undefined;
+    this.escorts =
+      spec.escorts === undefined ? none : [spec.args ?? none, part.value].flatMap((one) => escortOf(one) ?? []);
+    const isHeld = this.escorts.length > 0;
     this.plan = new AttemptPlan({
       nodes,
-      race,
+      race: race && !isHeld,
       sharded,
       patient: anywhere,
       hedged: hedge !== undefined,
-      exclusive,
+      exclusive: exclusive || isHeld,
+      escorts: this.escorts,
       retry,
       moves,
       // Overlapping parts continue for each other instead.

@@ -1,7 +1,7 @@
 import type { Trace } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import { CallerContext, maxCounter } from '@muster/rexi';
-import { handOver, takeBack } from '@muster/store';
+import { Escort, escortOf, forOneJob, handOver, takeBack } from '@muster/store';
 import type { NoticeSource, RequestOptions, RetryPolicy } from '../contract/options.ts';
 import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
@@ -39,6 +39,8 @@ export interface Hedge {
 export interface RequestSpec<T> {
   readonly job: string;
   readonly args: Uint8Array;
+  /** One for the arguments and for each part that have owned or borrowed objects. Absent: none has. */
+  readonly escorts?: readonly Escort[] | undefined;
   /** A packed value of more bytes than this stays at its node. Absent: every value travels. */
   readonly inlineUpTo?: number | undefined;
   /** Aborting it ends the request. */
@@ -130,8 +132,9 @@ export class ChildArgs {
 
 /** What an operation decides, as opposed to its caller. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> & {
-  readonly [Name in Exclude<keyof RequestSpec<T>, 'job' | 'args' | 'isChild' | 'onCast' | keyof RequestOptions>]?:
-    RequestSpec<T>[Name] | undefined;
+  readonly [
+    Name in Exclude<keyof RequestSpec<T>, 'job' | 'args' | 'escorts' | 'isChild' | 'onCast' | keyof RequestOptions>
+  ]?: RequestSpec<T>[Name] | undefined;
 };
 
 /** The target of a request, if its options do not name it. */
@@ -142,7 +145,7 @@ type Complete<T> = { readonly [Name in keyof Required<T>]: T[Name] };
 
 /**
  * Packs the arguments and applies the defaults. Listing the fields takes a fraction of the time of copying them.
- * @throws ClusterError if the request cannot be made. The caller then owns the objects in its parts again.
+ * @throws ClusterError if the request cannot be made. The caller then holds its owned and borrowed objects again.
  */
 export function specOf<T>(
   coordinator: Coordinator,
@@ -151,6 +154,7 @@ export function specOf<T>(
   options: RequestOptions,
   overrides: RequestOverrides<T>,
 ): Complete<RequestSpec<T>> {
+  let packed: Uint8Array | undefined;
   try {
     const { signal, trace, retry, exclusive = false, priority = 128, messageTimeout = Infinity } = options;
     const { onProgress, onLog, explain } = callbacksOf(options);
@@ -164,9 +168,13 @@ export function specOf<T>(
     const isChild = args instanceof ChildArgs;
     // A job passes on what is left of its own time. Orders, such as monitors and links, last as long as their actors.
     const defaultTimeout = isChild || overrides.isOrder === true ? undefined : coordinator.options.timeout;
+    packed = isChild ? args.packed : handOver(() => coordinator.codec.pack(args, 'args'));
+    const escorts = escortsOf(job, packed, overrides.parts);
+    const isHeld = escorts !== undefined && escortOf(packed) !== undefined;
     return {
       job,
-      args: isChild ? args.packed : handOver(() => coordinator.codec.pack(args, 'args')),
+      args: packed,
+      escorts,
       isChild,
       onCast: isChild ? args.onCast : undefined,
       onProgress,
@@ -175,11 +183,11 @@ export function specOf<T>(
       signal,
       trace,
       retry,
-      exclusive,
+      exclusive: exclusive || isHeld,
       priority,
       timeout: options.timeout ?? defaultTimeout ?? Infinity,
       messageTimeout,
-      race: overrides.race ?? false,
+      race: overrides.race === true && !isHeld,
       partial: overrides.partial ?? false,
       parts: overrides.parts,
       stream: overrides.stream,
@@ -202,8 +210,22 @@ export function specOf<T>(
     };
   } catch (error) {
     for (const { value } of overrides.parts) takeBack(value);
+    if (packed !== undefined) takeBack(packed);
     throw error;
   }
+}
+
+/** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
+function escortsOf(job: string, args: Uint8Array, parts: readonly PartSpec[]): Escort[] | undefined {
+  const ofArgs = escortOf(args);
+  if (ofArgs !== undefined && parts.length > 1) throw forOneJob(job, `the arguments go to ${parts.length} jobs`);
+  let escorts = ofArgs && [ofArgs];
+  for (const { value } of parts) {
+    const escort = escortOf(value);
+    if (escort !== undefined) (escorts ??= []).push(escort);
+  }
+  if (escorts !== undefined) Escort.assertSingle(escorts, job);
+  return escorts;
 }
 
 type Callbacks = Pick<RequestOptions, 'onProgress' | 'onLog' | 'explain'>;

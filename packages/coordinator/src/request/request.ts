@@ -92,6 +92,8 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     if (left !== Infinity) this.#timer = clock.after(left, () => this.expire());
     this.#parts = new Parts(incarnation, this, this.#began + spec.timeout, this.#record);
 
+    spec.escorts?.forEach((escort) => escort.open());
+
     const progress = takeover?.progress;
     if (progress?.is === 'sent') {
       this.#state = running;
@@ -263,6 +265,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const error = failure && this.#described(failure);
     this.#state = { is: 'over', error };
     this.#timer?.cancel();
+    this.spec.escorts?.forEach((escort) => escort.close());
     this.#parts.end();
     const record = this.#record;
     record?.over(error?.code ?? 'done');

@@ -61,6 +61,8 @@ export interface ChildBegin {
   readonly pieces?: boolean | undefined;
   /** The job is a message that keeps an actor from handling others. Absent: it is not, or an older build. */
   readonly holds?: HeldActor | undefined;
+  /** The arguments have owned or borrowed objects. Absent: they have none, or an older build. */
+  readonly carries?: boolean | undefined;
 }
 
 export type ChildAsk =

@@ -10,7 +10,7 @@ import { openStore, type RegisteredStore } from '../store-registry.ts';
 import { Store } from '../store.ts';
 import { holdingHook } from './arrived.ts';
 import { Borrowed } from './borrowed.ts';
-import { handOver, takeBack } from './handover.ts';
+import { escortOf, handOver, takeBack } from './handover.ts';
 import { Owned } from './owned.ts';
 import { Owners } from './owners.ts';
 
@@ -108,6 +108,23 @@ describe('ownership that travels in a message', () => {
       code: 'closed',
       store: 'shared',
     });
+  });
+});
+
+describe('a message of an open request', () => {
+  it.each([3_000, Infinity])('keeps its objects however long it waits, and no longer (%d ms)', async (ms) => {
+    const { codec, owners, objects, clock } = await setup();
+    const [owned, lender] = [await owners.put(1, { ms }), await owners.put(2)];
+    const lent = await lender.borrow();
+    const escort = escortOf(handOver(() => codec.pack([owned, lent])));
+    escort?.open();
+    await clock.pass(600_000);
+    expect(objects()).toBe(2);
+    await expect(lender.drop()).rejects.toMatchObject({ code: 'borrowed' });
+    escort?.close();
+    await clock.pass(60_001);
+    await lender.drop();
+    expect(objects()).toBe(0);
   });
 });
 

@@ -3,7 +3,7 @@ import { findStore } from '../store-registry.ts';
 import { storeNameOf } from '../store-names.ts';
 import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
-import { carry } from './handover.ts';
+import { carry, received } from './handover.ts';
 import { Holding, serverOf, type Ground } from './holding.ts';
 import { Owned } from './owned.ts';
 
@@ -13,7 +13,7 @@ import { Owned } from './owned.ts';
  */
 export function holdingHook(
   refs: RefHook,
-  told?: (held: Disposable & { disposed(): Promise<void>; refused(): Promise<void> }) => void,
+  told?: (held: Disposable & { disposed(): Promise<void>; refused(): Promise<void>; left(): Promise<void> }) => void,
 ): RefHook {
   return {
     ...refs,
@@ -21,6 +21,7 @@ export function holdingHook(
     decode(text) {
       const carried = text.startsWith('~') ? parseCarried(text) : undefined;
       if (carried === undefined) return refs.decode(text);
+      received(text);
       const held = arrived(carried);
       told?.(held);
       return held;

@@ -1,3 +1,4 @@
+import { Escort } from './escort.ts';
 import type { Holding } from './holding.ts';
 
 /*
@@ -8,16 +9,25 @@ import type { Holding } from './holding.ts';
 /** What becomes of the objects of a message that never leaves. `release` is for a sender that has ended. */
 type Fate = 'keep' | 'release';
 
+/** An object, and the text that it was sent as. */
+type Sent = readonly [text: string, held: Holding<unknown>];
+
 let isCollecting = false;
 /** The objects that the innermost `handOver` has met. Undefined: none, as in nearly all messages. */
-let collected: Holding<unknown>[] | undefined;
-const inMessages = new WeakMap<object, readonly Holding<unknown>[]>();
+let collected: Sent[] | undefined;
+/** Undefined: no message has had such an object, so none needs to be looked up. */
+let inMessages: WeakMap<object, { readonly all: readonly Sent[]; readonly escort: Escort }> | undefined;
 
 /** The text for a codec. @throws ClusterError `not_serializable` */
 export function carry(held: Holding<unknown>): string {
   const text = held.carry();
-  if (isCollecting) (collected ??= []).push(held);
+  if (isCollecting) (collected ??= []).push([text, held]);
   return text;
+}
+
+/** A codec has decoded this text. Within `repack`, the object is only passing through. */
+export function received(text: string): void {
+  if (!isCollecting) Escort.arrived(text);
 }
 
 /**
@@ -31,7 +41,7 @@ export function handOver<T>(encode: () => T, fate: Fate = 'keep'): T {
   collected = undefined;
   try {
     const message = encode();
-    if (collected !== undefined && typeof message === 'object' && message !== null) inMessages.set(message, collected);
+    if (collected !== undefined && typeof message === 'object' && message !== null) remember(message, collected);
     return message;
   } catch (error) {
     restore(collected, fate);
@@ -47,12 +57,35 @@ export function handOver<T>(encode: () => T, fate: Fate = 'keep'): T {
  * @internal
  */
 export function takeBack(message: object, fate: Fate = 'keep'): void {
-  const all = inMessages.get(message);
-  if (all !== undefined && inMessages.delete(message)) restore(all, fate);
+  const all = inMessages?.get(message)?.all;
+  if (all !== undefined && inMessages?.delete(message) === true) restore(all, fate);
 }
 
-function restore(all: readonly Holding<unknown>[] | undefined, fate: Fate): void {
-  for (const held of all ?? []) {
+/** The escort of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
+export function escortOf(message: object): Escort | undefined {
+  return inMessages?.get(message)?.escort;
+}
+
+/** This message has owned or borrowed objects that another process has encoded, and renews. @internal */
+export function forwardHolds(message: object): void {
+  remember(message, []);
+}
+
+/** Decodes a message and encodes it anew. The result stands for it in `takeBack` and `escortOf`. @internal */
+export function repack<T extends object>(message: object, recode: () => T): T {
+  const known = inMessages?.get(message);
+  if (known === undefined) return recode();
+  const again = handOver(recode);
+  inMessages?.set(again, known);
+  return again;
+}
+
+function remember(message: object, all: readonly Sent[]): void {
+  (inMessages ??= new WeakMap()).set(message, { all, escort: new Escort(new Map(all)) });
+}
+
+function restore(all: readonly Sent[] | undefined, fate: Fate): void {
+  for (const [, held] of all ?? []) {
     held.takeBack();
     if (fate === 'release') held[Symbol.dispose]();
   }

@@ -87,9 +87,35 @@ export abstract class Holding<T> implements Disposable {
     return this.disposed();
   }
 
+  /** Leaves it to the next job that gets the same message, within a minute. @internal */
+  async left(): Promise<void> {
+    if (this.isOver) return;
+    this.letGo('its message was refused');
+    await this.renewSent();
+  }
+
+  /** Gives the receiver a minute from now. If the server does not hear this, the time that it has runs out. @internal */
+  async renewSent(): Promise<void> {
+    const ms = Math.max(usualMove, this.ms ?? 0);
+    await this.at(({ server }, inner) => server.renew(inner, this.#token, { ms })).catch(() => {});
+  }
+
+  /** Keeps it from expiring on its way, until the returned function is called. @internal */
+  keepSent(): () => void {
+    let renewal: Renewal | undefined;
+    let isOver = false;
+    this.at(async ({ clock }) => {
+      if (!isOver) renewal = new Renewal(clock, usualMove, () => this.renewSent());
+    }).catch(() => {}); // This process does not know the store, and only passes the object on.
+    return () => {
+      isOver = true;
+      renewal?.stop();
+    };
+  }
+
   /**
    * Encodes the hold for a codec. It ends here, and belongs to whoever decodes the text, as long as that process lives.
-   * The receiver has a minute, because jobs may have to wait.
+   * The receiver has a minute, or as long as an `Escort` is open.
    * @internal
    * @throws ClusterError `not_serializable` if it was released before, or the store has no name
    */
@@ -102,8 +128,7 @@ export abstract class Holding<T> implements Disposable {
     if (storeNameOf(this.key) === undefined)
       throw unfit('an owned or borrowed object can only be sent if its store has a name: see openStore()');
     const { token } = this;
-    const ms = Math.max(usualMove, this.ms ?? 0);
-    this.at(({ server }, inner) => server.renew(inner, token, { ms })).catch(() => {});
+    void this.renewSent();
     this.letGo('it was sent');
     const text = formatCarried({ held: this.held, token, ms: this.ms ?? usualOwner, key: this.key });
     this.#sent = { text, messages: 1, isDropped: false };

@@ -96,14 +96,8 @@ export class Owned<T> extends Holding<T> implements AsyncDisposable {
   }
 
   /** The sender has a minute to send it again. @internal */
-  override async refused(): Promise<void> {
-    if (this.isOver) return;
-    const { token } = this;
-    this.letGo('its message was refused');
-    // If the server does not hear this, the time that it has runs out.
-    await this.at(({ server }, inner) => server.renew(inner, token, { ms: Math.max(usualMove, this.ms ?? 0) })).catch(
-      () => {},
-    );
+  override refused(): Promise<void> {
+    return this.left();
   }
 
   protected async end(): Promise<void> {

@@ -23,6 +23,7 @@ export class FunctionTask extends RunningTask {
     try {
       if (this.actor === undefined) checkValue(this.job.name, value);
     } catch (error) {
+      this.isAskedAgain = this.state === 'open';
       return this.#threw(error);
     }
     this.conclude('reply', value);

@@ -1,6 +1,6 @@
 import type { AsyncResource } from 'node:async_hooks';
 import { ClusterError } from '@muster/rexi';
-import { handOver, isHolding, isObjectRef, takeBack } from '@muster/store';
+import { escortOf, handOver, isHolding, isObjectRef } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import type { Thrown } from './failure.ts';
 import { asError, failure, notSerializable, thrown } from './failure.ts';
@@ -20,6 +20,8 @@ export interface RunOptions {
   readonly message: RunMessage;
   readonly job: LoadedJob;
   readonly args: unknown;
+  /** The message's `shard`, if it is decoded already. */
+  readonly part?: unknown;
   /** The actor that gets this message. */
   readonly actor?: HostedActor | undefined;
 }
@@ -43,6 +45,8 @@ export abstract class RunningTask implements HostedTask {
   readonly actor: HostedActor | undefined;
   state: 'open' | 'aborting' | 'ended' = 'open';
   hasFailed = false;
+  /** It has turned out to give rows, so its caller may send the same arguments again. */
+  isAskedAgain = false;
   /** See `Asker`. */
   room = 0;
   protected readonly inlineUpTo: number | undefined;
@@ -53,7 +57,7 @@ export abstract class RunningTask implements HostedTask {
   /** How it has ended, while its owned and borrowed objects are being released. */
   #outcome: FromExecutor | undefined;
 
-  constructor({ host, message, job, args, actor }: RunOptions) {
+  constructor({ host, message, job, args, part, actor }: RunOptions) {
     this.host = host;
     this.actor = actor;
     this.id = message.task;
@@ -61,7 +65,7 @@ export abstract class RunningTask implements HostedTask {
     this.inlineUpTo = message.inlineUpTo;
     this.job = job;
     this.args = args;
-    this.context = new TaskContext(this, message);
+    this.context = new TaskContext(this, message, part);
   }
 
   /** What it starts belongs to it, or to its actor. */
@@ -221,13 +225,11 @@ export abstract class RunningTask implements HostedTask {
     return this.actor === undefined ? 'release' : 'keep';
   }
 
-  /** The packed value if it is small enough. A value too large for any message may still fit into the store. */
+  /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
   #packed(value: unknown, most: number): Packed | undefined {
     try {
       const packed = this.#pack(value);
-      if (packed.value.length <= most) return packed;
-      takeBack(packed, this.unsent);
-      return undefined;
+      return packed.value.length <= most || escortOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.
     }

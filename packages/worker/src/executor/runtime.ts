@@ -17,7 +17,7 @@ import type { Failure } from './executor.ts';
 import { failure, thrown } from './failure.ts';
 import { FunctionTask } from './function-task.ts';
 import { maxObjectBytes } from '../wire/inbox.ts';
-import { HeldObjects } from './held-objects.ts';
+import { HeldObjects, mayHold } from './held-objects.ts';
 import type { Host, HostedTask } from './host.ts';
 import type { LazyValues } from './lazy-values.ts';
 import { actorJobs } from './actor-jobs.ts';
@@ -283,7 +283,8 @@ export class Runtime implements Host, Tenants, Crowd {
   }
 
   release(task: RunningTask, then: () => void): void {
-    this.#heldObjects.end(task.id, task.hasFailed && lackedValues.has(task.context) ? 'refused' : 'disposed', then);
+    const isRefused = task.hasFailed && lackedValues.has(task.context);
+    this.#heldObjects.end(task.id, task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed', then);
   }
 
   ended(task: RunningTask): void {
@@ -325,18 +326,20 @@ export class Runtime implements Host, Tenants, Crowd {
     const job = this.#jobs.get(message.job) ?? this.#kinds.get(message.job);
     if (job === undefined) return this.#refuse(message, failure('unknown_job', `Unknown job "${message.job}".`));
     let args: unknown;
+    let part: unknown;
     try {
       // The arguments of an actor's start contain its snapshot, which may be larger than a value.
       if (job.message?.actor?.options !== undefined && message.actor === undefined)
         args = this.snapshotCodec.unpack(message.args);
       else if (message.args.length > 0)
         args = this.#heldObjects.of(message.task, () => this.codec.unpack(message.args));
+      if (mayHold(message.shard)) part = this.#heldObjects.of(message.task, () => this.codec.unpack(message.shard));
       if (job.refs === 'lazy') args = this.#withPlaceholders(message, args);
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));
     }
-    if (job.schema === undefined) this.#take({ host: this, message, job, args });
-    else void this.#check({ host: this, message, job, args });
+    if (job.schema === undefined) this.#take({ host: this, message, job, args, part });
+    else void this.#check({ host: this, message, job, args, part });
   }
 
   /** Replaces references by placeholders. If the job has its own executor, they block on first use. */

@@ -17,6 +17,13 @@ interface JobPart {
   readonly groupLevel: number | undefined;
 }
 
+function partOf(decoded: unknown): JobPart {
+  const { after, groupLevel, part, ...rest } = decoded as Partial<JobPart> & object;
+  // A part without a shard only has options.
+  const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
+  return { after, groupLevel, part, shard };
+}
+
 /**
  * The context of a job. Most jobs use little of it, and tens of thousands can start per second, so all members are
  * created on first use. They are functions that can be detached from the object.
@@ -33,12 +40,13 @@ export class TaskContext implements MessageContext<unknown> {
   #store: JobStore | undefined;
   #cluster: TaskCluster | undefined;
 
-  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage) {
+  constructor(task: HostedTask, { ref, timeLeft, shard, trace }: RunMessage, part?: unknown) {
     this.#task = task;
     this.ref = ref;
     this.trace = trace;
     this.deadline = timeLeft < 0 ? undefined : task.host.clock.now() + timeLeft;
     this.#packedShard = shard;
+    if (part !== undefined) this.#part = partOf(part);
   }
 
   get node(): string {
@@ -75,12 +83,7 @@ export class TaskContext implements MessageContext<unknown> {
 
   /** The decoded part: the shard and its options. */
   get #unpacked(): JobPart {
-    if (this.#part !== undefined) return this.#part;
-    const decoded = this.#task.host.codec.unpack(this.#packedShard) as Partial<JobPart> & object;
-    const { after, groupLevel, part, ...rest } = decoded;
-    // A part without a shard only has options.
-    const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
-    return (this.#part = { after, groupLevel, part, shard });
+    return (this.#part ??= partOf(this.#task.host.codec.unpack(this.#packedShard)));
   }
 
   get store(): JobStore {

@@ -1,6 +1,6 @@
 import type { ChildAnswer, ChildAsk, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
 import { ClusterError, isObject, onAbort, shown } from '@muster/rexi';
-import { handOver, takeBack } from '@muster/store';
+import { Escort, escortOf, handOver, takeBack } from '@muster/store';
 import type { AskFrame } from './pieces.ts';
 import { fetchPieces, fitsWhole, joinAsk, sendPieces, splitAsk } from './pieces.ts';
 
@@ -16,6 +16,8 @@ export interface ChildPort {
   /** For options and answers, which may contain many values. */
   readonly codec: ValueCodec;
   readonly holds: ChildBegin['holds'];
+  /** Those of its open requests, which are closed at the job's end. */
+  readonly escorts: Set<Escort>;
   ask(operation: AskOperation, payload: Uint8Array): Promise<Uint8Array>;
   /** Aborted when the job is aborted, so that its pending requests fail and it can end. */
   readonly ending: () => AbortSignal;
@@ -51,6 +53,7 @@ export class ChildCall {
   #stop: ((error: ClusterError) => void) | undefined;
   /** A large answer is being fetched. Later answers wait for it, so that notices stay in order. */
   #fetching: Promise<unknown> | undefined;
+  #escorts: readonly Escort[] = [];
   #over = false;
 
   constructor(port: ChildPort, number: number, target: ChildTarget, options: Options) {
@@ -94,7 +97,8 @@ export class ChildCall {
     const { codec } = this.#port;
     let head: Uint8Array = empty;
     try {
-      head = handOver(() => codec.pack(begin, 'options'));
+      head = handOver(() => codec.pack(escortOf(body) === undefined ? begin : { ...begin, carries: true }, 'options'));
+      if ((escortOf(head) ?? escortOf(body)) !== undefined) this.#escort([head, body]);
       if (!fitsWhole({ head, body })) {
         await sendPieces(this.#aside, this.#number, head, codec);
         this.#assertOpen();
@@ -107,6 +111,17 @@ export class ChildCall {
     const answer = this.#exchange('ask', { head, body });
     if (begin.news.progress || begin.news.log) void this.#receiveNotices();
     return answer;
+  }
+
+  /** @throws ClusterError `bad_options` if an owned or borrowed object would reach several jobs */
+  #escort(messages: readonly object[]): void {
+    const escorts = messages.flatMap((message) => escortOf(message) ?? []);
+    Escort.assertSingle(escorts, this.job);
+    this.#escorts = escorts;
+    for (const escort of escorts) {
+      escort.open();
+      this.#port.escorts.add(escort);
+    }
   }
 
   more(): Promise<ChildReply> {
@@ -174,6 +189,7 @@ export class ChildCall {
   #end(): void {
     this.#over = true;
     this.#forget?.();
+    for (const escort of this.#escorts) if (this.#port.escorts.delete(escort)) escort.close();
   }
 
   /** A callback that throws cancels its request. */

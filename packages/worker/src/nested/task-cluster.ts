@@ -1,5 +1,6 @@
 import type { ChildBegin, RefHook } from '@muster/rexi';
 import { ClusterError, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
+import type { Escort } from '@muster/store';
 import { holdingHook, refHook } from '@muster/store';
 import type { HostedTask } from '../executor/host.ts';
 import { JobCluster } from './job-cluster.ts';
@@ -11,6 +12,7 @@ export class TaskCluster {
    * Objects that the job owns or borrowed through its requests. They are released at its end, unless it passed them on.
    */
   readonly #held: Disposable[] = [];
+  readonly #escorts: Set<Escort> = new Set();
 
   constructor(task: HostedTask) {
     const { host, context } = task;
@@ -23,6 +25,7 @@ export class TaskCluster {
       argsCodec: new ValueCodec({ refs: errorHook(holding) }),
       codec: gatheredCodec(holding),
       holds: heldBy(task),
+      escorts: this.#escorts,
       ask(operation, payload) {
         if (task.state !== 'ended') return whileRunning(task, host.ask(task, operation, payload));
         const text =
@@ -38,6 +41,7 @@ export class TaskCluster {
   }
 
   close(): void {
+    for (const escort of this.#escorts) escort.close();
     for (const held of this.#held.splice(0)) held[Symbol.dispose]();
   }
 }

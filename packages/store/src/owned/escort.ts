@@ -1,0 +1,62 @@
+import { ClusterError } from '@muster/base';
+import type { Holding } from './holding.ts';
+
+/*
+ * A job releases the owned and borrowed objects that it was given. So they go to one job at a time: they are in one message of
+ * one open request, whose next attempt starts only when the last one is dead, and has neither released them nor passed them on.
+ */
+
+/** The escorts of open requests, by the texts of their objects. */
+const open = new Map<string, Escort>();
+
+/** Accompanies the owned and borrowed objects of one message. While its request is open, they do not expire. @internal */
+export class Escort {
+  /** By the text that each was sent as. Empty: another process renews them. */
+  readonly #held: ReadonlyMap<string, Holding<unknown>>;
+  #stops: (() => void)[] = [];
+  /** Whether a job has sent one of them back to this process. */
+  isPassedOn = false;
+
+  constructor(held: ReadonlyMap<string, Holding<unknown>> = new Map()) {
+    this.#held = held;
+  }
+
+  /** @throws ClusterError `bad_options` if an object is in two of these messages, or in an open request */
+  static assertSingle(escorts: readonly Escort[], job: string): void {
+    const seen = new Set<string>();
+    for (const [text, { key }] of escorts.flatMap((escort) => [...escort.#held])) {
+      if (seen.has(text) || open.has(text)) throw forOneJob(job, `${key} is sent to a second one`);
+      seen.add(text);
+    }
+  }
+
+  /** The object that was sent as this text has arrived here. */
+  static arrived(text: string): void {
+    const escort = open.get(text);
+    if (escort === undefined) return;
+    escort.isPassedOn = true;
+    open.delete(text);
+  }
+
+  open(): void {
+    for (const text of this.#held.keys()) open.set(text, this);
+    this.#stops = [...this.#held.values()].map((held) => held.keepSent());
+  }
+
+  /** A job that has died may have left them less time than the next one has to wait. */
+  renew(): void {
+    for (const held of this.#held.values()) void held.renewSent();
+  }
+
+  /** May be called twice. */
+  close(): void {
+    for (const text of this.#held.keys()) if (open.get(text) === this) open.delete(text);
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+}
+
+/** @internal */
+export function forOneJob(job: string, wrong: string): ClusterError {
+  const text = `An owned or borrowed object is for one job, but ${wrong}. Give each job a borrow of its own, in a scatter through parts.`;
+  return new ClusterError('bad_options', text, { job });
+}
