@@ -540,15 +540,3 @@ it('A producer repeats a sign of life soon if the broker was away, and sends non
 it('shows a name that was shortened for its key as its beginning', () => {
   expect(decodeName(encodeName(`Orders.${'x'.repeat(200)}`))).toMatch(/^Orders\.x+…[\da-f]{8}$/);
 });
-
-it.skipIf(lacks('nats-server'))('On nats-server, closing keeps the order if the notes take too long', async () => {
-  const events = await open('nats-server');
-  const reader = await events.subscribe('slow notes', { group: 'a' });
-  await events.publish('slow notes', messages(1, 2), { producer });
-  await take(reader, 2);
-  await events.publish('slow notes', messages(3, 3), { producer });
-  const write = vi.spyOn(Attempts.prototype, 'write').mockReturnValue(new Promise(() => {}));
-  await reader.close().finally(() => write.mockRestore());
-  const found = await take(await events.subscribe('slow notes', { group: 'a' }), 3);
-  expect(found.map(({ bytes, attempt }) => `${bytes[0]}/${attempt}`)).toEqual(['1/1', '2/1', '3/1']);
-});

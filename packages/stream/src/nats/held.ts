@@ -1,4 +1,5 @@
 import type { Delivery } from '../events.ts';
+import { endsWithin } from '../stopping.ts';
 import type { Note, Sent } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { timeOf, type Places } from './places.ts';
@@ -43,6 +44,17 @@ export async function answerAll(nats: Nats, all: readonly Pick<Held, 'reply'>[],
   if (last === undefined) return;
   for (const { reply } of all.slice(0, -1)) nats.connection.send(reply, answer);
   await nats.call((connection) => connection.request(last.reply, answer));
+}
+
+/** Milliseconds for which a reader that closes waits for its notes. */
+const notesPatience = 2_000;
+
+/** Gives messages back for a reader that closes, if need be before their notes are written: suspects are better than a wrong order. */
+export async function nakInTime(nats: Nats, all: readonly Held[], ms: number, noted: Promise<unknown>): Promise<void> {
+  const answer = (): Promise<void> => answerAll(nats, all, nakAfter(ms));
+  const early = (await endsWithin(noted, notesPatience, nats.clock)) ? [] : await Promise.allSettled([answer()]);
+  await noted;
+  if (early[0]?.status !== 'fulfilled') await answer().catch(nats.warnOfRefusal);
 }
 
 /** Leaves out messages that the server has lost. It would count their acknowledgements for those that have their places now. */

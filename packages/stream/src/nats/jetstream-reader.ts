@@ -5,11 +5,10 @@ import type { Msg } from '@nats-io/transport-node';
 import { inTime, notHandedBack } from '../brokers.ts';
 import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
-import { endsWithin } from '../stopping.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
-import { ack, answerAll, inPlace, nakAfter, noteOf, replyTo, requestsTo, type Held } from './held.ts';
+import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
 import { ackWait, hasLeader, isLog, trusted, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
@@ -37,8 +36,6 @@ const retryAfter = 100;
 const sweep = 60_000;
 /** Milliseconds between two looks whether other members have finished, when the topic is over. */
 const lastLook = 50;
-/** Milliseconds for which a reader that closes waits for its notes, before it gives their messages back. */
-const notesPatience = 2_000;
 /** Messages that the first request asks for while redeliveries are gathered, and the bytes at which gathering ends. */
 const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
@@ -325,22 +322,14 @@ export class JetStreamReader implements Subscription {
     const all = some.toSorted((a, b) => a.place - b.place);
     const known = all.filter(({ reply }) => reply !== '');
     const noted = Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step, ms)))));
-    const answer = (): Promise<void> => answerAll(nats, known, nakAfter(ms));
-    // A reader that closes has little time, and suspects are better than a wrong order.
-    const isLate = this.#closing !== undefined && !(await endsWithin(noted, notesPatience, nats.clock));
-    const isAnswered =
-      isLate &&
-      (await answer().then(
-        () => true,
-        () => false,
-      ));
+    if (this.#closing) return nakInTime(nats, known, ms, noted);
     await noted;
     for (const held of all) {
       this.#release(held);
       if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
     }
     // Without the answer the server delivers them again later.
-    if (!isAnswered) await answer().catch(nats.warnOfRefusal);
+    await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
     // A request that was still open may have brought later messages meanwhile.
     if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
@@ -589,10 +578,7 @@ export class JetStreamReader implements Subscription {
       return this.#waiting.length === 0;
     }
     // The rest is in work, here or at other members, who may hand it back.
-    nats.clock.after(lastLook, () => {
-      this.#mayBeOver = true;
-      this.#wake?.();
-    });
+    nats.clock.after(lastLook, () => this.#look(0));
     return false;
   }
 
