@@ -10,10 +10,10 @@ import type { Reading, Registry } from './registry.ts';
 type Growth = readonly [name: MetricName, labels: readonly string[], by: number | Observations];
 type Observations = Pick<HistogramValue, 'counts' | 'sum'>;
 
-/** Series in one report. Others are in the next one. */
+/** Counters and histograms in one report. Others are in the next one. */
 const maxGrowths = 500;
 /** Gauges in one report. Others are left out. */
-const maxGauges = 250;
+const maxGauges = 1_500;
 /** Characters of a report, which the other process must not take long to read. */
 const maxLength = 2 ** 18;
 
@@ -42,7 +42,7 @@ export class GrowthReport {
       const values = valuesOf(name, labels);
       const key = [name, ...values].join('\n');
       const by = type === 'gauge' ? undefined : difference(value, this.#told.get(key));
-      if (by === undefined || gauges.length + growths.length === maxGrowths) continue;
+      if (by === undefined || growths.length === maxGrowths) continue;
       this.#told.set(key, value);
       growths.push([name, values, by]);
     }
