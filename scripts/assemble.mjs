@@ -33,6 +33,7 @@ const internal = new Set([
   './worker/testing',
   './coordinator/testing',
   './stream/topics',
+  './batch/operator',
   './metrics/server',
   './metrics/testing',
 ]);

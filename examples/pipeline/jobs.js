@@ -6,17 +6,12 @@ export { catalog, unit } from 'muster/batch';
 async function stage(ctx, { task, needs, crashAfter = Infinity }, work) {
   const batches = await openSonnets(ctx);
   let done = 0;
-  for (;;) {
-    const claim = await batches.claim(needs, 100, { task, lease: 5_000, signal: ctx.signal });
-    if (claim === undefined) break;
-    const columns = await claim.get();
-    const rows = [...claim].map((_, at) => work(Object.fromEntries(needs.map((name) => [name, columns[name][at]]))));
+  await batches.stage(task, { reads: needs, size: 100, lease: 5_000, signal: ctx.signal }, (columns, { rows }) => {
+    const made = rows.map((_, at) => work(Object.fromEntries(needs.map((name) => [name, columns[name][at]]))));
     if (done >= crashAfter) process.kill(process.pid, 'SIGKILL'); // In the middle of its work.
-    const names = Object.keys(rows[0]);
-    await claim.put(Object.fromEntries(names.map((name) => [name, rows.map((row) => row[name])])));
-    await claim.ack();
-    done += claim.count;
-  }
+    done += rows.length;
+    return Object.fromEntries(Object.keys(made[0]).map((name) => [name, made.map((row) => row[name])]));
+  });
   await batches.close();
 }
 

@@ -1,7 +1,9 @@
-import { onAbort, type Clock, type Timer } from '@muster/base';
-import type { Claim } from './claim.ts';
+import { onAbort, type Clock } from '@muster/base';
+import { isRetry, renew, type Claim } from './claim.ts';
 import type { Column } from './columns/column.ts';
+import { typeOf, withType } from './columns/source-type.ts';
 import { BatchMeta } from './meta.ts';
+import { SeenRows, type Remaining } from './seen-rows.ts';
 
 export interface StreamSource {
   readonly clock: Clock;
@@ -13,8 +15,7 @@ export interface StreamSource {
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta): Promise<Record<string, Column>>;
-  /** Those of these rows that were not removed. */
-  remaining(meta: BatchMeta): Promise<BatchMeta>;
+  readonly remaining: Remaining;
 }
 
 /** Some rows with their cells. */
@@ -26,20 +27,22 @@ export interface BatchPart {
 interface Read {
   readonly claim: Claim;
   readonly columns: Record<string, Column>;
-  readonly renewal: { end(): void };
+  /** Its lease is no longer extended. */
+  end(): void;
 }
 
 /**
  * The rows of a task, a few at a time: `for await (const { columns } of batches.stream(…))`. Further rows are read
  * meanwhile. Rows are acknowledged when the loop asks for more, and leases are renewed until then. If the loop is left,
- * rows that it has not finished go back.
+ * rows that it has not finished go back, and those of its last part have failed once.
  */
 export class BatchStream implements AsyncIterable<BatchPart> {
   readonly #source: StreamSource;
-  readonly #seen: BatchMeta[] = [];
+  readonly #seen: SeenRows;
 
   constructor(source: StreamSource) {
     this.#source = source;
+    this.#seen = new SeenRows(source.remaining);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<BatchPart, void, undefined> {
@@ -49,10 +52,15 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const ahead: Promise<Read | undefined>[] = [];
     const acks: Promise<void>[] = [];
     let claiming: Promise<Claim | undefined> | undefined;
+    let inHand: { readonly claim: Claim; readonly meta: BatchMeta } | undefined;
     const readOn = (): void => {
       // One after the other: if a later claim got the last rows, an earlier one would wait for their end.
-      const claim = (): Promise<Claim | undefined> => this.#source.claim(over.signal);
-      claiming = claiming?.then((earlier) => earlier && claim()) ?? claim();
+      const claim = async (earlier: Claim | undefined): Promise<Claim | undefined> => {
+        // Rows that have failed may kill this process, so no others are claimed beside them.
+        if (earlier !== undefined && isRetry(earlier)) await endOf(earlier).promise;
+        return earlier && this.#source.claim(over.signal);
+      };
+      claiming = claiming?.then(claim) ?? this.#source.claim(over.signal);
       const next = this.#read(claiming, over.signal);
       next.catch(() => undefined); // It is awaited when its turn comes.
       ahead.push(next);
@@ -62,18 +70,22 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       for (;;) {
         const read = await (ahead[0] as Promise<Read | undefined>);
         if (read === undefined) return;
-        const { claim, columns, renewal } = read;
+        const { claim, columns } = read;
         for (let at = 0; at < claim.count; at += size) {
           const meta = BatchMeta.slice(claim.meta, at, at + size);
-          const cut = (column: Column): Column => column.slice(at, at + size);
-          const part = Object.fromEntries(Object.entries(columns).map(([name, column]) => [name, cut(column)]));
-          yield { meta, columns: part };
-          this.#seen.push(meta);
+          const part = Object.entries(columns).map(([name, all]) => [
+            name,
+            withType(all.slice(at, at + size), typeOf(all)),
+          ]);
+          inHand = { claim, meta };
+          yield { meta, columns: Object.fromEntries(part) as BatchPart['columns'] };
+          inHand = undefined;
           // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
           if (at + size < claim.count) acks.push(claim.ack(meta).catch(() => undefined));
+          await this.#seen.add(claim.meta, Math.min(claim.count, at + size));
         }
-        renewal.end();
         await Promise.all([...acks.splice(0), claim.ack()]);
+        read.end();
         void ahead.shift();
         readOn();
       }
@@ -81,13 +93,15 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       forget?.();
       over.abort();
       await Promise.all(acks);
+      // Nobody can tell an error in the loop from a `break`.
+      if (signal?.aborted !== true) await inHand?.claim.nack('the loop was left', inHand.meta).catch(() => undefined);
       await Promise.all(ahead.map((read) => read.then(release, () => undefined)));
     }
   }
 
   /** Reads again what a loop has finished, in the same order. Nothing is consumed. Rows that were removed are missing. */
   async *replay(): AsyncGenerator<BatchPart, void, undefined> {
-    for (const seen of this.#seen) {
+    for (const seen of this.#seen.parts(this.#source.size)) {
       const meta = await this.#source.remaining(seen);
       if (BatchMeta.count(meta) > 0) yield { meta, columns: await this.#source.get(meta) };
     }
@@ -96,33 +110,34 @@ export class BatchStream implements AsyncIterable<BatchPart> {
   async #read(claiming: Promise<Claim | undefined>, signal: AbortSignal): Promise<Read | undefined> {
     const claim = await claiming;
     if (claim === undefined) return undefined;
-    const renewal = this.#renew(claim);
+    const renewal = renew(claim, this.#source);
+    const end = (): void => (renewal.end(), endOf(claim).resolve());
     try {
-      return { claim, columns: await claim.get({ signal }), renewal };
+      return { claim, columns: await claim.get({ signal }), end };
     } catch (error) {
-      renewal.end();
-      await claim.release().catch(() => undefined);
+      await release({ claim, end });
       throw error;
     }
   }
-
-  #renew(claim: Claim): { end(): void } {
-    const { clock, lease } = this.#source;
-    let timer: Timer;
-    const plan = (): void => {
-      timer = clock.after(lease / 3, () => {
-        plan();
-        // If it is too late, the acknowledgement says so.
-        claim.extend(lease).catch(() => undefined);
-      });
-    };
-    plan();
-    return { end: () => timer.cancel() };
-  }
 }
 
-async function release(read: Read | undefined): Promise<void> {
-  read?.renewal.end();
+async function release(read: Pick<Read, 'claim' | 'end'> | undefined): Promise<void> {
   // What cannot be given back returns when its lease ends.
   await read?.claim.release().catch(() => undefined);
+  read?.end();
+}
+
+interface End {
+  readonly promise: Promise<void>;
+  readonly resolve: () => void;
+}
+
+const ends = new WeakMap<Claim, End>();
+
+/** Resolves when the stream is done with a claim. */
+function endOf(claim: Claim): End {
+  let resolve!: () => void;
+  const end = ends.get(claim) ?? { promise: new Promise<void>((done) => (resolve = done)), resolve };
+  ends.set(claim, end);
+  return end;
 }

@@ -1,7 +1,9 @@
+import type { Clock, Timer } from '@muster/base';
+import { shortened } from '@muster/base/text';
 import type { Claimed } from './catalog/ops.ts';
 import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
-import { BatchError } from './errors.ts';
+import { BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { rowFigures } from './row-figures.ts';
@@ -17,6 +19,11 @@ function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs
   if (Symbol.iterator in some || 'partition' in some) return runsFrom(some as SomeRows);
   return some.rows && runsFrom(some.rows);
 }
+
+/** Characters of the reason for a failure that the catalog keeps. */
+const longestReason = 1_000;
+
+const retries = new WeakSet<Claim>();
 
 export interface ClaimParts {
   readonly partition: string;
@@ -42,6 +49,7 @@ export class Claim {
     this.id = claim;
     this.meta = { partition: parts.partition, rows, columns, ...(notes && { notes }) };
     this.#parts = parts;
+    if (parts.claimed.attempts.length > 0) retries.add(this);
   }
 
   get count(): number {
@@ -88,7 +96,12 @@ export class Claim {
   async nack(reason?: string, rows?: SomeRows): Promise<void> {
     const { link, partition, task } = this.#parts;
     const failed = this.#giveBack(rows);
-    await link.ask({ op: 'nack', claim: this.id, rows: failed, reason });
+    await link.ask({
+      op: 'nack',
+      claim: this.id,
+      rows: failed,
+      reason: reason && shortened(reasonOf(reason), longestReason),
+    });
     rowFigures.failed(partition, task, countOf(failed ?? this.meta.rows));
   }
 
@@ -112,4 +125,24 @@ export class Claim {
   [Symbol.iterator](): Iterator<number> {
     return eachOf(this.meta.rows);
   }
+}
+
+/** Whether some of its rows have failed before. */
+export const isRetry = (claim: Claim): boolean => retries.has(claim);
+
+/** Extends the lease of a claim again and again, until `end`. */
+export function renew(
+  claim: Claim,
+  { clock, lease }: { readonly clock: Clock; readonly lease: number },
+): { end(): void } {
+  let timer: Timer;
+  const plan = (): void => {
+    timer = clock.after(lease / 3, () => {
+      plan();
+      // If it is too late, the acknowledgement says so.
+      claim.extend(lease).catch(() => undefined);
+    });
+  };
+  plan();
+  return { end: () => timer.cancel() };
 }

@@ -9,7 +9,9 @@ async function lab(change: (blocks: BlockStore) => BlockStore = (blocks) => bloc
   const catalog = memoryCatalog();
   const storage = change(connectorBlocks(connector));
   const open = (blockBytes?: number) => BatchClient.open({ catalog, storage, ...(blockBytes && { blockBytes }) });
-  return { connector, catalog, storage, open, batches: await open() };
+  const batches = await open();
+  const marks = connector.count;
+  return { blocks: () => connector.count - marks, catalog, storage, open, batches };
 }
 
 describe('BatchClient', () => {
@@ -110,7 +112,7 @@ describe('BatchClient', () => {
   });
 
   it('shows nothing of a put that failed, and leaves nothing of it behind', async () => {
-    const { batches, connector, open } = await lab((blocks) => ({
+    const { batches, blocks, open } = await lab((blocks) => ({
       ...blocks,
       async putMany(items, options) {
         const replies = await blocks.putMany(items.slice(1), options);
@@ -124,23 +126,23 @@ describe('BatchClient', () => {
       message: expect.stringContaining('unit 3 is full') as string,
     });
     expect(BatchMeta.count(await batches.list())).toBe(0);
-    expect(connector.count).toBe(0);
+    expect(blocks()).toBe(0);
     expect(await batches.status()).toMatchObject({ puts: 0, garbage: 0 });
   });
 
   it('makes the rows of a token once, however often and by how many it is put', async () => {
-    const { batches, connector } = await lab();
+    const { batches, blocks } = await lab();
     const put = () => batches.put({ text: ['a', 'b'] }, { token: 'page 1' });
     const metas = await Promise.all([put(), put(), put()]);
     metas.push(await put());
     expect(new Set(metas.map(({ rows }) => rows.join())).size).toBe(1);
     expect(BatchMeta.count(await batches.list())).toBe(2);
-    expect(connector.count).toBe(1);
+    expect(blocks()).toBe(1);
     for (const meta of metas) expect(await batches.get(meta)).toEqual({ text: ['a', 'b'] });
   });
 
   it('lets producers wait while a partition is full, and removes rows after their last task', async () => {
-    const { batches, connector } = await lab();
+    const { batches, blocks } = await lab();
     await batches.open({ rows: 10, removeAfter: ['count'] });
     const produce = async () => {
       for (let n = 0; n < 100; n += 1) await batches.put({ n: Float64Array.of(n) });
@@ -150,7 +152,7 @@ describe('BatchClient', () => {
     const seen: number[] = [];
     let most = 0;
     for (;;) {
-      most = Math.max(most, connector.count);
+      most = Math.max(most, blocks());
       const claim = await batches.claim(['n'], 3, { task: 'count' });
       if (claim === undefined) break;
       seen.push(...((await claim.get())['n'] as Float64Array));
@@ -159,7 +161,7 @@ describe('BatchClient', () => {
     await producing;
     expect(seen).toEqual(Array.from({ length: 100 }, (_, n) => n));
     expect(most).toBeLessThanOrEqual(10);
-    expect(connector.count).toBe(0);
+    expect(blocks()).toBe(0);
   });
 
   it('lets producers reserve room before they make rows', async () => {

@@ -1,10 +1,10 @@
-import { systemClock } from '@muster/base';
-import type { CatalogStatus, PartitionOptions } from './catalog/ops.ts';
+import { shown, systemClock } from '@muster/base';
+import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
 import { Claim, runsFrom, type SomeRows } from './claim.ts';
-import type { Column, Columns } from './columns/column.ts';
+import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
-import { BatchError } from './errors.ts';
+import { BatchError, reasonOf } from './errors.ts';
 import { CatalogLink, type CallBounds } from './link.ts';
 import type { BatchMeta } from './meta.ts';
 import {
@@ -15,17 +15,23 @@ import {
   partitionRules,
   putRules,
   reserveRules,
+  stageRules,
   streamRules,
   type BatchClientOptions,
   type BatchListOptions,
   type BatchPutOptions,
   type BatchStreamOptions,
   type ClaimOptions,
+  type OpenOptions,
   type ReserveOptions,
+  type StageOptions,
 } from './options.ts';
 import type { BlockStore } from './storage/block-store.ts';
 import { draw, inOrder } from './samplers/draw.ts';
 import type { CheckpointFacts } from './storage/checkpoint.ts';
+import { listCheckpoints, removeCheckpoint, type ListedCheckpoint } from './storage/checkpoint-list.ts';
+import { Stage, type StageCounts, type StageWork } from './stage.ts';
+import { readSetAside, readStatus, retrySetAside } from './status.ts';
 import { Room } from './room.ts';
 import { rowFigures } from './row-figures.ts';
 import { openStorage, type StorageConfig } from './storage/open-storage.ts';
@@ -43,9 +49,10 @@ export class BatchClient {
   readonly #link: CatalogLink;
   readonly #storage: StorageManager;
   readonly #partition: string;
-  #isClosed = false;
+  readonly #closing: AbortController;
 
-  private constructor(link: CatalogLink, storage: StorageManager, partition: string) {
+  private constructor(link: CatalogLink, storage: StorageManager, partition: string, closing: AbortController) {
+    this.#closing = closing;
     this.#link = link;
     this.#storage = storage;
     this.#partition = partition;
@@ -56,24 +63,36 @@ export class BatchClient {
   static async open(options: BatchClientOptions): Promise<BatchClient> {
     checkCall('BatchClient.open', options, { rules: clientRules, needed: ['catalog', 'storage'] });
     const { catalog, storage, partition = 'main', clock = systemClock } = options;
-    const { blockBytes = 2 ** 20, cacheBytes = 2 ** 26 } = options;
+    const { blockBytes = 2 ** 20, cacheBytes = 2 ** 26, replacesLostStorage: isReplacement = false } = options;
     const link = CatalogLink.of(catalog, clock);
     const isOwn = 'putMany' in storage;
     const blocks = isOwn ? (storage as BlockStore) : await openStorage(storage);
     try {
       const { kind, name } = storage as StorageConfig;
       const called = isOwn ? 'a storage of its own' : `${kind}${typeof name === 'string' ? ` "${name}"` : ''}`;
-      const manager = await StorageManager.open({ link, blocks, called, blockBytes, cacheBytes });
-      return new BatchClient(link, manager, partition);
+      const closing = new AbortController();
+      const sizes = { blockBytes, cacheBytes };
+      const manager = await StorageManager.open({
+        link,
+        blocks,
+        called,
+        ...sizes,
+        isReplacement,
+        closed: closing.signal,
+      });
+      return new BatchClient(link, manager, partition, closing);
     } catch (error) {
       await blocks.close();
       throw error;
     }
   }
 
-  /** Sets the limits of a partition. Partitions exist from their first use on. */
-  async open(options: PartitionOptions, partition: string = this.#partition): Promise<void> {
-    this.#check('open', options, { rules: partitionRules });
+  /** Sets the limits of a partition, and the types of its columns. Partitions exist from their first use on. */
+  async open(given: OpenOptions, partition: string = this.#partition): Promise<void> {
+    this.#check('open', given, { rules: partitionRules });
+    const { schema = {}, ...options } = given;
+    const columns = Object.entries(schema).map(([name, type]) => formFor(name, type));
+    if (columns.length > 0) await this.#link.ask({ op: 'declare', partition, columns });
     await this.#link.ask({ op: 'open', partition, options });
   }
 
@@ -98,7 +117,8 @@ export class BatchClient {
   async reserve(rows: number, options: ReserveOptions = {}): Promise<Room> {
     this.#check('reserve', options, { rules: reserveRules });
     const { partition = this.#partition, bytes = 0, lease = 60_000, ...bounds } = options;
-    const { room } = await this.#link.wait({ op: 'reserve', partition, count: rows, bytes, lease }, bounds);
+    const call = { op: 'reserve', partition, count: rows, bytes, lease } as const;
+    const { room } = await this.#link.wait(call, { ...bounds, closed: this.#closing.signal });
     return new Room(this.#link, partition, room);
   }
 
@@ -120,6 +140,36 @@ export class BatchClient {
     await this.#storage.clearData({ partition, rows, columns, freesTokens: true });
   }
 
+  /** Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`. */
+  async removePartition(partition: string): Promise<void> {
+    await this.#storage.remove(await this.#link.ask({ op: 'remove', partition }));
+  }
+
+  /**
+   * Gives the rows of a task to `work`, stores the columns that it returns, and acknowledges them, until the partition is finished.
+   * A row on which it throws is tried again, and set aside after its attempts.
+   * @example
+   * await batches.stage('count', { reads: ['text'] }, ({ text }) => ({ length: text.map((line) => line.length) }));
+   * @throws BatchError `cancelled`, `closed`, `storage`, `unavailable`; `bad_request` if `work` returns no columns for its rows
+   */
+  async stage(task: string, options: StageOptions, work: StageWork): Promise<StageCounts> {
+    this.#check('stage', options, { rules: stageRules, needed: ['reads'] });
+    if (typeof work !== 'function') throw new BatchError('bad_request', `a stage needs a function; got ${shown(work)}`);
+    const { reads, size = 32, concurrency = 1, lease = 60_000, partition, signal, onError = warnOnce(task) } = options;
+    const claim = (own: AbortSignal): Promise<Claim | undefined> =>
+      this.claim(reads, size, { task, partition, lease, signal: own });
+    return await new Stage({
+      clock: this.#link.clock,
+      storage: this.#storage,
+      lease,
+      concurrency,
+      signal,
+      work,
+      onError,
+      claim,
+    }).run();
+  }
+
   /**
    * Takes up to `count` rows that have these columns and that the task has not seen. Waits for them, without polling.
    * Returns undefined when the partition is finished and the task has seen everything.
@@ -128,7 +178,8 @@ export class BatchClient {
   async claim(columns: readonly string[], count: number, options: ClaimOptions): Promise<Claim | undefined> {
     this.#check('claim', options, { rules: claimRules, needed: ['task'] });
     const { task, partition = this.#partition, lease = 60_000, least, ...rest } = options;
-    const { sampler, step, ranks = 1, rank = 0, ...bounds } = rest;
+    const { sampler, step, ranks = 1, rank = 0, ...limits } = rest;
+    const bounds = { ...limits, closed: this.#closing.signal };
     const [link, storage] = [this.#link, this.#storage];
     const wanted = { partition, task, columns, count, lease } as const;
     const isDrawn = sampler !== undefined || step !== undefined;
@@ -178,6 +229,16 @@ export class BatchClient {
     await this.#link.ask({ op: 'reset', partition, task, rows: rows && runsFrom(rows) });
   }
 
+  /** The rows that a task has set aside, each with its attempts and the last reason. */
+  setAside(task: string, partition: string = this.#partition): Promise<TaskStatus['setAside']> {
+    return readSetAside(this.#link, partition, task);
+  }
+
+  /** Gives a task the rows again that it has set aside. Returns their number. */
+  retry(task: string, partition: string = this.#partition): Promise<number> {
+    return retrySetAside(this.#link, partition, task);
+  }
+
   /** No more rows will come: consumers end when they have seen all. */
   async finish(partition: string = this.#partition): Promise<void> {
     await this.#link.ask({ op: 'finish', partition });
@@ -190,7 +251,7 @@ export class BatchClient {
 
   /** What is there, and how far each task is. */
   status(): Promise<CatalogStatus> {
-    return this.#link.ask({ op: 'status' });
+    return readStatus(this.#link);
   }
 
   /** Deletes now what failed puts and dead clients have left. Every client does so each 30 s. Returns the number of objects. */
@@ -215,9 +276,19 @@ export class BatchClient {
     return this.#with(to, (storage) => this.#storage.checkpoint(storage, name));
   }
 
-  /** Brings a checkpoint back, into a catalog that has no rows yet. Open other clients afterwards. @throws BatchError */
+  /** Brings a checkpoint back, into a catalog that never had rows. Open other clients afterwards. @throws BatchError */
   async restore(from: StorageConfig | BlockStore, name: string): Promise<CheckpointFacts> {
     return this.#with(from, (storage) => this.#storage.restore(storage, name));
+  }
+
+  /** The checkpoints in a storage, the oldest first. */
+  checkpoints(from: StorageConfig | BlockStore): Promise<ListedCheckpoint[]> {
+    return this.#with(from, listCheckpoints);
+  }
+
+  /** Returns whether there was such a checkpoint. */
+  removeCheckpoint(from: StorageConfig | BlockStore, name: string): Promise<boolean> {
+    return this.#with(from, (storage) => removeCheckpoint(storage, name));
   }
 
   async #with<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
@@ -226,9 +297,9 @@ export class BatchClient {
     return work(opened).finally(() => opened.close());
   }
 
-  /** Closes the storage. Rows stay. May be called twice. */
+  /** Closes the storage, and ends the calls that wait. Rows stay. May be called twice. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#storage.close();
   }
 
@@ -238,13 +309,13 @@ export class BatchClient {
 
   /** @throws ClusterError `bad_options`; BatchError `closed` */
   #check(...call: Parameters<typeof checkCall>): void {
-    if (this.#isClosed) throw new BatchError('closed');
+    if (this.#closing.signal.aborted) throw new BatchError('closed');
     checkCall(...call);
   }
 
   #planSweep(): void {
     this.#link.clock.after(sweepMs, () => {
-      if (this.#isClosed) return;
+      if (this.#closing.signal.aborted) return;
       // What fails is tried again next time.
       this.sweep()
         .catch(() => undefined)
@@ -252,4 +323,17 @@ export class BatchClient {
         .catch(() => undefined);
     });
   }
+}
+
+function warnOnce(task: string): NonNullable<StageOptions['onError']> {
+  let hasWarned = false;
+  return (error, [row]) => {
+    if (!hasWarned)
+      // oxlint-disable-next-line no-restricted-globals -- nobody else would hear of it
+      process.emitWarning(
+        `The stage "${task}" has failed on row ${row}: ${reasonOf(error ?? 'no reason')}`,
+        'MusterWarning',
+      );
+    hasWarned = true;
+  };
 }

@@ -27,6 +27,12 @@ export function reasonOf(error: unknown): string {
   return typeof detail === 'string' && error instanceof StoreError ? detail : String(message ?? error);
 }
 
+export const hadRows = (): BatchError =>
+  new BatchError(
+    'bad_request',
+    'a checkpoint needs a catalog without rows, now or earlier; use a new name for the catalog',
+  );
+
 /** Every failure of a batch. */
 export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';

@@ -25,7 +25,7 @@ it('Rows with keys have one row for each key, whoever writes, and leave nothing 
   await rows.delete('a');
   await rows.delete('b');
   await batches.sweep(); // Cells that were replaced.
-  expect([await rows.get('a'), (await rows.list()).size, connector.count]).toEqual([undefined, 0, 0]);
+  expect([await rows.get('a'), (await rows.list()).size, connector.count]).toEqual([undefined, 0, 1]); // The mark.
   await rows.set('a', { x: 6 });
   await batches.clear(); // Its key is still known.
   await rows.set('a', { x: 7 });

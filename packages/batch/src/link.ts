@@ -21,6 +21,11 @@ export interface CallBounds {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface WaitBounds extends CallBounds {
+  /** Aborted when the client is closed. */
+  readonly closed?: AbortSignal | undefined;
+}
+
 /** Where the catalog is: an actor of a cluster, or in this process (`memoryCatalog`). */
 export interface CatalogHandle {
   call(handler: string, args?: unknown, options?: CallBounds): Promise<unknown>;
@@ -136,8 +141,8 @@ export class CatalogLink {
   }
 
   /** Makes a call that waits for rows or room. @throws BatchError `timeout` */
-  async wait<O extends Op>(op: O, bounds: CallBounds = {}): Promise<Exclude<ResultOf<O>, 'empty' | 'full'>> {
-    const { timeout = Infinity, signal } = bounds;
+  async wait<O extends Op>(op: O, bounds: WaitBounds = {}): Promise<Exclude<ResultOf<O>, 'empty' | 'full'>> {
+    const { timeout = Infinity, signal, closed } = bounds;
     const until = this.clock.now() + timeout;
     // Most calls need not wait, and so can share a message.
     let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal });
@@ -146,14 +151,19 @@ export class CatalogLink {
       const left = until - this.clock.now();
       if (left <= 0) throw new BatchError('timeout', `${op.op} waited for ${timeout} ms`);
       if (signal?.aborted) throw cancelled(signal);
+      if (closed?.aborted) throw new BatchError('closed');
+      const over = new AbortController();
+      const forgets = [signal, closed].map((one) => one && onAbort(one, () => over.abort(one.reason)));
       try {
         const args = { op: call, ms: Math.min(left, parkMs) };
-        answer = accepted<O>(await this.#catalog.call('wait', args, { signal, timeout: Infinity }));
+        answer = accepted<O>(await this.#catalog.call('wait', args, { signal: over.signal, timeout: Infinity }));
         [call, attempt] = [op, 0];
       } catch (error) {
-        if (signal?.aborted) throw cancelled(signal);
+        if (over.signal.aborted) continue;
         await this.#mayRepeat(error, until, attempt);
         [call, attempt] = [again(op), attempt + 1];
+      } finally {
+        for (const forget of forgets) forget?.();
       }
     }
     return answer as Exclude<ResultOf<O>, 'empty' | 'full'>;

@@ -11,6 +11,7 @@ import {
 } from '@muster/base';
 import type { PartitionOptions } from './catalog/ops.ts';
 import type { SomeRows } from './claim.ts';
+import { isColumnType, type ColumnType } from './columns/column.ts';
 import type { CallBounds, CatalogHandle } from './link.ts';
 import { Room } from './room.ts';
 import type { Sampler } from './samplers/sampler.ts';
@@ -28,7 +29,25 @@ export interface BatchClientOptions {
   readonly blockBytes?: number | undefined;
   /** Memory for objects of which a consumer reads some rows at a time. Default: 64 MiB. */
   readonly cacheBytes?: number | undefined;
+  /** The catalog's storage has lost its data, and this one is used from now on. Default: such a storage is refused. */
+  readonly replacesLostStorage?: boolean | undefined;
   readonly clock?: Clock | undefined;
+}
+
+export interface OpenOptions extends PartitionOptions {
+  /** The types of columns. Default: its first put gives a column its type. */
+  readonly schema?: Readonly<Record<string, ColumnType>> | undefined;
+}
+
+export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' | 'signal'> {
+  /** The columns that a row needs, and that the function gets. */
+  readonly reads: readonly string[];
+  /** Rows of each call, at most. Default: 32. */
+  readonly size?: number | undefined;
+  /** Calls at the same time. Default: 1. */
+  readonly concurrency?: number | undefined;
+  /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */
+  readonly onError?: ((error: unknown, rows: readonly number[]) => void) | undefined;
 }
 
 export interface BatchPutOptions extends CallBounds {
@@ -108,9 +127,15 @@ export const clientRules: Rules<BatchClientOptions> = {
   partition: aText,
   blockBytes: positive,
   cacheBytes: positive,
+  replacesLostStorage: { holds: (value) => typeof value === 'boolean', is: 'true or false' },
   clock: anything,
 };
-export const partitionRules: Rules<PartitionOptions> = {
+export const partitionRules: Rules<OpenOptions> = {
+  schema: {
+    holds: (value) => isObject(value) && Object.values(value).every(isColumnType),
+    is: "an object with the type of each column: 'string', 'value', or like 'Float32Array' or 'Float32Array[]'",
+  },
+  tokens: count,
   rows: positive,
   bytes: positive,
   attempts: positive,
@@ -138,6 +163,18 @@ export const claimRules: Rules<ClaimOptions> = {
   ranks: positive,
   rank: count,
   step: { holds: (value) => typeof value === 'number' || typeof value === 'string', is: 'a number or a text' },
+};
+export const stageRules: Rules<StageOptions> = {
+  reads: {
+    holds: (value) => Array.isArray(value) && value.length > 0 && value.every((name) => typeof name === 'string'),
+    is: 'a list of one or more columns',
+  },
+  size: positive,
+  concurrency: positive,
+  onError: { holds: (value) => typeof value === 'function', is: 'a function' },
+  partition: aText,
+  lease: positive,
+  signal: bounds.signal,
 };
 const { timeout: _, ...claimed } = claimRules;
 export const streamRules: Rules<BatchStreamOptions> = {

@@ -1,4 +1,8 @@
+import { shortened } from '@muster/base/text';
 import { shared } from '@muster/metrics';
+
+/** A name as the value of a label. */
+export const labelOf = (name: string): string => shortened(name, 100);
 
 /** Adds rows to the metrics of this process. */
 export const rowFigures: {
@@ -6,7 +10,9 @@ export const rowFigures: {
   claimed(partition: string, task: string, rows: number): void;
   failed(partition: string, task: string, rows: number): void;
 } = {
-  put: (partition, rows) => shared.counter('muster_batch_rows_put_total').of(partition).add(rows),
-  claimed: (partition, task, rows) => shared.counter('muster_batch_rows_claimed_total').of(partition, task).add(rows),
-  failed: (partition, task, rows) => shared.counter('muster_batch_rows_failed_total').of(partition, task).add(rows),
+  put: (partition, rows) => shared.counter('muster_batch_rows_put_total').of(labelOf(partition)).add(rows),
+  claimed: (partition, task, rows) =>
+    shared.counter('muster_batch_rows_claimed_total').of(labelOf(partition), labelOf(task)).add(rows),
+  failed: (partition, task, rows) =>
+    shared.counter('muster_batch_rows_failed_total').of(labelOf(partition), labelOf(task)).add(rows),
 };

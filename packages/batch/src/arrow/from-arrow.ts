@@ -1,6 +1,9 @@
-import type { Data, DataType, Decimal, Dictionary, Vector } from 'apache-arrow';
-import type { Column, TypedArray } from '../columns/column.ts';
+import type { Data, DataType, Decimal, Dictionary, Field, Timestamp, Vector } from 'apache-arrow';
+import { isArray, type Column, type TypedArray } from '../columns/column.ts';
+import { withType } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
+import { decimalText, timeCell } from './exact-numbers.ts';
+import { fieldText } from './field-text.ts';
 
 /** What an Arrow table has, without the types of its package, which may not be installed. */
 export interface ArrowTable {
@@ -17,7 +20,14 @@ export interface ArrowTable {
  */
 export function fromArrow(table: ArrowTable): Record<string, Column> {
   const names = namesOf(table.schema.fields, 'the table');
-  return Object.fromEntries(names.map((name) => [name, columnOf(table.getChild(name) as Vector, name)] as const));
+  const columns = names.map((name, at) => {
+    const vector = table.getChild(name) as Vector;
+    const column = columnOf(vector, name);
+    // An array of its own, since the table's may be in other columns too.
+    const own = isArray(column) ? column.subarray() : column;
+    return [name, withType(own, fieldText(table.schema.fields[at] as Field, categoriesOf(vector)))] as const;
+  });
+  return Object.fromEntries(columns);
 }
 
 function namesOf(fields: readonly { readonly name: string }[], owner: string): string[] {
@@ -30,7 +40,7 @@ function namesOf(fields: readonly { readonly name: string }[], owner: string): s
 const isList = /^(?:Large|FixedSize)?List/;
 
 /** `path`: the name of the column, for errors. Types are told by their names, which need no import. */
-function columnOf(vector: Vector, path: string): Column {
+export function columnOf(vector: Vector, path: string): Column {
   const type = vector.type as DataType;
   const name = String(type);
   if (vector.nullCount === 0 && name === 'Float16') return Float32Array.from(vector);
@@ -45,34 +55,54 @@ function columnOf(vector: Vector, path: string): Column {
     );
     return each((_, at) => Object.fromEntries(fields.map(([field, cells]) => [field, cells[at]])));
   }
-  if (name.startsWith('Map') && type.children[0]?.type.children.every(hasPlainType) === true)
-    return each((entries: Iterable<[unknown, unknown]>) => new Map(entries));
-  if (isPlain(type) || (isNanos(type) && vector.data.every(hasWholeMicros))) return each((cell) => cell);
-  const what = isNanos(type) ? 'times that are finer than microseconds' : `the type ${name}, which cannot be read`;
-  throw new BatchError('bad_request', `the column "${path}" has ${what}; cast it to another type`);
+  if (name.startsWith('Timestamp')) {
+    const ticks = vector.data.flatMap((data) => Array.from((data.values as BigInt64Array).subarray(0, data.length)));
+    return ticks.map((cell, at) => (vector.isValid(at) ? timeCell(cell, (type as Timestamp).unit) : null));
+  }
+  if (name.startsWith('Map')) return vector.data.flatMap((data) => mapsOf(vector, data, path));
+  if (name.startsWith('Dictionary') && !isPlain(type)) return vector.data.flatMap((data) => entriesOf(data, path));
+  if (isPlain(type)) return each((cell) => cell);
+  throw new BatchError(
+    'bad_request',
+    `the column "${path}" has the type ${name}, which cannot be read; cast it to another type`,
+  );
 }
 
-const isNanos = (type: DataType): boolean => String(type).startsWith('Timestamp<NANOSECOND');
+/** A vector of one chunk. */
+const vectorLike = (other: Vector, data: Data): Vector =>
+  new (other.constructor as new (chunks: Data[]) => Vector)([data]);
 
-/** Arrow gives a time as milliseconds in a double, which has room for microseconds. */
-const hasWholeMicros = (data: Data): boolean =>
-  (data.values as BigInt64Array).subarray(0, data.length).every((ns, at) => ns % 1_000n === 0n || !data.getValid(at));
+function mapsOf(vector: Vector, data: Data, path: string): unknown[] {
+  const offsets = data.valueOffsets as Int32Array;
+  const first = offsets[0] ?? 0;
+  const entries = vectorLike(vector, data.children[0] as Data).slice(first, offsets[data.length] ?? first);
+  const [keys, values] = [0, 1].map((at) => columnOf(entries.getChildAt(at) as Vector, path)) as [Column, Column];
+  return Array.from({ length: data.length }, (_, at) => {
+    if (!data.getValid(at)) return null;
+    const [start, end] = [(offsets[at] as number) - first, (offsets[at + 1] as number) - first];
+    const map = new Map(Array.from({ length: end - start }, (_, n) => [keys[start + n], values[start + n]] as const));
+    if (map.size === end - start) return map;
+    throw new BatchError('bad_request', `the column "${path}" has a map with a key twice; cast it to a list`);
+  });
+}
 
-const hasPlainType = ({ type }: { readonly type: DataType }): boolean => isPlain(type);
+function entriesOf(data: Data, path: string): unknown[] {
+  const all = columnOf(data.dictionary as Vector, path);
+  return Array.from({ length: data.length }, (_, at) =>
+    data.getValid(at) ? all[Number((data.values as Int32Array)[at])] : null,
+  );
+}
 
 /** Whether what Arrow returns for a cell is its value, and can travel. */
 function isPlain(type: DataType): boolean {
   const name = String(type);
   if (name.startsWith('Dictionary')) return isPlain((type as Dictionary).dictionary);
-  if (name.includes('Union<') && !name.startsWith('Map')) return type.children.every(hasPlainType);
-  return !isNanos(type) && !isList.test(name) && !/^(?:Decimal|Struct|Map)/.test(name);
+  if (/^(?:Dense|Sparse)?Union/.test(name)) return type.children.every((child: Field<DataType>) => isPlain(child.type));
+  return !isList.test(name) && !/^(?:Decimal|Struct|Map|Timestamp)/.test(name);
 }
 
-/** `words`: an integer in two's complement, the lowest word first. */
-function decimalText(words: Uint32Array, scale: number): string {
-  const bits = Array.from(words).reduceRight((high, word) => (high << 32n) | BigInt(word), 0n);
-  const units = BigInt.asIntN(32 * words.length, bits);
-  if (scale <= 0) return String(units * 10n ** BigInt(-scale));
-  const digits = String(units < 0n ? -units : units).padStart(scale + 1, '0');
-  return `${units < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
+/** The values of an ordered dictionary of texts. */
+function categoriesOf({ type, data }: Vector): string[] | undefined {
+  const all = (type as Dictionary).isOrdered ? [...(data.at(-1)?.dictionary ?? [])] : undefined;
+  return all?.every((cell) => typeof cell === 'string') === true ? all : undefined;
 }

@@ -1,6 +1,8 @@
+import { values } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import { Blocks } from './blocks.ts';
 import { Deadlines } from './deadlines.ts';
+import { load } from './load.ts';
 import { answerOf } from './ops.ts';
 import type {
   OpOutcome,
@@ -11,6 +13,7 @@ import type {
   Claimed,
   Drawn,
   BlockList,
+  Mark,
   Op,
   Question,
   ResultOf,
@@ -20,11 +23,12 @@ import { Partition } from './partition.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
 import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
-import { restoreInto, snapshotOf } from './snapshot.ts';
+import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import type { Step, Task } from './task.ts';
-import { join, newerUnits, settled, spread } from './units.ts';
+import { shareOf, takeDrawn } from './steps.ts';
+import type { Task } from './task.ts';
+import { join, marked, newerUnits, settled, spread } from './units.ts';
 
 /** A call with its time, as the log keeps it. */
 export interface LoggedCall {
@@ -35,8 +39,8 @@ export interface LoggedCall {
 
 /** Puts and claims whose end is remembered, so that a late call is refused. */
 const keptFailures = 100_000;
-/** Steps of a task whose rows are remembered. */
-const keptSteps = 1_000;
+/** Removed partitions whose rows are not numbered from 0 again, so that no row is taken for one that is gone. */
+const keptRemoved = 1_000;
 
 /**
  * Which rows there are, where their cells are, and who has consumed them. It is a state machine: its state depends only
@@ -51,6 +55,9 @@ export class Catalog implements CatalogState {
   /** The storage that all clients use. */
   storage = '';
   units: UnitList | undefined;
+  mark: Mark | undefined;
+  loading: readonly Uint8Array[] = [];
+  readonly removed: Map<string, number> = new Map();
   now = 0;
   readonly partitions: Map<string, Partition> = new Map();
   readonly puts: Map<number, Put> = new Map();
@@ -91,12 +98,17 @@ export class Catalog implements CatalogState {
   mustWait(op: Op): boolean {
     if (isAdding(op)) return this.needsRoom(op) && !hasRoom(this.partition(op.partition), op);
     if (op.op !== 'claim' && op.op !== 'draw') return false;
-    const partition = this.partitions.get(op.partition);
-    const task = partition?.tasks.get(op.task);
-    if (op.op === 'draw')
-      return task?.offers === op.seen && !task?.steps.has(op.step ?? '') && partition?.isOver(task as Task) === false;
+    const task = this.partitions.get(op.partition)?.tasks.get(op.task);
+    if (op.op === 'draw') return task?.offers === op.seen && !task?.steps.has(op.step ?? '') && !this.hasNoMore(op);
     if (task === undefined || isEnough(task, op) || this.#earlier(op) !== undefined) return false;
-    return partition?.isOver(task) === false;
+    return !this.hasNoMore(op);
+  }
+
+  /** Whether a task will get nothing more than what is ready. This is stricter than what entries of the log go by. */
+  hasNoMore(names: { readonly partition: string; readonly task: string }): boolean {
+    const partition = this.partitions.get(names.partition);
+    const task = partition?.tasks.get(names.task);
+    return partition === undefined || task === undefined || (partition.isOver(task) && !partition.awaitsOthers(task));
   }
 
   /** Whether a call needs room that its caller has not reserved. */
@@ -118,6 +130,12 @@ export class Catalog implements CatalogState {
       case 'open':
         this.partition(op.partition).options = op.options;
         return null;
+      case 'declare':
+        return this.partition(op.partition).declare(op.columns);
+      case 'remove':
+        return this.#removePartition(op.partition);
+      case 'mark':
+        return marked(this, op);
       case 'join':
         return join(this, op);
       case 'spread':
@@ -135,13 +153,13 @@ export class Catalog implements CatalogState {
       case 'begin':
         return this.#begin(op);
       case 'publish':
-        return newerUnits(this, op.units) ?? this.#publish(op.put, op.blocks);
+        return newerUnits(this, op.units) ?? this.#publish(op);
       case 'abandon':
         return this.#abandon(op.put);
       case 'claim':
         return this.#claim(op);
       case 'take':
-        return this.#takeDrawn(op);
+        return takeDrawn(this, op);
       case 'task':
         this.partition(op.partition).task(op.task, op.columns, this.now);
         return null;
@@ -160,7 +178,7 @@ export class Catalog implements CatalogState {
         if (op.saved !== undefined) this.saved = { name: op.saved, at: this.now };
         return null;
       case 'load':
-        return this.#load(op.piece, op.isLast);
+        return load(this, op);
       case 'tag':
         if (this.partition(op.partition).tokens.has(op.key)) this.partition(op.partition).tags.set(op.key, op.tags);
         return null;
@@ -178,9 +196,11 @@ export class Catalog implements CatalogState {
   }
 
   #answer(op: Question, now: number): ResultOf<Question> {
-    if (op.op === 'status') return this.#status(now);
+    if (op.op === 'status' && op.from === undefined) return this.#status(now);
+    if (op.op === 'status') return this.#pieces.read(op, () => Buffer.from(JSON.stringify(this.#status(now))));
+    if (op.op === 'marked') return this.mark ?? null;
     if (op.op === 'units') return this.units ?? null;
-    if (op.op === 'state') return this.#pieces.read(op.from, () => snapshotOf(this));
+    if (op.op === 'state') return this.#pieces.read(op, () => values.pack(snapshotOf(this)));
     if (op.op === 'blocks') return this.#listed(this.blocks.list(op.from, op.count));
     if (op.op === 'unused') return { blocks: this.heldUntil > this.now ? [] : this.blocks.unused(op.blocks) };
     // A question changes nothing: a partition that nobody has used stays unknown.
@@ -199,8 +219,24 @@ export class Catalog implements CatalogState {
     const known = this.partitions.get(name);
     if (known !== undefined) return known;
     const partition = new Partition(name);
+    partition.next = this.removed.get(name) ?? 0;
+    this.removed.delete(name);
     this.partitions.set(name, partition);
     return partition;
+  }
+
+  #removePartition(name: string): BlockList {
+    const partition = this.partitions.get(name);
+    if (partition === undefined) return { blocks: [] };
+    for (const [id, put] of this.puts) if (put.partition === name) this.#abandon(id);
+    for (const [id, room] of this.rooms) if (room.partition === name) leave(this, id);
+    for (const [id, claim] of this.claims) if (claim.partition === name && this.claims.delete(id)) this.#remember(id);
+    const garbage = this.#remove(partition, [...partition.all()]);
+    this.partitions.delete(name);
+    this.removed.set(name, partition.next);
+    const [oldest] = this.removed.keys();
+    if (this.removed.size > keptRemoved && oldest !== undefined) this.removed.delete(oldest);
+    return garbage;
   }
 
   #begin(op: Extract<Change, { op: 'begin' }>): Begun | 'full' {
@@ -227,7 +263,7 @@ export class Catalog implements CatalogState {
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */
-  #publish(id: number, facts: readonly BlockFacts[]): Runs | null {
+  #publish({ put: id, blocks: facts, claim = 0, acks }: Extract<Change, { op: 'publish' }>): Runs | null {
     const put = this.puts.get(id);
     if (put === undefined) {
       if (id < this.nextId && !this.failed.has(id)) return null; // The answer to the first publication was lost.
@@ -246,6 +282,9 @@ export class Catalog implements CatalogState {
       if (task.columns.some((column) => written.has(column)))
         for (const row of eachOf(put.rows)) if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
+    const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
+    for (const column of written) writer?.writes.add(column);
+    if (acks === true && writer !== undefined) this.#ack({ op: 'ack', claim, rows: put.rows });
     return null;
   }
 
@@ -337,55 +376,11 @@ export class Catalog implements CatalogState {
   #draw(partition: Partition, op: Extract<Question, { op: 'draw' }>): Drawn | Claimed | 'empty' {
     const task = partition.tasks.get(op.task);
     if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
-    if (task.steps.has(op.step ?? '')) return this.#share(partition, task, op.step ?? '', op.rank);
+    if (task.steps.has(op.step ?? '')) return shareOf(this, partition, task, op.step ?? '', op.rank);
     if (this.mustWait(op)) return 'empty';
     const { version, offers: seen, state } = task;
     const rows = partition.locate(task.peek(op.count), task.columns, this.blocks.notes);
-    return { ...rows, version, seen, isOver: partition.isOver(task), ...(state !== undefined && { state }) };
-  }
-
-  #takeDrawn(op: Extract<Change, { op: 'take' }>): Claimed | 'changed' {
-    const { partition: name, task: taskName, step, shares, ranks, lease } = op;
-    const partition = this.partition(name);
-    const task = partition.tasks.get(taskName);
-    const rows = shares.flatMap((share) => [...eachOf(share)]);
-    const isStale = task === undefined || task.version !== op.version || task.steps.has(step ?? '');
-    if (isStale || rows.some((row) => !task.isReady(row))) return 'changed';
-    if (new Set(rows).size < rows.length) throw new BatchError('bad_request', 'the sampler has chosen a row twice');
-    task.version += 1;
-    task.state = op.state;
-    const until = this.now + lease;
-    const isShared = shares.length === 1 && ranks > 1;
-    const claims = shares.map((share) => {
-      task.take(share);
-      const claim = this.nextId++;
-      this.claims.set(claim, { partition: name, task: taskName, rows: share, until, step, ...(isShared && { ranks }) });
-      this.#deadlines.add(claim, until);
-      return claim;
-    });
-    const key = step ?? '';
-    task.steps.set(key, { claims, rows: shares });
-    const mine = this.#share(partition, task, key, op.rank);
-    if (step === undefined) task.steps.delete(key);
-    const [oldest] = task.steps.keys();
-    if (task.steps.size > keptSteps && oldest !== undefined) task.steps.delete(oldest);
-    return mine;
-  }
-
-  /** What one rank gets of a step. */
-  #share(partition: Partition, task: Task, key: string, rank: number): Claimed {
-    const { claims, rows } = task.steps.get(key) as Step;
-    const at = rows.length === 1 ? 0 : rank;
-    const [claim, share] = [claims[at], rows[at]];
-    if (claim === undefined || share === undefined)
-      throw new BatchError('bad_request', `step ${key} was drawn for ${rows.length} ranks, and has none ${rank}`);
-    const lease = Math.max(0, (this.claims.get(claim)?.until ?? this.now) - this.now);
-    return {
-      claim,
-      lease,
-      attempts: task.attemptsOf(share),
-      ...partition.locate(share, task.columns, this.blocks.notes),
-    };
+    return { ...rows, version, seen, isOver: this.hasNoMore(op), ...(state !== undefined && { state }) };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
@@ -503,18 +498,6 @@ export class Catalog implements CatalogState {
     return { blocks: runsOf(blocks), ...(Object.keys(notes).length > 0 && { notes }) };
   }
 
-  #load(piece: Uint8Array, isLast: boolean): null {
-    if ([...this.partitions.values()].some(({ next }) => next > 0))
-      throw new BatchError('bad_request', 'a checkpoint needs a catalog without rows');
-    const stored = this.#pieces.add(piece, isLast);
-    if (stored === undefined) return null;
-    const { storage, units, now } = this;
-    this.partitions.clear();
-    restoreInto(this, { ...stored, storage, units, garbage: [] }); // Blocks that nobody needs were not copied.
-    this.now = Math.max(now, this.now);
-    return null;
-  }
-
   /** Blocks were deleted. */
   #forget(blocks: Runs): null {
     for (const block of eachOf(blocks)) {
@@ -533,12 +516,12 @@ export class Catalog implements CatalogState {
     return this.#deletable(due, lease);
   }
 
-  #reset({ partition: name, task: taskName, rows }: Extract<Change, { op: 'reset' }>): null {
+  #reset({ partition: name, task: taskName, rows, onlyAside }: Extract<Change, { op: 'reset' }>): null {
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName);
     if (task === undefined) throw new BatchError('bad_request', `"${name}" has no task "${taskName}"`);
     for (const row of rows === undefined ? partition.all() : eachOf(rows)) {
-      if (!task.isDone(row) && !task.setAside.has(row)) continue;
+      if ((onlyAside === true || !task.isDone(row)) && !task.setAside.has(row)) continue;
       task.forget(row);
       if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     }

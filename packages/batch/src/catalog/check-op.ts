@@ -30,15 +30,19 @@ const options = like({
   rows: maybe(positive),
   bytes: maybe(positive),
   attempts: maybe(positive),
+  tokens: maybe(whole),
   removeAfter: maybe(listOf(text)),
 });
 
 const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = {
   join: { born: text, storage: text, units: maybe(listOf(text)) },
+  mark: { mark: like({ name: text, note: maybe(text) }), replaces: maybe(text) },
   spread: { units: listOf(text) },
   settled: { version: positive },
   finish: { partition: text },
   open: { partition: text, options },
+  declare: { partition: text, columns: listOf(form) },
+  remove: { partition: text },
   begin: {
     partition: text,
     rows: maybe(isRuns),
@@ -52,7 +56,14 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   },
   reserve: { partition: text, count: positive, bytes: whole, lease: positive },
   leave: { room: positive },
-  publish: { put: positive, blocks: listOf(facts), units: maybe(whole), born: maybe(text), claim: maybe(positive) },
+  publish: {
+    put: positive,
+    blocks: listOf(facts),
+    units: maybe(whole),
+    born: maybe(text),
+    claim: maybe(positive),
+    acks: maybe(isSwitch),
+  },
   abandon: { put: positive },
   claim: {
     partition: text,
@@ -79,13 +90,19 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   ack: { claim: positive, rows: maybe(isRuns), rank: maybe(whole) },
   nack: { claim: positive, rows: maybe(isRuns), reason: maybe(isText), isUntried: maybe(isSwitch) },
   extend: { claim: positive, lease: positive },
-  clear: { partition: text, rows: maybe(isRuns), columns: maybe(listOf(text)), freesTokens: maybe(isSwitch) },
-  reset: { partition: text, task: text, rows: maybe(isRuns) },
+  clear: {
+    partition: text,
+    rows: maybe(isRuns),
+    columns: maybe(listOf(text)),
+    freesTokens: maybe(isSwitch),
+    claim: maybe(positive),
+  },
+  reset: { partition: text, task: text, rows: maybe(isRuns), onlyAside: maybe(isSwitch) },
   sweep: { count: positive, lease: positive },
   swept: { blocks: isRuns, units: maybe(whole) },
-  hold: { ms: whole, saved: maybe(text) },
-  load: { piece: types.isUint8Array, isLast: isSwitch },
-  state: { from: whole },
+  hold: { ms: whole, saved: maybe(text), by: maybe(text) },
+  load: { piece: types.isUint8Array, isLast: isSwitch, from: maybe(whole), born: maybe(text) },
+  state: { from: whole, key: maybe(whole) },
   tag: { partition: text, key: text },
   forget: { partition: text, token: text },
   keys: { partition: text, prefix: isText, tokens: maybe(listOf(text)) },
@@ -94,7 +111,8 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   blocks: { from: whole, count: positive },
   unused: { blocks: isRuns },
   units: {},
-  status: {},
+  marked: {},
+  status: { from: maybe(whole), key: maybe(whole) },
 };
 
 /** Refuses calls that would spoil the catalog. @throws BatchError `bad_request` */

@@ -1,9 +1,11 @@
 import { refusalOf } from './ops.ts';
 import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
-import { checkWriter, forgetTokens, narrowed } from './guards.ts';
-import type { OpOutcome, Change, Op, Question } from './ops.ts';
+import { checkWriter, narrowed } from './guards.ts';
+import type { OpOutcome, Change, Op, Question, Refused } from './ops.ts';
+import type { Partition } from './partition.ts';
 import { isAdding } from './room.ts';
+import { clearedTokens, lacksCells, oldTokens } from './tokens.ts';
 
 const questions: ReadonlySet<string> = new Set([
   'locate',
@@ -14,6 +16,7 @@ const questions: ReadonlySet<string> = new Set([
   'blocks',
   'unused',
   'units',
+  'marked',
   'status',
 ] satisfies Question['op'][]);
 
@@ -25,6 +28,7 @@ interface ParkedCall {
   readonly op: Op;
   /** Tries again. False: it still has to wait. */
   readonly retry: () => boolean;
+  readonly refuse: (answer: Refused) => void;
 }
 
 export interface DeskOptions {
@@ -55,6 +59,9 @@ export class Desk {
   /** Calls that wait for the same thing, the oldest first. */
   readonly #queues: Map<string, Set<ParkedCall>> = new Map();
 
+  /** Until when each checkpoint needs all blocks. */
+  readonly #holds: Map<string | undefined, number> = new Map();
+
   constructor(options: DeskOptions) {
     this.#options = options;
   }
@@ -65,34 +72,33 @@ export class Desk {
 
   /** Answers calls in order, at once. Those that would have to wait get `empty` or `full`. */
   ask(ops: readonly unknown[], record: Record): OpOutcome[] {
+    const { catalog, now } = this.#options;
     const answers: OpOutcome[] = [];
     let changes: { op: Change; at: number }[] = [];
     const flush = (): void => {
       if (changes.length === 0) return;
-      const made = record({ at: this.#options.now(), ops: changes.map(({ op }) => op) });
-      changes.forEach(({ at }, index) => (answers[at] = made[index] as OpOutcome));
+      const partitions = new Set(
+        changes.map(({ op }) => 'claim' in op && catalog.claims.get(op.claim ?? 0)?.partition),
+      );
+      const made = record({ at: now(), ops: changes.map(({ op }) => op) });
+      changes.forEach(({ op, at }, index) => (answers[at] = this.#checked(op, made[index] as OpOutcome)));
       changes = [];
+      for (const name of partitions) if (typeof name === 'string') this.#forget(name, oldTokens, record);
     };
     ops.forEach((op, at) => {
       try {
         checkOp(op);
-        if (isChange(op)) checkWriter(this.#options.catalog, op, this.#options.now());
+        if (isChange(op)) checkWriter(catalog, op, now());
       } catch (error) {
         answers[at] = refusalOf(error);
         return;
       }
-      if (!isChange(op)) {
+      if (isChange(op) && this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
+      else if (isChange(op) && !this.#needsEarlier(op, changes)) changes.push({ op, at });
+      else {
         flush();
-        answers[at] = this.#options.catalog.ask(op, this.#options.now());
-      } else if (this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
-      else if (op.op === 'claim' && this.#hasFailures(op, changes)) {
-        flush();
-        answers[at] = this.#run(op, record) as OpOutcome;
-      } else changes.push({ op, at });
-      if (op.op !== 'clear' || op.freesTokens !== true || op.columns !== undefined) return;
-      flush();
-      const forgets = forgetTokens(this.#options.catalog, op);
-      while (forgets.length > 0) record({ at: this.#options.now(), ops: forgets.splice(-mostForgotten) });
+        answers[at] = this.#run(op, record);
+      }
     });
     flush();
     this.wake();
@@ -118,34 +124,86 @@ export class Desk {
           const answer = this.#run(waiting.op, record);
           if (isWaiting(answer)) return false;
           leave();
-          resolve(answer as OpOutcome);
+          resolve(answer);
         } catch (error) {
           leave(); // Its caller has left meanwhile.
           reject(error);
         }
         return true;
       };
-      const waiting: ParkedCall = { op: op as Op, retry };
+      const refuse = (answer: Refused): void => {
+        leave();
+        resolve(answer);
+      };
+      const waiting: ParkedCall = { op: op as Op, retry, refuse };
       signal.addEventListener('abort', giveUp);
       queue.add(waiting);
     });
   }
 
-  #run(op: Op, record: Record): OpOutcome | undefined {
+  /** Runs one call in an entry of its own, with what has to be recorded before and after it. */
+  #run(op: Op, record: Record): OpOutcome {
     const { catalog, now } = this.#options;
-    if (!isChange(op)) return catalog.ask(op);
     const at = now();
-    if (op.op !== 'claim') return record({ at, ops: [op] })[0];
-    if (catalog.nextDeadline <= at) record({ at, ops: [] }); // Leases that have ended are failures too.
-    return record({ at, ops: [narrowed(catalog, op)] })[0];
+    if (!isChange(op)) return catalog.ask(op, at);
+    const run = (call: Change): OpOutcome => this.#checked(op, record({ at, ops: [call] })[0] as OpOutcome);
+    switch (op.op) {
+      case 'claim':
+        if (catalog.nextDeadline <= at) record({ at, ops: [] }); // Leases that have ended are failures too.
+        return run(narrowed(catalog, op));
+      case 'begin':
+        this.#forget(op.partition, (partition) => (lacksCells(partition, op) ? [op.token as string] : []), record);
+        return run(op);
+      case 'hold':
+        this.#holds.set(op.by, at + op.ms);
+        for (const [by, until] of this.#holds) if (until <= at) this.#holds.delete(by);
+        return run({ ...op, ms: Math.max(at, ...this.#holds.values()) - at });
+      case 'remove':
+        this.#refuseWaiting(op.partition);
+        return run(op);
+      case 'clear': {
+        const answer = run(op);
+        if (op.freesTokens === true && op.columns === undefined)
+          this.#forget(op.partition, (partition) => clearedTokens(partition, op), record);
+        return answer;
+      }
+      default:
+        return run(op);
+    }
   }
 
-  /** Whether a claim may get rows that have failed, once these earlier calls have had their effect. */
-  #hasFailures(claim: Extract<Change, { op: 'claim' }>, earlier: readonly { readonly op: Change }[]): boolean {
+  /** Whether what `#run` decides for this call depends on the effect of earlier ones. */
+  #needsEarlier(op: Change, earlier: readonly { readonly op: Change }[]): boolean {
     const { catalog, now } = this.#options;
-    const task = catalog.partitions.get(claim.partition)?.tasks.get(claim.task);
+    if (op.op === 'begin') return op.rows !== undefined && op.token !== undefined;
+    if (op.op === 'clear') return op.freesTokens === true;
+    if (op.op !== 'claim') return op.op === 'hold' || op.op === 'remove';
+    // It may get rows that have failed.
+    const task = catalog.partitions.get(op.partition)?.tasks.get(op.task);
     if (task !== undefined && task.failures.size > task.setAside.size) return true;
-    return catalog.nextDeadline <= now() || earlier.some(({ op }) => op.op === 'nack');
+    return catalog.nextDeadline <= now() || earlier.some((change) => change.op.op === 'nack');
+  }
+
+  #checked(op: Change, answer: OpOutcome): OpOutcome {
+    return answer === 'over' && op.op === 'claim' && !this.#options.catalog.hasNoMore(op) ? 'empty' : answer;
+  }
+
+  #forget(name: string, tokensOf: (partition: Partition) => string[], record: Record): void {
+    const { catalog, now } = this.#options;
+    const partition = catalog.partitions.get(name);
+    const ops = (partition ? tokensOf(partition) : []).map((token): Change => ({
+      op: 'forget',
+      partition: name,
+      token,
+    }));
+    while (ops.length > 0) record({ at: now(), ops: ops.splice(-mostForgotten) });
+  }
+
+  #refuseWaiting(partition: string): void {
+    for (const queue of this.#queues.values())
+      for (const { op, refuse } of queue)
+        if ('partition' in op && op.partition === partition)
+          refuse({ refused: 'gone', detail: `the partition "${partition}" was removed` });
   }
 
   /** Ends what is overdue. */

@@ -21,6 +21,14 @@ export interface PartitionOptions {
   readonly removeAfter?: readonly string[] | undefined;
   /** Attempts after which a task sets a row aside. Default: 5. */
   readonly attempts?: number | undefined;
+  /** Tokens that stay known after tasks have removed their rows, the newest ones. Default: 1,000. */
+  readonly tokens?: number | undefined;
+}
+
+/** An object in the storage, by which a client tells that it sees the same one as the others. */
+export interface Mark {
+  readonly name: string;
+  readonly note?: string | undefined;
 }
 
 /** One block of a put: the cells of some columns for a range of the put's rows. */
@@ -45,11 +53,17 @@ export type Change =
       /** Its units, if they can change. Those of the first caller count, until somebody changes them. */
       readonly units?: readonly string[] | undefined;
     }
+  /** The storage has this mark, unless somebody else has replaced the one with the name `replaces`. */
+  | { readonly op: 'mark'; readonly mark: Mark; readonly replaces?: string | undefined }
   /** Blocks belong on these units from now on. */
   | { readonly op: 'spread'; readonly units: readonly string[] }
   /** All blocks are on the units of this version. */
   | { readonly op: 'settled'; readonly version: number }
   | { readonly op: 'open'; readonly partition: string; readonly options: PartitionOptions }
+  /** Gives columns their types before their first put. */
+  | { readonly op: 'declare'; readonly partition: string; readonly columns: readonly ColumnForm[] }
+  /** Removes a partition with its rows, tasks, tokens and options. */
+  | { readonly op: 'remove'; readonly partition: string }
   | {
       readonly op: 'begin';
       readonly partition: string;
@@ -86,6 +100,8 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
+      /** The same entry of the log acknowledges the rows of that claim. */
+      readonly acks?: boolean | undefined;
     }
   | { readonly op: 'abandon'; readonly put: number }
   | {
@@ -146,10 +162,19 @@ export type Change =
       readonly columns?: readonly string[] | undefined;
       /** Tokens whose last rows go can be used again. */
       readonly freesTokens?: boolean | undefined;
+      /** The claim whose lease must not be over. */
+      readonly claim?: number | undefined;
     }
   /** No more rows will come. */
   | { readonly op: 'finish'; readonly partition: string }
-  | { readonly op: 'reset'; readonly partition: string; readonly task: string; readonly rows?: Runs | undefined }
+  | {
+      readonly op: 'reset';
+      readonly partition: string;
+      readonly task: string;
+      readonly rows?: Runs | undefined;
+      /** Rows that are done stay so. */
+      readonly onlyAside?: boolean | undefined;
+    }
   | { readonly op: 'sweep'; readonly count: number; readonly lease: number }
   | {
       /** Blocks were deleted. */
@@ -164,9 +189,18 @@ export type Change =
       readonly ms: number;
       /** The checkpoint that is complete. */
       readonly saved?: string | undefined;
+      /** Who keeps them. The holds of others go on. */
+      readonly by?: string | undefined;
     }
-  /** Restores the state of a checkpoint, piece by piece. */
-  | { readonly op: 'load'; readonly piece: Uint8Array; readonly isLast: boolean }
+  | {
+      /** Restores the state of a checkpoint, piece by piece. */
+      readonly op: 'load';
+      readonly piece: Uint8Array;
+      readonly isLast: boolean;
+      /** Where the piece begins, and the `born` of the state. They tell a repeated call from a new one. */
+      readonly from?: number | undefined;
+      readonly born?: string | undefined;
+    }
   /** Sets what `keys` says of rows that were put with a key. */
   | { readonly op: 'tag'; readonly partition: string; readonly key: string; readonly tags: unknown }
   /** Lets a token be used again. */
@@ -204,11 +238,14 @@ export type Question =
   | { readonly op: 'blocks'; readonly from: number; readonly count: number }
   /** Where blocks are. */
   | { readonly op: 'units' }
+  /** The mark of the storage. */
+  | { readonly op: 'marked' }
   /** Which of these blocks have no cells any more, and can be deleted. */
   | { readonly op: 'unused'; readonly blocks: Runs }
-  /** The whole state as it is when the first piece is asked for. */
-  | { readonly op: 'state'; readonly from: number }
-  | { readonly op: 'status' };
+  /** The whole state as it is when the reader `key` asks for the first piece. */
+  | { readonly op: 'state'; readonly from: number; readonly key?: number | undefined }
+  /** With `from`, as JSON in such pieces, which have room for all names and sizes. */
+  | { readonly op: 'status'; readonly from?: number | undefined; readonly key?: number | undefined };
 
 export type Op = Change | Question;
 
@@ -257,6 +294,8 @@ export interface Joined {
   readonly born: string;
   /** Absent: the units of this storage cannot change. */
   readonly units?: UnitList | undefined;
+  /** Null: nobody has left one. Absent: this catalog is of a build without marks. */
+  readonly mark?: Mark | null | undefined;
 }
 
 /** Blocks, with the keys that the storage chose. */
@@ -331,6 +370,10 @@ export interface CatalogStatus {
 /** What each call returns. */
 export interface Results {
   readonly open: null;
+  readonly declare: null;
+  readonly remove: BlockList;
+  readonly mark: Mark | null;
+  readonly marked: Mark | null;
   readonly begin: Begun | 'full';
   /** Null: the put is visible. A list: the rows of the one that had the same token. Units: the blocks have to be there. */
   readonly publish: Runs | UnitList | null;
@@ -365,7 +408,7 @@ export interface Results {
   readonly unused: BlockList;
   readonly locate: Located;
   readonly peek: Located;
-  readonly status: CatalogStatus;
+  readonly status: CatalogStatus | StatePiece;
 }
 
 export type ResultOf<O extends Op> = Results[O['op']];

@@ -68,6 +68,13 @@ export class Partition {
       throw new BatchError('schema', `"${name}" of "${this.name}" has the type ${known.type}, not ${type}`);
   }
 
+  /** Columns that have a type keep it, with their width. @throws BatchError `schema`, and then none is declared */
+  declare(forms: readonly ColumnForm[]): null {
+    for (const form of forms) this.checkForm(form);
+    for (const form of forms) (this.columns[this.column(form.name)] as Column).form ??= form;
+    return null;
+  }
+
   /** Cells of different widths make a column ragged. */
   takeForm(form: ColumnForm): void {
     const column = this.columns[this.column(form.name)] as Column;
@@ -127,7 +134,7 @@ export class Partition {
     if (page === undefined || !hasBit(page.live, row % pageRows)) return;
     for (const task of this.tasks.values()) {
       task.withdraw(row);
-      if (task.isTaken(row) && !task.isDone(row) && !task.setAside.has(row)) task.claimed -= 1;
+      if (task.isClaimed(row)) task.claimed -= 1;
       task.forget(row);
     }
     clearBit(page.live, row % pageRows);
@@ -168,6 +175,24 @@ export class Partition {
     if (left === 0) return true;
     const dead = new Set([...this.tasks.values()].flatMap((other) => [...other.setAside.keys()]));
     return [...dead].filter((row) => !task.isTaken(row) && !task.isReady(row)).length === left;
+  }
+
+  /** Whether a row that some task has set aside is still on its way to this one, through others. */
+  awaitsOthers(task: Task): boolean {
+    const tasks = [...this.tasks.values()];
+    const mayReach = (reader: Task, row: number, path: readonly Task[]): boolean =>
+      reader.columns.every((column) => {
+        if (this.cell(row, column) !== 0) return true;
+        const writers = tasks.filter(({ writes }) => writes.has(column));
+        // Before the first put of a column, whoever works on the row may be its writer.
+        if (writers.length === 0) return tasks.some((other) => other.isClaimed(row));
+        const mayWrite = (writer: Task): boolean =>
+          writer.isClaimed(row) ||
+          (!writer.isTaken(row) && !path.includes(writer) && mayReach(writer, row, [...path, writer]));
+        return writers.some(mayWrite);
+      });
+    const isAwaited = (row: number): boolean => !task.isTaken(row) && !task.isReady(row) && mayReach(task, row, [task]);
+    return tasks.some(({ setAside }) => [...setAside.keys()].some(isAwaited));
   }
 
   /** Offers every row that a task has not taken. Without `now`, it could see them before a restart. */

@@ -1,5 +1,5 @@
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import type { ColumnForm, PartitionOptions, UnitList } from './ops.ts';
+import type { ColumnForm, Mark, PartitionOptions, UnitList } from './ops.ts';
 import { pageRows, pageWords } from './bits.ts';
 import type { Page, Partition } from './partition.ts';
 import type { Runs } from './runs.ts';
@@ -8,6 +8,7 @@ import { Task, type SetAside, type Step } from './task.ts';
 interface StoredTask {
   readonly name: string;
   readonly columns: readonly number[];
+  readonly writes?: readonly number[];
   readonly claimed: number;
   readonly done: number;
   readonly pages: readonly (readonly [number: number, since: number])[];
@@ -44,6 +45,9 @@ export interface StoredCatalog {
   readonly storage: string;
   readonly units?: UnitList | undefined;
   readonly saved?: CatalogState['saved'];
+  readonly mark?: Mark | undefined;
+  readonly loading?: readonly Uint8Array[];
+  readonly removed?: readonly (readonly [string, number])[];
   readonly now: number;
   readonly nextId: number;
   readonly nextBlock: number;
@@ -59,13 +63,16 @@ export interface StoredCatalog {
 
 /** Copies the whole state, so that the catalog can go on while the copy is written. */
 export function snapshotOf(catalog: CatalogState): StoredCatalog {
-  const { born, storage, units, saved, now, nextId, nextBlock } = catalog;
+  const { born, storage, units, saved, mark, loading, now, nextId, nextBlock } = catalog;
   return {
     version: 1,
     born,
     storage,
     ...(units && { units }),
     ...(saved && { saved }),
+    ...(mark && { mark }),
+    loading,
+    removed: [...catalog.removed],
     now,
     nextId,
     nextBlock,
@@ -107,6 +114,7 @@ function storedPartition(partition: Partition): StoredPartition {
     tasks: [...partition.tasks.values()].map((task) => ({
       name: task.name,
       columns: task.columns,
+      writes: [...task.writes],
       claimed: task.claimed,
       done: task.done,
       pages: task.pages,
@@ -122,13 +130,14 @@ function storedPartition(partition: Partition): StoredPartition {
 
 /** Gives an empty catalog the state of a snapshot. */
 export function restoreInto(catalog: CatalogState, stored: StoredCatalog): void {
-  const { born, storage, units, saved, now, nextId, nextBlock } = stored;
-  Object.assign(catalog, { born, storage, units, saved, now, nextId, nextBlock });
+  const { born, storage, units, saved, mark, loading = [], now, nextId, nextBlock } = stored;
+  Object.assign(catalog, { born, storage, units, saved, mark, loading, now, nextId, nextBlock });
   catalog.blocks.restore(stored.blocks);
   for (const [block, note] of stored.notes) catalog.blocks.notes.set(block, note);
   for (const [block, from] of stored.garbage) catalog.garbage.set(block, from);
   for (const id of stored.failed) catalog.failed.add(id);
   for (const each of stored.partitions) restorePartition(catalog.partition(each.name), each);
+  for (const [name, next] of stored.removed ?? []) catalog.removed.set(name, next);
   for (const [id, put] of stored.puts) {
     catalog.puts.set(id, put);
     catalog.watch(id, put.until);
@@ -162,6 +171,7 @@ function restorePartition(partition: Partition, stored: StoredPartition): void {
   for (const each of stored.tasks) {
     const task = new Task(each.name, each.columns);
     task.restore(each.pages, each.words);
+    for (const column of each.writes ?? []) task.writes.add(column);
     task.claimed = each.claimed;
     task.done = each.done;
     task.version = each.version;

@@ -1,5 +1,5 @@
 import type { Blocks } from './blocks.ts';
-import type { ColumnForm, UnitList } from './ops.ts';
+import type { ColumnForm, Mark, UnitList } from './ops.ts';
 import type { Partition } from './partition.ts';
 import type { Runs } from './runs.ts';
 
@@ -48,6 +48,11 @@ export interface CatalogState {
   storage: string;
   /** Its units, if they can change. */
   units: UnitList | undefined;
+  mark: Mark | undefined;
+  /** The pieces of a state that is being restored. */
+  loading: readonly Uint8Array[];
+  /** The next row of the partitions that were removed last. */
+  readonly removed: Map<string, number>;
   now: number;
   /** The last complete checkpoint. */
   saved: { readonly name: string; readonly at: number } | undefined;

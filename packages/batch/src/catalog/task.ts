@@ -33,6 +33,8 @@ export class Task {
   readonly name: string;
   /** The columns that a row needs. */
   readonly columns: readonly number[];
+  /** The columns that its claims have written. */
+  readonly writes: Set<number> = new Set();
   readonly #pages: Map<number, Seen> = new Map();
   readonly #readyPages: LowestFirst = new LowestFirst();
   ready = 0;
@@ -58,6 +60,10 @@ export class Task {
   isTaken(row: number): boolean {
     const seen = this.#pages.get(pageOf(row));
     return seen !== undefined && hasBit(seen.taken, row % pageRows);
+  }
+
+  isClaimed(row: number): boolean {
+    return this.isTaken(row) && !this.isDone(row) && !this.setAside.has(row);
   }
 
   isDone(row: number): boolean {

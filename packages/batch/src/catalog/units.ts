@@ -1,5 +1,5 @@
 import { BatchError } from '../errors.ts';
-import type { Change, Joined, UnitList } from './ops.ts';
+import type { Change, Joined, Mark, UnitList } from './ops.ts';
 import type { CatalogState } from './state.ts';
 
 /** The first client decides where blocks are. Another storage would not find them. @throws BatchError `bad_request` */
@@ -9,7 +9,13 @@ export function join(state: CatalogState, { born, storage, units }: Extract<Chan
   if (state.storage !== storage)
     throw new BatchError('bad_request', `the blocks of this catalog are in ${state.storage}, not in ${storage}`);
   if (units !== undefined) state.units ??= { version: 1, names: units, former: [] };
-  return { born: state.born, units: state.units };
+  return { born: state.born, units: state.units, mark: state.mark ?? null };
+}
+
+/** Of two clients that leave a mark at the same time, the first one counts. Returns the mark that does. */
+export function marked(state: CatalogState, { mark, replaces }: Extract<Change, { op: 'mark' }>): Mark | null {
+  if (state.mark?.name === replaces) state.mark = mark;
+  return state.mark ?? null;
 }
 
 /** From now on, blocks belong on these units. Some are still on others. */

@@ -3,6 +3,7 @@ import type { BlockFacts, ColumnForm } from '../catalog/ops.ts';
 import { countOf, isRuns, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import { cellsOf, formOf, isArray, partsOf, sizeOf, type Cells, type Column, type Columns } from './column.ts';
+import { typeOf } from './source-type.ts';
 
 /**
  * A block is what a storage keeps: the cells of some columns for some rows.
@@ -12,11 +13,17 @@ import { cellsOf, formOf, isArray, partsOf, sizeOf, type Cells, type Column, typ
 const magic = 0x01424dc1;
 const fixed = 16;
 
+/** A column in a block. */
+export interface StoredForm extends ColumnForm {
+  /** Its Arrow type, if it came from Arrow. */
+  readonly arrow?: string | undefined;
+}
+
 interface Header {
   readonly count: number;
   /** The rows, if they are not neighbours from the first row on. */
   readonly rows?: Runs | undefined;
-  readonly columns: readonly (ColumnForm & { readonly at: number; readonly bytes: number })[];
+  readonly columns: readonly (StoredForm & { readonly at: number; readonly bytes: number })[];
 }
 
 export interface Block extends Omit<BlockFacts, 'bytes'> {
@@ -68,7 +75,7 @@ function blockOf(columns: Columns, forms: readonly ColumnForm[], start: number, 
     }
     const length = at - first;
     at = aligned(at);
-    return { ...stored, at: first, bytes: length };
+    return { ...stored, arrow: typeOf(column), at: first, bytes: length };
   });
   const header = Buffer.from(JSON.stringify({ count: end - start, columns: described } satisfies Header));
   const room = aligned(header.length);
@@ -106,7 +113,7 @@ export function giveRows({ bytes }: Block, rows: Runs): Uint8Array {
 
 /** A block that was read. */
 export interface ReadBlock {
-  readonly columns: ReadonlyMap<string, { readonly form: ColumnForm; readonly cells: Cells }>;
+  readonly columns: ReadonlyMap<string, { readonly form: StoredForm; readonly cells: Cells }>;
   /** Where a row is in the block. -1: it is not there. */
   indexOf(row: number): number;
 }

@@ -3,6 +3,7 @@ import { ClusterError, shown } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { BatchError } from '../errors.ts';
 import type { ColumnForm } from '../catalog/ops.ts';
+import { typeOf, withType } from './source-type.ts';
 
 interface Arrays {
   readonly Int8Array: Int8Array;
@@ -38,6 +39,17 @@ export type TypedArray = Arrays[ArrayName];
 /** The cells of one column: a number, a text, an array of numbers, or any value that can travel, for each row. */
 export type Column = TypedArray | readonly string[] | readonly TypedArray[] | readonly unknown[];
 
+/** The type of a column: a typed array for a number in each cell, with `[]` for such an array in each. */
+export type ColumnType = ArrayName | `${ArrayName}[]` | 'string' | 'value';
+
+export const isColumnType = (type: unknown): type is ColumnType =>
+  type === 'string' ||
+  type === 'value' ||
+  (typeof type === 'string' && Object.hasOwn(arrays, type.replace(/\[\]$/, '')));
+
+/** The type in a block of numbers with nulls, which are packed as values. Builds that would read a null as 0 do not know it. */
+export const withNulls = 'numbers and nulls';
+
 /** Columns by their names, all of one length. */
 export type Columns = Readonly<Record<string, Column>>;
 
@@ -68,12 +80,40 @@ export function formOf(name: string, column: Column): ColumnForm {
   return { name, type: `${nameOf(first)}[]`, width: isEven ? first.length : -1 };
 }
 
-/** Whether a column of this type can have these cells if they are stored as values: its readers get a list, which holds any cell. */
-export function fitsAsValues({ name, type }: ColumnForm, column: Column): boolean {
-  if (type === 'value') return true;
-  if (isArray(column) || (type !== 'string' && !type.endsWith('[]'))) return false;
-  const present = column.filter((cell) => cell !== null && cell !== undefined);
-  return present.length === 0 || formOf(name, present).type === type;
+/** The form of a column of which nothing is known but its type. */
+export const formFor = (name: string, type: string): ColumnForm => ({
+  name,
+  type,
+  width: type.endsWith('[]') ? -1 : 0,
+});
+
+const isNull = (cell: unknown): boolean => cell === null || cell === undefined;
+
+/** How cells are stored in a column of a type that is not their own, as with nulls. Undefined: they would change. */
+export function fitted(
+  { name, type }: ColumnForm,
+  given: Column,
+): { readonly column: Column; readonly type: string } | undefined {
+  const as = (stored: string, column: Column = Array.from<unknown>(given)): ReturnType<typeof fitted> => ({
+    column: withType(column, typeOf(given)),
+    type: stored,
+  });
+  if (type === 'value') return as('value');
+  if (isArray(given)) return undefined;
+  const present = given.filter((cell) => !isNull(cell));
+  // Their readers get a list, which holds any cell.
+  if (type === 'string' || type.endsWith('[]'))
+    return present.length === 0 || formOf(name, present).type === type ? as('value') : undefined;
+  if (!present.every((cell) => typeof cell === (type.startsWith('Big') ? 'bigint' : 'number'))) return undefined;
+  const numbers = constructorOf(type).from(present as number[]);
+  if (!present.every((cell, at) => cell === numbers[at] || Object.is(cell, numbers[at]))) return undefined;
+  return present.length === given.length ? as(type, numbers) : as(withNulls);
+}
+
+/** The cells at some places. */
+export function pick(column: Column, places: readonly number[]): Column {
+  const cells = places.map((at) => column[at]);
+  return withType(isArray(column) ? constructorOf(nameOf(column)).from(cells as number[]) : cells, typeOf(column));
 }
 
 /** Checks the columns of a put. Returns the number of their rows. @throws BatchError `bad_request` */
@@ -101,7 +141,7 @@ export function partsOf({ name, type, width }: ColumnForm, column: Column, start
   if (isArray(column)) return [bytesIn(column.subarray(start, end))];
   const cells = column.slice(start, end);
   if (type === 'string') return textParts(cells as readonly string[]);
-  if (type === 'value') return [packed(name, cells)];
+  if (type === 'value' || type === withNulls) return [packed(name, cells)];
   const arrays = cells as readonly TypedArray[];
   const parts = arrays.map(bytesIn);
   return width === -1 ? [lengthsOf(arrays.map(({ length }) => length)), ...parts] : parts;
@@ -112,7 +152,7 @@ export function sizeOf({ name, type }: ColumnForm, column: Column): number {
   if (isArray(column)) return column.byteLength;
   const sum = (lengths: readonly number[]): number => lengths.reduce((all, length) => all + length, 0);
   if (type === 'string') return sum((column as readonly string[]).map(({ length }) => length + 4));
-  if (type !== 'value') return sum((column as readonly TypedArray[]).map(({ byteLength }) => byteLength));
+  if (type.endsWith('[]')) return sum((column as readonly TypedArray[]).map(({ byteLength }) => byteLength));
   const some = column.slice(0, 16);
   return (packed(name, some).length / some.length) * column.length;
 }
@@ -173,7 +213,7 @@ export function builderFor({ type }: ColumnForm, count: number, elements: number
 
 /** Reads the cells that `partsOf` wrote. @throws Error for other bytes */
 export function cellsOf({ type, width }: ColumnForm, bytes: Uint8Array, count: number): Cells {
-  if (type === 'value') return valueCells(bytes, count);
+  if (type === 'value' || type === withNulls) return valueCells(bytes, count);
   if (type === 'string') return textCells(bytes, count);
   return numberCells({ type, width }, bytes, count);
 }
@@ -228,7 +268,7 @@ function numberCells({ type, width }: { type: string; width: number }, bytes: Ui
     copy(index, to, at) {
       const memory = to.memory as Float64Array;
       if (!type.endsWith('[]')) {
-        memory[at] = all[index] as number;
+        to.column[at] = all[index];
         return;
       }
       const cell = all.subarray(startOf(index), startOf(index + 1));

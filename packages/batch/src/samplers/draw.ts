@@ -1,11 +1,11 @@
 import type { Claimed } from '../catalog/ops.ts';
 import { eachOf, runsOf } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
-import type { CallBounds, CatalogLink } from '../link.ts';
+import type { CatalogLink, WaitBounds } from '../link.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
 import { choose, chooseFewer, type Sampler } from './sampler.ts';
 
-export interface DrawOptions extends CallBounds {
+export interface DrawOptions extends WaitBounds {
   readonly partition: string;
   readonly task: string;
   readonly columns: readonly string[];
@@ -44,7 +44,7 @@ export async function draw(
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
     const call = { op: 'draw', partition, task, count: most, step, rank, seen } as const;
-    const drawn = await link.wait(call, { timeout: left, signal });
+    const drawn = await link.wait(call, { timeout: left, signal, closed: options.closed });
     if ('claim' in drawn) return drawn;
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];

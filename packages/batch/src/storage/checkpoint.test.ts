@@ -31,7 +31,7 @@ it('A checkpoint has the rows as they were when it began, and tasks continue whe
   const { objects: count } = await writing;
   await clearing;
   expect((await batches.status()).checkpoint?.name).toBe('monday');
-  expect(objects.size).toBe(count);
+  expect(objects.size).toBe(count + 1); // And the list of checkpoints.
 
   const later = await open();
   await later.restore(storage, 'monday');
@@ -72,7 +72,8 @@ it('A checkpoint replaces the one of its name with its last write, and leaves no
   const batches = await open();
   await batches.put({ text: ['monday'] });
   await batches.checkpoint(storage, 'nightly');
-  const monday = [...objects.keys()];
+  const names = () => [...objects.keys()].filter((name) => !name.startsWith('checkpoints-'));
+  const monday = names();
   await batches.put({ text: ['tuesday'] });
   for (let writes = 0; writes < monday.length; writes += 1) {
     let left = writes;
@@ -81,7 +82,7 @@ it('A checkpoint replaces the one of its name with its last write, and leaves no
     await expect(batches.checkpoint({ ...storage, putMany }, 'nightly')).rejects.toThrow('The disk is full.');
     expect(await textsOf(storage, 'nightly')).toEqual(['monday']);
     // Nobody knows whether a last write that failed has arrived, so only its segments stay.
-    if (writes < monday.length - 1) expect([...objects.keys()]).toEqual(monday);
+    if (writes < monday.length - 1) expect(names()).toEqual(monday);
   }
   await batches.checkpoint(storage, 'nightly');
   expect(await textsOf(storage, 'nightly')).toEqual(['monday', 'tuesday']);

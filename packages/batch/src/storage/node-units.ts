@@ -1,7 +1,7 @@
 import { isObjectRef, StoreError, type ObjectRef, type Reply } from '@muster/store';
 import type { BlockStore, NamedBlock } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
-import { largeBlock, type Sent, type UnitReply } from './unit.ts';
+import { largeBlock, type Sent, type SentBlock, type UnitReply } from './unit.ts';
 
 /** What a unit needs of a cluster. */
 export interface UnitCluster {
@@ -27,6 +27,8 @@ export interface NodeUnitsOptions {
 
 /** Bytes of blocks in one message. */
 const messageBytes = 4 * 1024 * 1024;
+/** Larger blocks go in pieces, which units of earlier builds do not take. */
+const largestSent = 15 * 1024 * 1024;
 /** Small blocks that one answer can have. */
 const messageBlocks: number = messageBytes / largeBlock;
 /** Milliseconds for a message to a unit. */
@@ -55,12 +57,16 @@ function unitOf({ cluster, store }: UnitPlace, name: string, node: string): Bloc
         : { ok: true, value: reply.value },
     );
   };
+  const send = async ({ name, bytes }: NamedBlock): Promise<SentBlock> => {
+    if (store !== undefined && bytes.length > largeBlock) return { name, sent: await store.put(bytes) };
+    if (bytes.length <= largestSent) return { name, sent: bytes };
+    let from = 0;
+    for (; from + messageBytes < bytes.length; from += messageBytes)
+      await unit.call('piece', { name, from, bytes: bytes.subarray(from, from + messageBytes) }, { timeout });
+    return { name, sent: bytes.subarray(from), from };
+  };
   const put = async (blocks: readonly NamedBlock[]): Promise<Reply<undefined>[]> => {
-    const sent = await Promise.all(
-      blocks.map(async ({ name, bytes }): Promise<{ name: string; sent: Sent }> => {
-        return { name, sent: store !== undefined && bytes.length > largeBlock ? await store.put(bytes) : bytes };
-      }),
-    );
+    const sent = await Promise.all(blocks.map(send));
     try {
       return (await ask('put', sent)) as Reply<undefined>[];
     } finally {

@@ -8,18 +8,23 @@ function unit() {
   const connector = new MemoryConnector();
   const real = connectorBlocks(connector);
   const state = { isDown: false };
+  /** Marks are no cells. */
+  const marks = new Set<string>();
+  const note = (items: readonly { name: string }[], how: 'add' | 'delete') => {
+    for (const { name } of items) if (name.endsWith('.mark')) marks[how](name);
+  };
   const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
     await new Promise((resolve) => setImmediate(resolve)); // So that readers and movers take turns.
     if (state.isDown) throw new StoreError('lost', { detail: 'it is down' });
     return work();
   };
   const blocks: BlockStore = {
-    putMany: (items, options) => guarded(() => real.putMany(items, options)),
+    putMany: (items, options) => guarded(() => (note(items, 'add'), real.putMany(items, options))),
     getMany: (items, options) => guarded(() => real.getMany(items, options)),
-    deleteMany: (items, options) => guarded(() => real.deleteMany(items, options)),
+    deleteMany: (items, options) => guarded(() => (note(items, 'delete'), real.deleteMany(items, options))),
     close: () => real.close(),
   };
-  return { connector, state, blocks };
+  return { connector, marks, state, blocks };
 }
 
 function lab(names: string, copies?: number) {
@@ -29,7 +34,7 @@ function lab(names: string, copies?: number) {
     const stores = Object.fromEntries(some.split('').map((name) => [name, units.get(name)?.blocks as BlockStore]));
     return BatchClient.open({ catalog, storage: new SpreadBlocks({ units: stores, copies }) });
   };
-  const counts = () => [...units.values()].map(({ connector }) => connector.count);
+  const counts = () => [...units.values()].map(({ connector, marks }) => connector.count - marks.size);
   return { units, catalog, open, counts };
 }
 

@@ -1,12 +1,16 @@
-import type { Begun, BlockList, Change, ColumnForm, ColumnPlaces, Joined, UnitList } from '../catalog/ops.ts';
+import { shown } from '@muster/base';
+import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
-import { builderFor, fitsAsValues, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { fitted, formFor, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { gathered } from '../columns/gather.ts';
+import { typeOf } from '../columns/source-type.ts';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
+import { shakeHands } from './handshake.ts';
 import { BlockCache } from './block-cache.ts';
 import { rowFigures } from '../row-figures.ts';
 
@@ -20,6 +24,8 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
+  /** The rows of the claim are acknowledged in the same step. */
+  readonly acks?: boolean | undefined;
 }
 
 interface PutResult {
@@ -34,6 +40,10 @@ export interface StorageManagerOptions {
   readonly called: string;
   readonly blockBytes: number;
   readonly cacheBytes: number;
+  /** The catalog's storage is lost, and this one takes its place. */
+  readonly isReplacement: boolean;
+  /** Aborted when the client is closed. */
+  readonly closed: AbortSignal;
 }
 
 /** Milliseconds for writing the blocks of a put. After it, what was written is removed. */
@@ -54,6 +64,8 @@ export class StorageManager {
   #born: string;
   /** The version of the units that it uses. Undefined: they cannot change. */
   #version: number | undefined;
+  /** The storage has not answered in the handshake, and no put has reached it since. */
+  #isUnproven = false;
 
   private constructor(options: StorageManagerOptions, { born, units }: Joined) {
     this.#options = options;
@@ -65,7 +77,15 @@ export class StorageManager {
   /** Agrees with the catalog on where blocks are. @throws BatchError `bad_request` if they are in another storage */
   static async open(options: StorageManagerOptions): Promise<StorageManager> {
     const { link, blocks, called: storage } = options;
-    return new StorageManager(options, await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units }));
+    const joined = await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units });
+    const manager = new StorageManager(options, joined);
+    if (joined.mark !== undefined) await manager.#prove(joined.mark);
+    return manager;
+  }
+
+  async #prove(mark: Mark | null, isReplacement: boolean = this.#options.isReplacement): Promise<void> {
+    const nameOf = this.#nameOf.bind(this);
+    this.#isUnproven = !(await shakeHands({ ...this.#options, mark, isReplacement, nameOf }));
   }
 
   /** Stores columns and returns where they are. Either all of it becomes visible or nothing. @throws BatchError */
@@ -85,34 +105,32 @@ export class StorageManager {
     }
   }
 
-  /** `known`: the forms that columns have in the catalog. Cells that fit them are stored as values. */
+  /** `known`: the forms that columns have in the catalog. */
   async #put(
     given: Columns,
-    { partition, rows: existing, token, room, claim, ...bounds }: PutTarget,
+    { partition, rows: existing, token, room, claim, acks, ...bounds }: PutTarget,
     known: readonly ColumnForm[],
   ): Promise<PutResult> {
     const { link, blockBytes } = this.#options;
     const count = lengthOf(given);
     if (existing !== undefined && countOf(existing) !== count)
       throw new BatchError('bad_request', `there are ${countOf(existing)} rows, and columns with ${count} cells`);
-    const columns = { ...given };
-    const stored = Object.entries(columns).map(([name, column]) => formOf(name, column));
-    const forms = stored.map((own, at) => {
-      const { name } = own;
-      const form = known.find((each) => each.name === name);
-      if (form === undefined || form.type === own.type || !fitsAsValues(form, given[name] as Column)) return own;
-      columns[name] = Array.from<unknown>(given[name] as Column);
-      stored[at] = { name, type: 'value', width: 0 };
-      return { name, type: form.type, width: form.type.endsWith('[]') ? -1 : 0 };
-    });
-    if (count === 0) return { meta: { partition, rows: [], ...placesOf(forms, [], 0, []) }, isRepeated: false };
-    const blocks = blocksOf(columns, { forms: stored, count, blockBytes });
+    const laid = Object.entries(given).map(([name, column]) => layoutOf(name, column, known));
+    const forms = laid.map(({ form }) => form);
+    if (count === 0) {
+      const columns = laid.map(({ form, column }) => ({ ...form, arrow: typeOf(column), blocks: [] }));
+      return { meta: { partition, rows: [], columns }, isRepeated: false };
+    }
+    if (this.#isUnproven) await this.#prove(await link.ask({ op: 'marked' }));
+    const columns = Object.fromEntries(laid.map(({ form, column }) => [form.name, column]));
+    const blocks = blocksOf(columns, { forms: laid.map(({ stored }) => stored), count, blockBytes });
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
-    const begun = await link.wait(call, bounds);
+    const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
     if (begun.put === 0) return { meta: await this.#locate(partition, begun.rows, forms), isRepeated: true };
-    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim }, bounds);
+    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, acks }, bounds);
+    this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
       const meta = { partition, rows: begun.rows, ...placesOf(forms, blocks, begun.block, notes) };
@@ -125,7 +143,7 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    { claim, ...begun }: Begun & Pick<PutTarget, 'claim'>,
+    { claim, acks, ...begun }: Begun & Pick<PutTarget, 'claim' | 'acks'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
@@ -134,7 +152,7 @@ export class StorageManager {
       const facts = blocks.map(({ bytes, ...block }, at) => ({ ...block, bytes: bytes.length, note: notes[at] }));
       try {
         // The put may be visible although its caller has left, so nobody can cancel this.
-        const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version, born, claim } as const;
+        const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version, born, claim, acks } as const;
         const earlier = await this.#options.link.ask(call);
         if (!isUnitList(earlier)) return { earlier, notes };
         this.#learn(earlier); // Readers look there.
@@ -224,7 +242,10 @@ export class StorageManager {
       from = (numbers.at(-1) as number) + 1;
     }
     if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
+    const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
+    if (mark !== null) await store.settle?.([mark]).catch(() => undefined);
     if (this.#version !== undefined) this.#learn(await link.ask({ op: 'settled', version: this.#version }));
+    if (mark !== null) await this.#prove(mark, true); // Its unit may be lost.
     return moved;
   }
 
@@ -323,35 +344,21 @@ export class StorageManager {
 
 const isUnitList = (answer: Runs | UnitList | null): answer is UnitList => answer !== null && 'version' in answer;
 
-function gathered(places: ColumnPlaces, rows: readonly number[], found: ReadonlyMap<number, ReadBlock>): Column {
-  const picks: { readonly at: number; readonly count: number; readonly block: ReadBlock }[] = [];
-  let start = 0;
-  for (let at = 0; at < places.blocks.length; at += 2) {
-    const count = places.blocks[at + 1] as number;
-    picks.push({ at: start, count, block: found.get(places.blocks[at] as number) as ReadBlock });
-    start += count;
+/** `form`: what the catalog is told of a column. `stored`: how its blocks have it. */
+function layoutOf(
+  name: string,
+  column: Column,
+  known: readonly ColumnForm[],
+): { form: ColumnForm; stored: ColumnForm; column: Column } {
+  const own = formOf(name, column);
+  const wanted = known.find((form) => form.name === name && form.type !== own.type);
+  const fit = wanted && fitted(wanted, column);
+  if (wanted !== undefined && fit === undefined && own.type === 'value') {
+    const cell = (column as readonly unknown[]).find((one) => fitted(wanted, [one]) === undefined);
+    throw new BatchError('schema', `"${name}" has the type ${wanted.type}, which cannot hold ${shown(cell)}`);
   }
-  const cellOf = (block: ReadBlock, row: number): number => {
-    const index = block.indexOf(row);
-    if (index === -1) throw new BatchError('storage', `a block lacks row ${row}, which the catalog expects there`);
-    return index;
-  };
-  const cellsIn = ({ columns }: ReadBlock): NonNullable<ReturnType<typeof columns.get>>['cells'] => {
-    const column = columns.get(places.name);
-    if (column === undefined) throw new BatchError('storage', `a block lacks the column "${places.name}"`);
-    return column.cells;
-  };
-  let elements = 0;
-  for (const { at, count, block } of picks) {
-    const cells = cellsIn(block);
-    for (let n = at; n < at + count; n += 1) elements += cells.length(cellOf(block, rows[n] as number));
-  }
-  const builder = builderFor(places, rows.length, elements);
-  for (const { at, count, block } of picks) {
-    const cells = cellsIn(block);
-    for (let n = at; n < at + count; n += 1) cells.copy(cellOf(block, rows[n] as number), builder, n);
-  }
-  return builder.column;
+  if (wanted === undefined || fit === undefined) return { form: own, stored: own, column };
+  return { form: formFor(name, wanted.type), stored: formFor(name, fit.type), column: fit.column };
 }
 
 /** Where a put has its cells. */

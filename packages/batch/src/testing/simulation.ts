@@ -211,7 +211,8 @@ class PipelineSimulation {
     }
     await batches.clear();
     await this.#clock.pass(200_000); // Clients sweep by themselves.
-    if (this.#blocks.size > 0) this.#broken.push(`${this.#blocks.size} blocks were left behind`);
+    const left = [...this.#blocks.keys()].filter((name) => !name.endsWith('.mark')).length;
+    if (left > 0) this.#broken.push(`${left} blocks were left behind`);
   }
 }
 

@@ -89,7 +89,7 @@ function servesClients(check: Check, { count }: StorageSuiteOptions): void {
     await batches.put({ text: ['the last one'] });
     await batches.clear();
     assert.equal((await batches.status()).garbage, 0);
-    if (count !== undefined) assert.equal(await count(storage), 0);
+    if (count !== undefined) assert.equal(await count(storage), 1); // The mark.
   });
 }
 

@@ -1,4 +1,6 @@
+import { systemClock } from '@muster/base';
 import type { CatalogStatus } from '@muster/batch';
+import { CatalogLink, readStatus } from '@muster/batch/operator';
 import type { Source } from '../source.ts';
 import type { Listed, Missing, PartitionLook } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
@@ -19,11 +21,14 @@ export async function pipelinesOf(
   const found = await Promise.all(
     names.slice(0, maxCatalogs).map(async (name) => {
       try {
-        const asked = cluster.actor('catalog', name).call('ask', [{ op: 'status' }]);
-        const [status] = (await answerSoon(asked)) as [CatalogStatus];
+        const link = CatalogLink.of(cluster.actor('catalog', name), systemClock);
+        const status = await answerSoon(readStatus(link, { timeout: 0 }));
         return Object.entries(status.partitions).map(([partition, facts]) => lookOf(name, partition, facts, format));
       } catch (error) {
-        missing.push({ node: name, why: (error as Error).message });
+        missing.push({
+          node: name,
+          why: ((error as Error).cause as Error | undefined)?.message ?? (error as Error).message,
+        });
         return [];
       }
     }),

@@ -1,0 +1,54 @@
+import { BatchError } from '../errors.ts';
+import type { Change, Claimed } from './ops.ts';
+import type { Partition } from './partition.ts';
+import { eachOf } from './runs.ts';
+import type { CatalogState } from './state.ts';
+import type { Step, Task } from './task.ts';
+
+/** Steps of a task whose rows are remembered. */
+const keptSteps = 1_000;
+
+/** Claims the rows that a sampler has chosen, for all ranks. */
+export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' }>): Claimed | 'changed' {
+  const { partition: name, task: taskName, step, shares, ranks, lease } = op;
+  const partition = state.partition(name);
+  const task = partition.tasks.get(taskName);
+  const rows = shares.flatMap((share) => [...eachOf(share)]);
+  const isStale = task === undefined || task.version !== op.version || task.steps.has(step ?? '');
+  if (isStale || rows.some((row) => !task.isReady(row))) return 'changed';
+  if (new Set(rows).size < rows.length) throw new BatchError('bad_request', 'the sampler has chosen a row twice');
+  task.version += 1;
+  task.state = op.state;
+  const until = state.now + lease;
+  const isShared = shares.length === 1 && ranks > 1;
+  const claims = shares.map((share) => {
+    task.take(share);
+    const claim = state.nextId++;
+    state.claims.set(claim, { partition: name, task: taskName, rows: share, until, step, ...(isShared && { ranks }) });
+    state.watch(claim, until);
+    return claim;
+  });
+  const key = step ?? '';
+  task.steps.set(key, { claims, rows: shares });
+  const mine = shareOf(state, partition, task, key, op.rank);
+  if (step === undefined) task.steps.delete(key);
+  const [oldest] = task.steps.keys();
+  if (task.steps.size > keptSteps && oldest !== undefined) task.steps.delete(oldest);
+  return mine;
+}
+
+/** What one rank gets of a step. */
+export function shareOf(state: CatalogState, partition: Partition, task: Task, key: string, rank: number): Claimed {
+  const { claims, rows } = task.steps.get(key) as Step;
+  const at = rows.length === 1 ? 0 : rank;
+  const [claim, share] = [claims[at], rows[at]];
+  if (claim === undefined || share === undefined)
+    throw new BatchError('bad_request', `step ${key} was drawn for ${rows.length} ranks, and has none ${rank}`);
+  const lease = Math.max(0, (state.claims.get(claim)?.until ?? state.now) - state.now);
+  return {
+    claim,
+    lease,
+    attempts: task.attemptsOf(share),
+    ...partition.locate(share, task.columns, state.blocks.notes),
+  };
+}

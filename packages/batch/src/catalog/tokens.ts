@@ -1,0 +1,55 @@
+import type { Change } from './ops.ts';
+import type { Partition } from './partition.ts';
+import { eachOf, type Runs } from './runs.ts';
+
+// Which tokens a partition forgets. That is decided before the log, which gets the calls.
+
+type Clear = Extract<Change, { op: 'clear' }>;
+
+const defaultKept = 1_000;
+
+/** The rows of tokens that were found to be gone. Rows never return. */
+const gone = new WeakSet<Runs>();
+/** How many rows had left each partition when its tokens were last looked through. */
+const lookedAt = new WeakMap<Partition, number>();
+
+function areGone(partition: Partition, rows: Runs): boolean {
+  if (gone.has(rows)) return true;
+  for (const row of eachOf(rows)) if (partition.has(row)) return false;
+  gone.add(rows);
+  return true;
+}
+
+/** Those whose last rows this `clear` has removed. They store their rows again. */
+export function clearedTokens(partition: Partition, { rows: cleared }: Clear): string[] {
+  const tokens: string[] = [];
+  for (const [token, rows] of partition.tokens)
+    if (cleared === undefined || (areGone(partition, rows) && overlap(rows, cleared))) tokens.push(token);
+  return tokens;
+}
+
+/** Of those whose rows are gone, all but the newest. It looks only when an eighth of all may have joined them. */
+export function oldTokens(partition: Partition): string[] {
+  const { tokens, options, next, rows, writing } = partition;
+  const [kept, left] = [options.tokens ?? defaultKept, next - rows - writing];
+  if (tokens.size <= kept || left - (lookedAt.get(partition) ?? 0) < tokens.size / 8) return [];
+  lookedAt.set(partition, left);
+  const over = [...tokens].filter(([, own]) => areGone(partition, own));
+  return over.slice(0, Math.max(0, over.length - kept)).map(([token]) => token);
+}
+
+/** Whether columns that this put's token has added to rows were cleared since. Then it stores them again. */
+export function lacksCells(partition: Partition, { token, rows, columns }: Extract<Change, { op: 'begin' }>): boolean {
+  const known = rows === undefined || token === undefined ? undefined : partition.tokens.get(token);
+  const numbers = known === undefined ? [] : columns.map(({ name }) => partition.find(name));
+  for (const row of eachOf(known ?? [])) if (partition.has(row) && !partition.isComplete(row, numbers)) return true;
+  return false;
+}
+
+function overlap(one: Runs, other: Runs): boolean {
+  const endOf = (runs: Runs, at: number): number => (runs[at] as number) + (runs[at + 1] as number);
+  for (let a = 0; a < one.length; a += 2)
+    for (let b = 0; b < other.length; b += 2)
+      if ((one[a] as number) < endOf(other, b) && (other[b] as number) < endOf(one, a)) return true;
+  return false;
+}

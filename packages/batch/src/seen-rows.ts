@@ -1,0 +1,55 @@
+import { eachOf } from './catalog/runs.ts';
+import { BatchMeta } from './meta.ts';
+
+/** Those of these rows that were not removed. */
+export type Remaining = (meta: BatchMeta) => Promise<BatchMeta>;
+
+/** A claim, and how many of its rows a loop has finished. */
+interface Seen {
+  readonly meta: BatchMeta;
+  count: number;
+}
+
+/** After so many claims, twice as many are looked up, in turn. */
+const lookEvery = 64;
+
+/** The rows that the loop over a stream has finished, in their order. It forgets claims whose rows were all removed. */
+export class SeenRows {
+  readonly #remaining: Remaining;
+  readonly #claims: Set<Seen> = new Set();
+  #turn: Iterator<Seen, undefined> = this.#claims.values();
+  #last: Seen | undefined;
+  #added = 0;
+
+  constructor(remaining: Remaining) {
+    this.#remaining = remaining;
+  }
+
+  /** The first `count` rows of a claim are finished. */
+  async add(meta: BatchMeta, count: number): Promise<void> {
+    if (this.#last?.meta === meta) return void (this.#last.count = count);
+    this.#claims.add((this.#last = { meta, count }));
+    // What is not forgotten now is in the next turn.
+    if ((this.#added += 1) % lookEvery === 0) await this.#forgetRemoved().catch(() => undefined);
+  }
+
+  *parts(size: number): Generator<BatchMeta, void> {
+    for (const { meta, count } of this.#claims)
+      for (let at = 0; at < count; at += size) yield BatchMeta.slice(meta, at, Math.min(count, at + size));
+  }
+
+  async #forgetRemoved(): Promise<void> {
+    const some: Seen[] = [];
+    while (some.length < 2 * lookEvery) {
+      const { value } = this.#turn.next();
+      if (value === undefined) break;
+      some.push(value);
+    }
+    if (some.length < 2 * lookEvery) this.#turn = this.#claims.values();
+    const [first] = some;
+    if (first === undefined) return;
+    const rows = some.flatMap(({ meta }) => meta.rows);
+    const left = new Set(eachOf((await this.#remaining({ ...first.meta, rows })).rows));
+    for (const seen of some) if (!BatchMeta.rows(seen.meta).some((row) => left.has(row))) this.#claims.delete(seen);
+  }
+}

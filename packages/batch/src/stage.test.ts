@@ -1,0 +1,132 @@
+import { describe, expect, it } from 'vitest';
+import { BatchClient, memoryCatalog, type CatalogHandle, type Columns } from './index.ts';
+
+async function filled(count: number, catalog: CatalogHandle = memoryCatalog()) {
+  const batches = await BatchClient.open({ catalog, storage: { kind: 'memory' } });
+  await batches.put({ n: Array.from({ length: count }, (_, n) => n) });
+  await batches.finish();
+  const all = async (name: string) => [...((await batches.get(await batches.list([name])))[name] ?? [])];
+  return { batches, all };
+}
+
+const numbers = ({ n }: Columns) => [...(n as number[])];
+const quiet = { reads: ['n'], onError: () => undefined };
+
+describe('A stage', () => {
+  it('stores what its function returns for every row, with as many calls at a time as it may', async () => {
+    const { batches, all } = await filled(100);
+    let [now, most] = [0, 0];
+    const counts = await batches.stage('double', { reads: ['n'], size: 7, concurrency: 3 }, async (columns) => {
+      most = Math.max(most, (now += 1));
+      await new Promise(setImmediate);
+      now -= 1;
+      return { double: numbers(columns).map((n) => 2 * n) };
+    });
+    expect([counts, most]).toEqual([{ done: 100, dropped: 0, failed: 0 }, 3]);
+    expect(await all('double')).toEqual(Array.from({ length: 100 }, (_, n) => 2 * n));
+  });
+
+  it.each([1, 5])(
+    'sets only the bad row aside after %i attempts, and gets it again after a retry',
+    async (attempts) => {
+      const { batches, all } = await filled(50);
+      await batches.open({ attempts });
+      const heard: number[] = [];
+      const options = { reads: ['n'], onError: (_: unknown, rows: readonly number[]) => void heard.push(...rows) };
+      const counts = await batches.stage('check', options, (columns) => {
+        if (numbers(columns).includes(13)) throw new Error('unlucky');
+        return { ok: numbers(columns) };
+      });
+      expect([counts, new Set(heard)]).toEqual([{ done: 49, dropped: 0, failed: attempts }, new Set([13])]);
+      expect(await batches.setAside('check')).toEqual([{ row: 13, attempts, reason: 'unlucky' }]);
+      expect(await batches.retry('check')).toBe(1);
+      expect(await batches.stage('check', options, (columns) => ({ ok: numbers(columns) }))).toMatchObject({ done: 1 });
+      expect(await all('ok')).toHaveLength(50);
+    },
+  );
+
+  it('lets the stages behind it and beside it end when it drops rows', async () => {
+    const { batches, all } = await filled(40);
+    const odd = batches.stage('odd', { reads: ['n'], size: 5 }, (columns, { drop }) => {
+      numbers(columns).forEach((n, at) => n % 2 === 0 && drop(at));
+      return { kept: numbers(columns) };
+    });
+    const behind = batches.stage('behind', { reads: ['kept'] }, ({ kept }) => ({ copy: kept ?? [] }));
+    const beside = batches.stage(
+      'beside',
+      { reads: ['n'] },
+      async (columns) => (await odd, { other: numbers(columns) }),
+    );
+    const counts = await Promise.all([odd, behind, beside]);
+    expect(counts.map(({ done, dropped }) => [done, dropped])).toEqual([[20, 20], [20, 0], [20, 0]]); // prettier-ignore
+    const expected = Array.from({ length: 20 }, (_, n) => 2 * n + 1);
+    expect([await all('copy'), await all('other')]).toEqual([expected, expected]);
+  });
+
+  it('waits for a row that a stage beside it has set aside, while the stage before it still has that row', async () => {
+    const { batches } = await filled(2);
+    await batches.open({ attempts: 1 });
+    await batches.stage('beside', quiet, (_, { rows }) => void (rows.includes(1) && JSON.parse('{')));
+    const first = await batches.claim(['n'], 1, { task: 'before' });
+    await first?.put({ m: [0] });
+    await first?.ack();
+    const last = batches.stage('last', { reads: ['m'] }, () => undefined);
+    await expect.poll(async () => (await batches.status()).partitions['main']?.tasks['last']?.done).toBe(1);
+    await batches.stage('before', quiet, (columns) => ({ m: numbers(columns) }));
+    expect(await last).toMatchObject({ done: 2 });
+  });
+
+  it('replaces a column that it reads once, also if it dies before its acknowledgement', async () => {
+    const catalog = memoryCatalog();
+    let isDying = true;
+    const call: CatalogHandle['call'] = (handler, args, options) =>
+      isDying && JSON.stringify(args).includes('"op":"ack"')
+        ? Promise.reject(new Error('killed'))
+        : catalog.call(handler, args, options);
+    const { batches, all } = await filled(3, { call });
+    const add = () => batches.stage('add', quiet, (columns) => ({ n: numbers(columns).map((n) => n + 10) }));
+    await expect(add()).rejects.toThrow('killed');
+    isDying = false;
+    await add();
+    expect(await all('n')).toEqual([10, 11, 12]);
+  });
+
+  it('works on rows that have failed before without others beside them', async () => {
+    const { batches } = await filled(6);
+    await (await batches.claim(['n'], 2, { task: 'alone' }))?.nack('it died');
+    const active = new Set<number>();
+    const beside: number[] = [];
+    await batches.stage('alone', { ...quiet, size: 1, concurrency: 4 }, async (_, { rows: [row = 0] }) => {
+      active.add(row);
+      await new Promise(setImmediate);
+      if (row < 2) beside.push(active.size - 1);
+      active.delete(row);
+    });
+    expect(beside).toEqual([0, 0]);
+  });
+
+  it('ends with an error, and gives its rows back untried, if its function returns too few cells', async () => {
+    const { batches } = await filled(3);
+    await expect(batches.stage('short', quiet, () => ({ m: [1] }))).rejects.toThrow(
+      'got 3 rows, dropped 0, and returned columns with 1 cells',
+    );
+    expect((await batches.claim(['n'], 3, { task: 'short' }))?.attempt(0)).toBe(1);
+  });
+
+  it.each([
+    ['its signal is aborted', 'cancelled'],
+    ['its client is closed', 'closed'],
+    ['its partition is removed', 'gone'],
+  ])('ends while it waits for rows when %s', async (_, code) => {
+    const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
+    const end = new AbortController();
+    const waiting = batches
+      .stage('wait', { ...quiet, signal: end.signal }, () => undefined)
+      .catch((error: unknown) => error);
+    await expect.poll(async () => (await batches.status()).partitions['main']?.tasks['wait']).toBeDefined();
+    await new Promise(setImmediate);
+    if (code === 'cancelled') end.abort();
+    else await (code === 'closed' ? batches.close() : batches.removePartition('main'));
+    expect(await waiting).toMatchObject({ code });
+  });
+});

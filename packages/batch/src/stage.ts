@@ -1,0 +1,196 @@
+import { onAbort, shown, Slots, type Clock } from '@muster/base';
+import { isRetry, renew, type Claim } from './claim.ts';
+import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
+import { BatchError } from './errors.ts';
+import { BatchMeta } from './meta.ts';
+import type { StorageManager } from './storage/storage-manager.ts';
+
+/** What the function of a stage gets beside its columns. */
+interface StagePart {
+  /** The numbers of the rows. */
+  readonly rows: readonly number[];
+  /** Removes the row at this place of the columns from the partition. */
+  drop(at: number): void;
+  /** Aborted when the stage ends early. */
+  readonly signal: AbortSignal;
+}
+
+/** Returns new columns, with a cell for each row or for each that it has not dropped, or nothing. */
+export type StageWork = (columns: Record<string, Column>, part: StagePart) => Columns | void | Promise<Columns | void>;
+
+/** What one call of `stage` has done. */
+export interface StageCounts {
+  done: number;
+  dropped: number;
+  /** Attempts that have failed. */
+  failed: number;
+}
+
+export interface StageParts {
+  readonly clock: Clock;
+  readonly storage: StorageManager;
+  readonly lease: number;
+  readonly concurrency: number;
+  readonly signal: AbortSignal | undefined;
+  readonly work: StageWork;
+  readonly onError: (error: unknown, rows: readonly number[]) => void;
+  claim(signal: AbortSignal): Promise<Claim | undefined>;
+}
+
+/** What the function has made of some rows. */
+interface Made {
+  readonly kept: readonly number[];
+  readonly dropped: readonly number[];
+  readonly columns: Columns;
+}
+
+/** The function has failed on some rows, or its cells were refused. */
+class RowsFailed extends Error {}
+
+const hasCode = (error: unknown, ...codes: string[]): boolean =>
+  error instanceof BatchError && codes.includes(error.code);
+
+/** Claims, reads, works, writes and acknowledges until a task has seen all rows. */
+export class Stage {
+  readonly #parts: StageParts;
+  readonly #counts: StageCounts = { done: 0, dropped: 0, failed: 0 };
+  /** Its reason is the first error that is no failure of rows. */
+  readonly #over: AbortController = new AbortController();
+
+  constructor(parts: StageParts) {
+    this.#parts = parts;
+  }
+
+  async run(): Promise<StageCounts> {
+    const { signal, concurrency } = this.#parts;
+    const over = this.#over;
+    const cancel = (): void => over.abort(new BatchError('cancelled', undefined, { cause: signal?.reason }));
+    if (signal?.aborted === true) cancel();
+    const forget = signal && onAbort(signal, cancel);
+    const slots = new Slots(concurrency);
+    const running = new Set<Promise<unknown>>();
+    try {
+      for (;;) {
+        await slots.take(over.signal);
+        const claim = await this.#parts.claim(over.signal);
+        if (claim === undefined) break;
+        // Rows that have failed may kill this process, so no others are in work beside them.
+        const before = isRetry(claim) ? Promise.all(running) : undefined;
+        const working = this.#finish(claim, before).finally(() => (running.delete(working), slots.give()));
+        running.add(working);
+        if (before !== undefined) await working;
+      }
+    } catch (error) {
+      over.abort(error);
+    }
+    await Promise.all(running);
+    forget?.();
+    over.signal.throwIfAborted();
+    return this.#counts;
+  }
+
+  /** Never rejects. */
+  async #finish(claim: Claim, before: Promise<unknown> | undefined): Promise<void> {
+    const renewal = renew(claim, this.#parts);
+    try {
+      await before;
+      await this.#settle(claim, claim.meta).catch((error: unknown) => {
+        if (!hasCode(error, 'expired')) throw error;
+        this.#failed(error, BatchMeta.rows(claim.meta));
+      });
+    } catch (error) {
+      this.#over.abort(error);
+      await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
+    } finally {
+      renewal.end();
+    }
+  }
+
+  /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
+  async #settle(claim: Claim, meta: BatchMeta): Promise<void> {
+    this.#over.signal.throwIfAborted();
+    const count = BatchMeta.count(meta);
+    try {
+      if (count > 0) await this.#save(claim, await this.#make(meta));
+    } catch (error) {
+      this.#over.signal.throwIfAborted();
+      if (hasCode(error, 'gone')) return this.#settleRest(claim, meta, error);
+      if (!(error instanceof RowsFailed)) throw error;
+      if (count > 1) for (const half of BatchMeta.chunk(meta, 2)) await this.#settle(claim, half);
+      else {
+        await claim.nack(error.message, meta);
+        this.#failed(error.cause, BatchMeta.rows(meta));
+      }
+    }
+  }
+
+  /** Others have removed some of the rows, or their cells. */
+  async #settleRest(claim: Claim, meta: BatchMeta, error: unknown): Promise<void> {
+    const rest = await this.#parts.storage.remaining(meta);
+    const left = new Set(BatchMeta.rows(rest));
+    const gone = BatchMeta.rows(meta).filter((row) => !left.has(row));
+    if (gone.length === 0) throw error;
+    await claim.release(gone);
+    await this.#settle(claim, rest);
+  }
+
+  async #make(meta: BatchMeta): Promise<Made> {
+    const { signal } = this.#over;
+    const rows = BatchMeta.rows(meta);
+    const cells = await this.#parts.storage.getData(meta, { signal });
+    const dropped = new Set<number>();
+    const drop = (at: number): void => void dropped.add(at);
+    let made: Columns | void;
+    try {
+      made = await this.#parts.work(cells, { rows: [...rows], drop, signal });
+    } catch (cause) {
+      throw failedFor(cause);
+    }
+    return madeOf(rows, dropped, made ?? {});
+  }
+
+  async #save(claim: Claim, { kept, dropped, columns }: Made): Promise<void> {
+    const { partition, columns: read } = claim.meta;
+    const { storage } = this.#parts;
+    if (kept.length > 0 && Object.keys(columns).length > 0) {
+      // Rows whose input is replaced must not be worked on again.
+      const acks = read.some(({ name }) => Object.hasOwn(columns, name));
+      const target = { partition, rows: BatchMeta.runs(kept), claim: claim.id, acks };
+      await storage.putData(columns, target).catch((error: unknown) => {
+        throw hasCode(error, 'schema', 'bad_request') ? failedFor(error) : error;
+      });
+    }
+    if (dropped.length > 0) await storage.clearData({ partition, rows: BatchMeta.runs(dropped), claim: claim.id });
+    await claim.ack([...kept, ...dropped].sort((a, b) => a - b));
+    this.#counts.done += kept.length;
+    this.#counts.dropped += dropped.length;
+  }
+
+  #failed(error: unknown, rows: readonly number[]): void {
+    this.#counts.failed += rows.length;
+    this.#parts.onError(error, rows);
+  }
+}
+
+const failedFor = (cause: unknown): RowsFailed =>
+  new RowsFailed(cause instanceof Error ? cause.message : shown(cause), { cause });
+
+/** Checks what the function has returned. A wrong shape is a mistake of the program, not of a row. @throws BatchError `bad_request` */
+function madeOf(rows: readonly number[], dropped: ReadonlySet<number>, columns: Columns): Made {
+  const wrong = (what: string): BatchError => new BatchError('bad_request', `the function of the stage ${what}`);
+  for (const at of dropped)
+    if (typeof at !== 'number' || rows[at] === undefined)
+      throw wrong(`dropped ${shown(at)}, which is no place among its ${rows.length} rows`);
+  if (typeof columns !== 'object' || Symbol.iterator in columns)
+    throw wrong(`must return an object with columns, or nothing; got ${shown(columns)}`);
+  const places = [...rows.keys()].filter((at) => !dropped.has(at));
+  const count = Object.keys(columns).length === 0 ? places.length : lengthOf(columns);
+  if (count !== rows.length && count !== places.length)
+    throw wrong(`got ${rows.length} rows, dropped ${dropped.size}, and returned columns with ${count} cells`);
+  const own = Object.entries(columns).map(([name, all]) => [name, count === places.length ? all : pick(all, places)]);
+  return {
+    kept: places.map((at) => rows[at] as number),
+    dropped: rows.filter((_, at) => dropped.has(at)),
+    columns: Object.fromEntries(own) as Columns,
+  };
+}

@@ -1,0 +1,58 @@
+import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
+import { runsOf } from './catalog/runs.ts';
+import { BatchError } from './errors.ts';
+import type { CallBounds, CatalogLink } from './link.ts';
+
+/** Tries for an answer in pieces, whose catalog may restart meanwhile. */
+const tries = 3;
+
+/** Reads an answer that may be larger than a message. Catalogs of earlier builds give their status at once. */
+async function piecesOf(
+  link: CatalogLink,
+  op: 'state' | 'status',
+  bounds: CallBounds,
+): Promise<Buffer | CatalogStatus> {
+  const key = link.newKey();
+  let pieces: Uint8Array[] = [];
+  for (let [from, tried] = [0, 1]; ;) {
+    try {
+      const answer = await link.ask({ op, from, key }, bounds);
+      if (!('piece' in answer)) return answer;
+      pieces.push(answer.piece);
+      from += answer.piece.length;
+      if (from >= answer.size) return Buffer.concat(pieces);
+    } catch (error) {
+      if (!(error instanceof BatchError && error.code === 'expired') || tried === tries) throw error;
+      [pieces, from, tried] = [[], 0, tried + 1];
+    }
+  }
+}
+
+/** The packed state of a catalog. */
+export async function readState(link: CatalogLink): Promise<Buffer> {
+  return (await piecesOf(link, 'state', {})) as Buffer;
+}
+
+export async function readStatus(link: CatalogLink, bounds: CallBounds = {}): Promise<CatalogStatus> {
+  const answer = await piecesOf(link, 'status', bounds);
+  return Buffer.isBuffer(answer) ? (JSON.parse(answer.toString()) as CatalogStatus) : answer;
+}
+
+/** The rows that a task has set aside. @throws BatchError `bad_request` if there is no such task */
+export async function readSetAside(
+  link: CatalogLink,
+  partition: string,
+  task: string,
+): Promise<TaskStatus['setAside']> {
+  const { partitions } = await readStatus(link);
+  const { tasks = {} } = Object.hasOwn(partitions, partition) ? (partitions[partition] ?? {}) : {};
+  if (!Object.hasOwn(tasks, task)) throw new BatchError('bad_request', `"${partition}" has no task "${task}"`);
+  return tasks[task]?.setAside ?? [];
+}
+
+/** Gives them to the task again. Returns their number. */
+export async function retrySetAside(link: CatalogLink, partition: string, task: string): Promise<number> {
+  const rows = (await readSetAside(link, partition, task)).map(({ row }) => row).sort((a, b) => a - b);
+  if (rows.length > 0) await link.ask({ op: 'reset', partition, task, rows: runsOf(rows), onlyAside: true });
+  return rows.length;
+}

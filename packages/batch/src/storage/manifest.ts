@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import type { Reply } from '@muster/store';
+import { BatchError, reasonOf } from '../errors.ts';
+import type { BlockStore } from './block-store.ts';
+
+/** One object of a checkpoint: blocks behind one another, or a piece of the catalog's state. */
+export interface Segment {
+  readonly hash: string;
+  /** Number and length of each block. Undefined: a piece of the state. */
+  readonly blocks?: readonly (readonly [number: number, length: number])[];
+}
+
+/** Is written last, under the checkpoint's name. That one write replaces an earlier checkpoint of this name. */
+export interface Manifest {
+  readonly version: number;
+  /** What the names of its segments begin with. Version 1 has none, and uses the checkpoint's name. */
+  readonly prefix?: string;
+  /** When it was taken, in milliseconds since 1970, and its size. */
+  readonly at?: number;
+  readonly bytes?: number;
+  readonly segments: readonly Segment[];
+}
+
+/** Every storage can have objects with these names and a number. */
+const nameForm = /^[\w.-]{1,80}$/;
+
+/** Undefined: there is no object of this name. @throws BatchError `bad_request` for the name, `storage` if it is something else */
+export async function manifestOf(storage: BlockStore, name: string): Promise<Manifest | undefined> {
+  if (typeof name !== 'string' || !nameForm.test(name))
+    throw new BatchError(
+      'bad_request',
+      `a checkpoint is named with 1 to 80 letters, digits, dots and dashes; got "${name}"`,
+    );
+  const found = await readObject(storage, name);
+  if (found === undefined) return undefined;
+  try {
+    const manifest = JSON.parse(Buffer.from(found).toString()) as Manifest;
+    if (typeof manifest.version === 'number') return manifest;
+    throw new TypeError('It has no version.');
+  } catch (cause) {
+    const why = `the object "${name}" is damaged, or a part of something else; use another name for the checkpoint`;
+    throw new BatchError('storage', why, { cause });
+  }
+}
+
+/** Segments of version 1 stay, since their names may belong to another checkpoint by now. A failure only wastes room. */
+export async function removeSegments(
+  storage: BlockStore,
+  { prefix, segments }: Omit<Manifest, 'version'>,
+): Promise<void> {
+  if (prefix === undefined) return;
+  await storage.deleteMany(segments.map((_, at) => ({ name: `${prefix}.${at}` }))).catch(() => undefined);
+}
+
+export const hashOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('base64url');
+
+/** The value of a reply. @throws BatchError `storage` */
+export function valueOf<T>(reply: Reply<T> | undefined): T | undefined {
+  if (reply?.ok === false) throw new BatchError('storage', reasonOf(reply.error), { cause: reply.error });
+  return reply?.value;
+}
+
+export async function readObject(storage: BlockStore, name: string): Promise<Uint8Array | undefined> {
+  return valueOf((await storage.getMany([{ name }]))[0]);
+}
+
+/** @throws BatchError `bad_request` if the object could not be found by its name */
+export async function writeObject(storage: BlockStore, name: string, bytes: Uint8Array): Promise<void> {
+  const note = valueOf((await storage.putMany([{ name, bytes }]))[0]);
+  if (note === undefined || (await readObject(storage, name).catch(() => undefined)) !== undefined) return;
+  await storage.deleteMany([{ name, note }]).catch(() => undefined);
+  throw new BatchError(
+    'bad_request',
+    'a checkpoint needs a storage that keeps objects by their names, and this one chooses keys',
+  );
+}
