@@ -1,5 +1,5 @@
-import { duration, table } from '@muster/base/text';
-import type { CatalogStatus } from '@muster/batch';
+import { duration, printable, table } from '@muster/base/text';
+import type { CatalogStatus, TaskStatus } from '@muster/batch';
 
 interface Line {
   readonly partition: string;
@@ -25,10 +25,23 @@ export function batchLines({ partitions, puts, garbage, checkpoint }: CatalogSta
   }));
   const sums = Object.entries(partitions).map(([name, { rows, bytes, writing, finished, isFinished }]) => {
     const left = finished > 0 ? `, ${finished} done by all tasks and not removed` : '';
-    return `${name}: ${rows} rows, ${bytes} bytes, ${writing} rows being written${left}${isFinished ? ', finished' : ''}`;
+    return `${printable(name)}: ${rows} rows, ${bytes} bytes, ${writing} rows being written${left}${isFinished ? ', finished' : ''}`;
   });
   if (sums.length === 0) return ['This catalog has no rows. If you expect some, check its name.'];
-  const saved = checkpoint && [`last checkpoint: ${checkpoint.name}, ${duration(checkpoint.age)} ago`];
+  const saved = checkpoint && [`last checkpoint: ${printable(checkpoint.name)}, ${duration(checkpoint.age)} ago`];
   const rest = `${puts} unfinished puts, ${garbage} objects to delete`;
   return [...table(columns, lines), '', ...sums, rest, ...(saved ?? [])];
+}
+
+/** The rows that a task has set aside. */
+export function asideLines(rows: TaskStatus['setAside']): string[] {
+  if (rows.length === 0) return ['This task has set no rows aside.'];
+  return table<(typeof rows)[number]>(
+    [
+      { head: 'ROW', of: ({ row }) => row, right: true },
+      { head: 'ATTEMPTS', of: ({ attempts }) => attempts, right: true },
+      { head: 'REASON', of: ({ reason }) => reason ?? '' },
+    ],
+    rows,
+  );
 }
