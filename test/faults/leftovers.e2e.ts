@@ -91,6 +91,8 @@ const standing = [
   'a thread',
   'a program',
   'a daemon',
+  'a daemon with more variables',
+  'an interval that is referenced later',
 ];
 
 describe.concurrent('Work that goes on after its job', () => {
@@ -121,6 +123,23 @@ describe.concurrent('Work that goes on after its job', () => {
       await until('the process has ended', () => hasEnded(pid));
     },
   );
+
+  it.for(['a timer that blocks', 'a sleep that blocks'])(
+    'ends if it never lets its process go on (%s)',
+    async (way, test) => {
+      const { cluster } = await start(test);
+      const pid = await cluster.call('leaves', { way, ports });
+      await until('the process has ended', () => hasEnded(pid));
+      expect(await cluster.call('pid')).not.toBe(pid);
+    },
+  );
+
+  it('is not blamed for a later job that blocks', async (test) => {
+    const { cluster } = await start(test);
+    const pid = await cluster.call('leaves', { way: 'a timer that works briefly', ports });
+    await throughout('the process lives', 200, () => !hasEnded(pid));
+    expect(await cluster.call('blocks', 4_000)).toBe(pid);
+  });
 
   it('ends after a failure, although other jobs keep coming to that process', async (test) => {
     const { cluster } = await start(test);

@@ -56,6 +56,7 @@ const leftovers = new LeftoverCheck({
   tenants: () => runtime,
   descendants: () => findDescendants(tree),
   found: (why) => runtime?.spoil(why),
+  stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
 });
 trackMicrotasks();
 let runtime: Runtime | undefined;

@@ -39,6 +39,9 @@ const maxOutputMs = 200;
  */
 const maxExitMs = 3_000;
 
+/** An executor is killed if so many checks, this many ms apart, find it in one timer of an ended job. One may be early, if the agent stalls. */
+const strayChecks = { count: 3, ms: 1_000 };
+
 /** An executor, as seen by its agent: its process, its socket, and the listeners of its tasks. */
 export class ExecutorProcess implements PooledExecutor {
   readonly id: number;
@@ -71,6 +74,9 @@ export class ExecutorProcess implements PooledExecutor {
   /** Whether it has reported the result of loading the jobs. */
   #hasReported = false;
   #spoiled = false;
+  /** How many checks have found it in a timer of an ended job. Undefined: it is in none. */
+  #strayFor: number | undefined;
+  #checksStray = false;
   /** It has sent an invalid message, so the rest is ignored. */
   #isIgnored = false;
 
@@ -298,6 +304,7 @@ export class ExecutorProcess implements PooledExecutor {
     if (message.type === 'fit') return this.#handleFit(message.verdict, message.why);
     if (message.type === 'counted') return this.#keeper.counted?.(message.growth);
     if (message.type === 'busy') return this.#handleBusy(message.progress);
+    if (message.type === 'stray') return this.#handleStray(message.runs);
     const events = this.#events.get(message.task);
     if (events !== undefined) return this.#dispatch(events, message);
     // Code that a job has left behind may still send requests for it.
@@ -316,6 +323,25 @@ export class ExecutorProcess implements PooledExecutor {
   #handleBusy(progress: boolean): void {
     this.steps += 1;
     if (progress) this.progress += 1;
+  }
+
+  #handleStray(runs: boolean): void {
+    this.#strayFor = runs ? 0 : undefined;
+    if (runs && !this.#checksStray) this.#checkStrayLater();
+  }
+
+  #checkStrayLater(): void {
+    this.#checksStray = true;
+    this.#clock.after(strayChecks.ms, () => {
+      this.#checksStray = false;
+      if (this.#strayFor === undefined || this.ending) return;
+      // The end of the timer may wait in a paused socket.
+      this.#strayFor = this.#spawned.socket.isPaused() ? 0 : this.#strayFor + 1;
+      if (this.#strayFor < strayChecks.count) return this.#checkStrayLater();
+      const why = 'a timer of an ended job blocks its event loop';
+      this.#handleFit('spoiled', why);
+      void this.kill(why);
+    });
   }
 
   #handleFit(verdict: Verdict, why: string): void {

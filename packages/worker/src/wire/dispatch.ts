@@ -2,7 +2,10 @@ import type { ExecutorEvents, Failure, Task } from '../executor/executor.ts';
 import type { FromExecutor, RunMessage } from './messages.ts';
 
 /** The messages about one task. */
-export type TaskMessage = Exclude<FromExecutor, { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' }>;
+export type TaskMessage = Exclude<
+  FromExecutor,
+  { readonly type: 'loaded' | 'broken' | 'fit' | 'counted' | 'busy' | 'stray' }
+>;
 type End = Extract<FromExecutor, { readonly type: 'reply' | 'last' | 'failed' | 'stopped' }>;
 
 /** The message that starts a task. `alone`: no other task is in its executor. */

@@ -80,6 +80,7 @@ export const fromExecutor: Layouts<FromExecutor> = {
   heard: { since: 'heard', fields: { task: u48 } },
   counted: { since: 'counts', fields: { growth: text } },
   busy: { since: 'busy', fields: { progress: flag } },
+  stray: { since: 'stray', fields: { runs: flag } },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

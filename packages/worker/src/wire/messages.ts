@@ -17,7 +17,7 @@ import type { Notice } from './notice.ts';
  * and never changes its meaning.
  */
 const capabilities: Readonly<
-  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys', string>
+  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray', string>
 > = {
   heard: 'The executor answers an abort with `heard` if the task has not ended at once.',
   counts:
@@ -27,6 +27,7 @@ const capabilities: Readonly<
   finish: 'The agent honours `finishMs` in the rules of actors. An earlier one would ignore it.',
   'idempotency-keys':
     'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
+  stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -233,6 +234,12 @@ export interface Busy {
   readonly progress: boolean;
 }
 
+/** Code of an ended job begins or stops to run. If it never stops, only the agent can end it. */
+export interface Stray {
+  readonly type: 'stray';
+  readonly runs: boolean;
+}
+
 export type FromExecutor =
   | Loaded
   | Broken
@@ -250,4 +257,5 @@ export type FromExecutor =
   | Fit
   | Heard
   | Counted
-  | Busy;
+  | Busy
+  | Stray;

@@ -58,6 +58,8 @@ export interface LeftoverOptions {
   readonly descendants: () => number[];
   /** A look has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
+  /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
+  readonly stray?: (runs: boolean) => void;
 }
 
 /** `hasOpened`: the job opened connections that stay open. */
@@ -131,7 +133,11 @@ export class LeftoverCheck {
       () => this.#suspects,
       () => this.#options.clock.now(),
     );
-    followTimers(follower, () => this.#connections.hasPool);
+    followTimers(
+      follower,
+      () => this.#connections.hasPool,
+      (holder) => this.#beforeTimer(holder),
+    );
     this.#programs.follow(follower, () => follower.holder() ?? (isNoJob() ? jobsModule : undefined));
     syncBuiltinESMExports();
   }
@@ -181,6 +187,17 @@ export class LeftoverCheck {
     clock.after(wait, () => {
       if (ends === this.#ends && tenants()?.isIdle !== false) this.check(tell, rest);
     });
+  }
+
+  /**
+   * No look is made while the event loop is blocked. So the agent hears of an ended job's timer, until that and its promises are done.
+   * Beside a running job, they may be working for that one.
+   */
+  #beforeTimer(holder: Holder): void {
+    const { stray } = this.#options;
+    if (stray === undefined || !holder.isOver || !this.#anybody.isOver) return;
+    stray(true);
+    queueMicrotask(() => process.nextTick(stray, false));
   }
 
   get #suspects(): Suspects {

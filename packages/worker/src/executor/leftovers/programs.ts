@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import childProcess from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import type { Worker } from 'node:worker_threads';
+import { isObject } from '@muster/rexi';
 import { markerName } from '../../reaper/markers.ts';
 import { descendantsOf, environmentOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
@@ -76,7 +77,10 @@ export class Programs {
     // These publish nothing, and may start a daemon.
     for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
       const run = childProcess[name] as (...args: unknown[]) => unknown;
-      const followed = (...args: unknown[]): unknown => withStarter(marked()?.number, () => run(...args));
+      const followed = (...args: unknown[]): unknown => {
+        const number = marked()?.number;
+        return withStarter(number, () => run(...args.map((arg) => withStarterIn(arg, number))));
+      };
       Object.assign(childProcess, { [name]: followed });
     }
   }
@@ -143,6 +147,15 @@ export class Programs {
 
 function mayStay(holder: Holder | undefined): boolean {
   return holder?.isKept === true && !holder.isOver;
+}
+
+/** Marks an environment among a program's options, unless the caller has made it from nothing. */
+function withStarterIn(options: unknown, number: number | undefined): unknown {
+  if (number === undefined || !isObject(options) || !('env' in options)) return options;
+  const { env } = options;
+  return isObject(env) && Object.hasOwn(env, markerName)
+    ? { ...options, env: { ...env, [starterName]: number } }
+    : options;
 }
 
 function withStarter<T>(number: number | undefined, run: () => T): T {

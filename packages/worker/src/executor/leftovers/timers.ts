@@ -1,6 +1,7 @@
 /* oxlint-disable no-restricted-imports -- it stands in for the timers of user code */
 import timers from 'node:timers';
 import promised from 'node:timers/promises';
+import type { Holder } from '../job-contexts.ts';
 import { currentHolder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 
@@ -15,8 +16,9 @@ const startsTimers = 'starts timers';
 /**
  * Reports the timers of user code, which must not have run yet: it may keep a reference to `setInterval`. Unreferenced timers do not
  * count. Nor do timeouts while `hasPool`, because libraries use them to close idle connections; an interval never ends by itself.
+ * `fires` is called before the code that waits for a timer, also for an unreferenced one.
  */
-export function followTimers(follower: Follower, hasPool: () => boolean): void {
+export function followTimers(follower: Follower, hasPool: () => boolean, fires: (holder: Holder) => void): void {
   const started = (isOpen: () => boolean, hasRef: () => boolean, repeats: boolean): void => {
     const holder = follower.holder();
     if (holder === undefined) return;
@@ -28,6 +30,16 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
     const isOpen = (): boolean => timer._destroyed !== true;
     started(isOpen, () => timer.hasRef(), repeats);
     return timer;
+  };
+  const announced = <Given extends unknown[]>(given: Given): Given => {
+    const [callback] = given;
+    const holder = follower.holder();
+    if (holder === undefined || typeof callback !== 'function') return given;
+    given[0] = function announce(this: unknown, ...args: unknown[]): unknown {
+      fires(holder);
+      return Reflect.apply(callback, this, args);
+    };
+    return given;
   };
   const immediate = (): void => {
     // Busy streams do this all the time, and must stay untracked.
@@ -44,7 +56,11 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
       () => options?.ref !== false,
       false,
     );
-    return sleep(ms, value, options).finally(() => (isOpen = false));
+    const holder = follower.holder();
+    return sleep(ms, value, options).finally(() => {
+      isOpen = false;
+      if (holder !== undefined) fires(holder);
+    });
   };
   promised.setInterval = async function* setInterval(ms, value, options) {
     let isOpen = true;
@@ -66,8 +82,8 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
 
   const { setTimeout, setInterval, setImmediate } = timers;
   const own = {
-    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...given), false),
-    setInterval: (...given: Parameters<typeof setInterval>) => followed(setInterval(...given), true),
+    setTimeout: (...given: Parameters<typeof setTimeout>) => followed(setTimeout(...announced(given)), false),
+    setInterval: (...given: Parameters<typeof setInterval>) => followed(setInterval(...announced(given)), true),
     setImmediate: (...given: Parameters<typeof setImmediate>) => (immediate(), setImmediate(...given)),
   };
   for (const name of ['setTimeout', 'setInterval', 'setImmediate'] as const) Object.assign(own[name], timers[name]);
@@ -75,15 +91,21 @@ export function followTimers(follower: Follower, hasPool: () => boolean): void {
   Object.assign(globalThis, own);
 }
 
-/** A timeout that refreshes itself is an interval. Sockets do so with every write, but their timers are unreferenced. */
+/**
+ * A timeout that refreshes itself is an interval. Sockets do so with every write, but their timers are unreferenced. A timer that is
+ * referenced after its job begins to count then.
+ */
 function followRefresh(follower: Follower): void {
   const sample = timers.setTimeout(() => undefined, 0);
   timers.clearTimeout(sample);
-  const prototype = Object.getPrototypeOf(sample) as { refresh: (this: Timer) => Timer };
-  const { refresh } = prototype;
-  prototype.refresh = function followed() {
-    const holder = this.hasRef() ? currentHolder() : undefined;
-    if (holder !== undefined) follower.note(holder, { what: startsTimers, counts: () => this.hasRef() });
-    return refresh.call(this);
-  };
+  const prototype = Object.getPrototypeOf(sample) as Record<'refresh' | 'ref', (this: Timer) => Timer>;
+  for (const name of ['refresh', 'ref'] as const) {
+    const method = prototype[name];
+    prototype[name] = function followed() {
+      const timer = method.call(this);
+      const holder = this.hasRef() ? currentHolder() : undefined;
+      if (holder !== undefined) follower.note(holder, { what: startsTimers, counts: () => this.hasRef() });
+      return timer;
+    };
+  }
 }
