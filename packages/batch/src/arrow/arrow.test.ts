@@ -72,12 +72,14 @@ it('What would change on its way is refused with the name of its column', async 
   await expect(toArrow({ id: [2n ** 64n] })).rejects.toThrow('"id", which has integers of more than 64 bits');
 });
 
-it('A table without rows is put without an error, and an empty selection keeps its texts and numbers', async () => {
+it('A table without rows is put without an error, and an empty selection keeps its types', async () => {
   const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
   const table = arrow.tableFromArrays({ id: Int32Array.of(1), kind: ['a'] });
   expect(BatchMeta.count(await batches.put(fromArrow(table.slice(0, 0))))).toBe(0);
   const none = BatchMeta.slice(await batches.put(fromArrow(table)), 0, 0);
-  expect(((await toArrow(await batches.get(none))) as Table).schema.fields.join()).toBe('id: Int32,kind: Utf8');
+  expect(((await toArrow(await batches.get(none))) as Table).schema.fields.join()).toBe(
+    'id: Int32,kind: Dictionary<Int32, Utf8>',
+  );
 });
 
 const field = (name: string, type: arrow.DataType, nullable = true) => new arrow.Field(name, type, nullable);
@@ -174,6 +176,8 @@ it.each(vectors.map((vector) => [String(vector.type), vector] as const))(
       const back = (await toArrow(await batches.get(await batches.put(fromArrow(table))))) as Table;
       expect([String(back.schema.fields[0]?.type), cellsIn(throughFile(back))]).toEqual([type, cellsIn(table)]);
     }
+    const none = (await toArrow(await batches.get(BatchMeta.slice(await batches.list(), 0, 0)))) as Table;
+    expect(String(none.schema.fields[0]?.type)).toBe(type);
   },
 );
 

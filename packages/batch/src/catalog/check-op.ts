@@ -24,7 +24,7 @@ const like =
   (value) =>
     isObject(value) && Object.entries(fields).every(([name, holds]) => holds((value as Record<string, unknown>)[name]));
 
-const form = like({ name: text, type: text, width: (value) => value === -1 || whole(value) });
+const form = like({ name: text, type: text, arrow: maybe(isText), width: (value) => value === -1 || whole(value) });
 const facts = like({ columns: listOf(text), start: whole, count: positive, bytes: whole, note: maybe(text) });
 const options = like({
   rows: maybe(positive),

@@ -9,6 +9,8 @@ export interface ColumnForm {
   readonly type: string;
   /** Elements of each cell. -1: they differ (ragged). */
   readonly width: number;
+  /** The Arrow type that it came with, as JSON. The catalog says it only for an empty list of rows; blocks have their own. */
+  readonly arrow?: string | undefined;
 }
 
 /** What a partition may hold, and how its rows end. */

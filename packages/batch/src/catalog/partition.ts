@@ -16,6 +16,8 @@ export interface Page {
 interface Column {
   readonly name: string;
   form: ColumnForm | undefined;
+  /** The last Arrow type that a put had. */
+  arrow?: string | undefined;
 }
 
 /** Rows, the places of their cells, and what each task has seen of them. */
@@ -80,6 +82,7 @@ export class Partition {
     const column = this.columns[this.column(form.name)] as Column;
     const width = (column.form?.width ?? form.width) === form.width ? form.width : -1;
     column.form = { name: form.name, type: form.type, width };
+    column.arrow = form.arrow ?? column.arrow;
   }
 
   has(row: number): boolean {
@@ -248,7 +251,7 @@ export class Partition {
   locate(rows: Runs, columns: readonly number[], notes: ReadonlyMap<number, string>): Located {
     const found: Record<string, string> = {};
     const places = columns.map((column): ColumnPlaces => {
-      const { name, form } = this.columns[column] ?? { name: '', form: undefined };
+      const { name, form, arrow }: Column = this.columns[column] ?? { name: '', form: undefined };
       const blocks: number[] = [];
       for (const row of eachOf(rows)) {
         const block = this.cell(row, column);
@@ -258,7 +261,11 @@ export class Partition {
         const note = notes.size > 0 ? notes.get(block) : undefined;
         if (note !== undefined) found[block] = note;
       }
-      return { ...(form ?? { name, type: 'value', width: 1 }), blocks };
+      return {
+        ...(form ?? { name, type: 'value', width: 1 }),
+        ...(rows.length === 0 && arrow !== undefined && { arrow }),
+        blocks,
+      };
     });
     return { rows, columns: places, ...(Object.keys(found).length > 0 && { notes: found }) };
   }

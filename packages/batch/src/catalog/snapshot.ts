@@ -105,7 +105,7 @@ function storedPartition(partition: Partition): StoredPartition {
     writing,
     bytes,
     isFinished,
-    columns: partition.columns.map((column) => [column.name, column.form]),
+    columns: partition.columns.map(({ name: own, form, arrow }) => [own, form && arrow ? { ...form, arrow } : form]),
     tokens: [...partition.tokens],
     tags: [...partition.tags],
     pages: pages.map(([number]) => number),

@@ -13,17 +13,11 @@ import { typeOf } from './source-type.ts';
 const magic = 0x01424dc1;
 const fixed = 16;
 
-/** A column in a block. */
-export interface StoredForm extends ColumnForm {
-  /** Its Arrow type, if it came from Arrow. */
-  readonly arrow?: string | undefined;
-}
-
 interface Header {
   readonly count: number;
   /** The rows, if they are not neighbours from the first row on. */
   readonly rows?: Runs | undefined;
-  readonly columns: readonly (StoredForm & { readonly at: number; readonly bytes: number })[];
+  readonly columns: readonly (ColumnForm & { readonly at: number; readonly bytes: number })[];
 }
 
 export interface Block extends Omit<BlockFacts, 'bytes'> {
@@ -113,7 +107,7 @@ export function giveRows({ bytes }: Block, rows: Runs): Uint8Array {
 
 /** A block that was read. */
 export interface ReadBlock {
-  readonly columns: ReadonlyMap<string, { readonly form: StoredForm; readonly cells: Cells }>;
+  readonly columns: ReadonlyMap<string, { readonly form: ColumnForm; readonly cells: Cells }>;
   /** Where a row is in the block. -1: it is not there. */
   indexOf(row: number): number;
 }

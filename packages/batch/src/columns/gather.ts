@@ -1,15 +1,11 @@
 import type { ColumnPlaces } from '../catalog/ops.ts';
 import { BatchError } from '../errors.ts';
-import type { ReadBlock, StoredForm } from './block.ts';
+import type { ReadBlock } from './block.ts';
 import { builderFor, fitted, withNulls, type Column } from './column.ts';
 import { withType } from './source-type.ts';
 
 /** Copies the cells of rows from their blocks into a column of the caller's own. */
-export function gathered(
-  places: ColumnPlaces & StoredForm,
-  rows: readonly number[],
-  found: ReadonlyMap<number, ReadBlock>,
-): Column {
+export function gathered(places: ColumnPlaces, rows: readonly number[], found: ReadonlyMap<number, ReadBlock>): Column {
   const picks: { readonly at: number; readonly count: number; readonly block: ReadBlock }[] = [];
   let start = 0;
   for (let at = 0; at < places.blocks.length; at += 2) {
@@ -41,6 +37,6 @@ export function gathered(
   }
   // The nulls of a block may be in other rows.
   const column = (hasNulls ? fitted(places, builder.column)?.column : undefined) ?? builder.column;
-  const [arrow, other] = new Set(forms.flatMap((form) => form.arrow ?? []));
-  return withType(column, other === undefined ? (arrow ?? places.arrow) : undefined);
+  const [arrow, other] = new Set((rows.length === 0 ? [places] : forms).flatMap((form) => form.arrow ?? []));
+  return withType(column, other === undefined ? arrow : undefined);
 }

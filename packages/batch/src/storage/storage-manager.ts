@@ -116,9 +116,9 @@ export class StorageManager {
     if (existing !== undefined && countOf(existing) !== count)
       throw new BatchError('bad_request', `there are ${countOf(existing)} rows, and columns with ${count} cells`);
     const laid = Object.entries(given).map(([name, column]) => layoutOf(name, column, known));
-    const forms = laid.map(({ form }) => form);
+    const forms = laid.map(({ form, column }) => (typeOf(column) ? { ...form, arrow: typeOf(column) } : form));
     if (count === 0) {
-      const columns = laid.map(({ form, column }) => ({ ...form, arrow: typeOf(column), blocks: [] }));
+      const columns = forms.map((form) => ({ ...form, blocks: [] }));
       return { meta: { partition, rows: [], columns }, isRepeated: false };
     }
     if (this.#isUnproven) await this.#prove(await link.ask({ op: 'marked' }));
@@ -165,6 +165,12 @@ export class StorageManager {
 
   /** Reads the cells of rows. @throws BatchError `gone` if rows were removed, `storage` */
   async getData(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
+    if (meta.rows.length === 0) {
+      // No block says which Arrow types the columns have.
+      const { columns: known } = await this.#locate(meta.partition, [], meta.columns);
+      const columns = meta.columns.map((own, at) => ({ ...own, arrow: own.arrow ?? known[at]?.arrow }));
+      return this.#gather({ ...meta, columns }, new Map());
+    }
     const blocks = await this.#read(meta, bounds);
     if (blocks !== undefined) return this.#gather(meta, blocks);
     // Cells were replaced, removed or moved since the rows were listed.
