@@ -5,6 +5,7 @@ import { manage, natsCluster, natsServer, type NatsServer } from '../../packages
 import { lacks, poll } from '../../packages/store/src/testing/servers.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
+import { StreamProducer } from '../../packages/stream/src/index.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
@@ -128,6 +129,26 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     for await (const { position } of short.read()) positions.push(position);
     expect(positions).toEqual([4, 5]);
     expect((await manage(members, ({ streams }) => streams.info('MUSTER'))).state.messages).toBe(1);
+  });
+
+  it('keep the ends of topics on a replica that crashes after another producer has ended', async () => {
+    const members = await prepared(3);
+    const [bystander, victim] = members as [NatsServer, NatsServer];
+    const events = await jetStream({ servers: [bystander.url], replicas: 3, timeout: 40_000 });
+    onTestFinished(() => events.close());
+    for (const topic of ['first', 'second']) {
+      const producer = new StreamProducer({ publisher: events });
+      await producer.send(topic, 1);
+      await producer.close();
+    }
+    const records = async () =>
+      (await manage(members, ({ streams }) => streams.info('muster-producers', { subjects_filter: '>' }))).state
+        .subjects;
+    const before = await records();
+    await victim.kill();
+    await victim.revive();
+    while ((await leaderOf(members, 'muster-producers')) !== victim) await stepDown(bystander, 'muster-producers');
+    expect(await records()).toEqual(before);
   });
 
   it('give each position of a log with three replicas to one of the writers that race for it', async () => {

@@ -388,19 +388,28 @@ export class Places {
 
   /** Removes the records with this name, which may have wildcards. Returns whether there were any. */
   async forget(topic: string, name: string): Promise<boolean> {
-    const answer = await this.asked(({ streams }) =>
-      streams.purge(this.#registry, { filter: this.#producer(topic, name) }),
-    );
-    return (answer?.purged ?? 0) > 0;
+    const filter = this.#producer(topic, name);
+    const { isInCluster, version } = this.#nats.connection;
+    // A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all records.
+    if (!isInCluster || !version.startsWith('2.9.'))
+      return ((await this.asked(({ streams }) => streams.purge(this.#registry, { filter })))?.purged ?? 0) > 0;
+    let hadAny = false;
+    for (let seq = 1; ; seq += 1) {
+      const query = { seq, next_by_subj: filter };
+      const found = await this.asked(({ streams }) => streams.getMessage(this.#registry, query));
+      if (!found) return hadAny;
+      hadAny = (await this.dropRecord((seq = found.seq))) || hadAny;
+    }
   }
 
-  /** Removes a record unless it was written again. */
-  async dropRecord(sequence: number): Promise<void> {
-    await this.asked(({ streams }) =>
-      streams.deleteMessage(this.#registry, sequence, false).catch((error: unknown) => {
-        if (!isAnswer(error, 'notDeleted')) throw error;
-      }),
+  /** Removes a record unless it was written again. Returns whether it has. */
+  async dropRecord(sequence: number): Promise<boolean> {
+    const isDeleted = await this.asked(({ streams }) =>
+      streams
+        .deleteMessage(this.#registry, sequence, false)
+        .catch((error: unknown) => (isAnswer(error, 'notDeleted') ? false : Promise.reject(error))),
     );
+    return isDeleted === true;
   }
 
   /**

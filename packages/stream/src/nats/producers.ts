@@ -38,7 +38,7 @@ export class Producers {
     const others = (await this.#registered(await this.#listed())).filter((other) => other.name === tokenOf(name));
     let mayTake = true;
     for (const other of others) {
-      // Only one purge finds the record, so two new producers never succeed the same one.
+      // Only one removal finds the record, so two new producers never succeed the same one.
       if (other.hasLeft && mayTake)
         mayTake = !(await this.#places.forget(this.#topic, other.producer)) || name !== undefined;
     }
