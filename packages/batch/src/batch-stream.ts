@@ -1,6 +1,7 @@
 import { onAbort, type Clock } from '@muster/base';
+import type { ColumnForm } from './catalog/ops.ts';
 import { isRetry, renew, type Claim } from './claim.ts';
-import type { Column } from './columns/column.ts';
+import { fitted, type Column } from './columns/column.ts';
 import { typeOf, withType } from './columns/source-type.ts';
 import { BatchMeta } from './meta.ts';
 import { SeenRows, type Remaining } from './seen-rows.ts';
@@ -73,10 +74,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         const { claim, columns } = read;
         for (let at = 0; at < claim.count; at += size) {
           const meta = BatchMeta.slice(claim.meta, at, at + size);
-          const part = Object.entries(columns).map(([name, all]) => [
-            name,
-            withType(all.slice(at, at + size), typeOf(all)),
-          ]);
+          const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
           inHand = { claim, meta };
           yield { meta, columns: Object.fromEntries(part) as BatchPart['columns'] };
           inHand = undefined;
@@ -119,6 +117,12 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       throw error;
     }
   }
+}
+
+/** Numbers are a list only in the parts that have a null. */
+function sliceOf(form: ColumnForm, all: Column, at: number, size: number): Column {
+  const cells = withType(all.slice(at, at + size), typeOf(all));
+  return (form.type.endsWith('Array') ? fitted(form, cells)?.column : undefined) ?? cells;
 }
 
 async function release(read: Pick<Read, 'claim' | 'end'> | undefined): Promise<void> {

@@ -117,6 +117,16 @@ it('A claim with a sampler knows which attempt it is', async () => {
 });
 
 describe('A stream', () => {
+  it('gives a part without nulls as a typed array, also if another part of its claim has one', async () => {
+    const { batches } = await lab({ n: Int32Array.of(1, 2) });
+    await batches.put({ n: [3, null] });
+    await batches.finish();
+    const parts: unknown[] = [];
+    for await (const { columns } of batches.stream(['n'], { task: 'work', size: 2, claimed: 4 }))
+      parts.push(columns['n']);
+    expect(parts).toEqual([Int32Array.of(1, 2), [3, null]]);
+  });
+
   it('does not give the finished parts of a claim again', async () => {
     const { batches } = await lab({ n: [0, 1, 2, 3, 4, 5, 6, 7] });
     await batches.finish();
