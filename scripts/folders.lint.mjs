@@ -15,6 +15,7 @@ const mayImport = {
     columns: ['catalog'],
     storage: ['catalog', 'columns'],
     samplers: ['catalog', 'columns', 'storage'],
+    model: ['type catalog', 'samplers', 'type storage'],
   },
   coordinator: {
     failpoint: [],

@@ -10,7 +10,7 @@ import type { BlockStore } from '../storage/block-store.ts';
 import { never, SimulatedCatalog } from './simulated-catalog.ts';
 
 /** Numbers from 0 to below 1 that depend only on the seed (mulberry32). */
-function numbersFrom(seed: number): () => number {
+export function numbersFrom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
