@@ -202,10 +202,10 @@ export const retry: Step = ({ world, batches, partition, table }) => {
 };
 
 /** Runs a stage or a stream, and stops it when it must have done all that it can. */
-async function untilIdle<T>(world: World, work: (signal: AbortSignal) => Promise<T>): Promise<T | string> {
+async function untilIdle<T>(world: World, work: (stop: AbortController) => Promise<T>): Promise<T | string> {
   const stop = new AbortController();
   const timer = world.clock.after(8_000, () => stop.abort());
-  return world.outcome(work(stop.signal)).finally(() => timer.cancel());
+  return world.outcome(work(stop)).finally(() => timer.cancel());
 }
 
 function compareEnd({ table }: Scene, task: string, got: unknown): void {
@@ -216,13 +216,13 @@ function compareEnd({ table }: Scene, task: string, got: unknown): void {
 
 export const stream: Step = (scene) => {
   const { world, batches, partition, table } = scene;
-  const [task, leavesAt] = [anyTask(world), world.pick(-1, -1, 0, 1, 2)];
+  const [task, leavesAt, aborts] = [anyTask(world), world.pick(-1, -1, 0, 1, 2), world.pick(true, false)];
   const options = { task, size: world.pick(1, 2, 3), claimed: world.pick(2, 5), prefetch: world.below(3) };
   const columns = model.reads[task];
   return async () => {
     // A claim whose answer is lost while the loop is left returns only when its lease ends.
     if (leavesAt >= 0) world.isRough = false;
-    world.say('stream', options, { leavesAt });
+    world.say('stream', options, { leavesAt, aborts });
     table.tasks.add(task);
     const rowsOf = ({ meta, columns: cells }: BatchPart): number[] => {
       const rows = BatchMeta.rows(meta);
@@ -230,15 +230,16 @@ export const stream: Step = (scene) => {
       same(cells, model.read(table, rows, columns));
       return rows;
     };
-    await untilIdle(world, async (signal) => {
-      const parts = batches.stream(columns, { ...options, partition, signal });
+    await untilIdle(world, async (stop) => {
+      const parts = batches.stream(columns, { ...options, partition, signal: stop.signal });
       const seen: number[] = [];
       const loop = async (): Promise<'left' | undefined> => {
         let at = 0;
         for await (const part of parts) {
           const rows = rowsOf(part);
           same(rows, model.ready(table, task).slice(0, rows.length));
-          for (const row of rows)
+          if (at === leavesAt && aborts) stop.abort();
+          for (const row of stop.signal.aborted ? [] : rows)
             if (at === leavesAt) model.fail(table, task, row, 'other');
             else model.done(table, task, row);
           if (at++ === leavesAt) return 'left';
@@ -295,7 +296,9 @@ export const stage: Step = (scene) => {
         counts.done += 1;
       }
     const all = await Promise.all(
-      clients.map((one) => untilIdle(world, (signal) => one.stage(task, { ...options, signal, onError() {} }, work))),
+      clients.map((one) =>
+        untilIdle(world, ({ signal }) => one.stage(task, { ...options, signal, onError() {} }, work)),
+      ),
     );
     for (const compare of wrong) compare();
     for (const got of all) compareEnd(scene, task, got);

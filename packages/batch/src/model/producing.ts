@@ -13,7 +13,7 @@ export const open: Step = ({ world, batches, partition, table }) => {
   const options = {
     rows: world.pick(undefined, undefined, 4, 12),
     attempts: world.pick(undefined, 1, 2, 3),
-    removeAfter: world.pick<string[] | undefined>(undefined, undefined, ['one'], ['two', 'three']),
+    removeAfter: world.pick<string[] | undefined>(undefined, undefined, ['one'], ['one', 'three'], ['two', 'three']),
   };
   const [name, type] = [world.pick('a', 'b', 'c'), world.pick('Float64Array', 'Float64Array', 'string', 'value')];
   return async () => {

@@ -162,6 +162,8 @@ export async function differenceOf(seed: number): Promise<string | undefined> {
   const world = new World(seed);
   try {
     await world.within(world.newSite().then((site) => world.addClient(site)));
+    const main = sceneOf(world, world.sites[0] as Site, 'main');
+    if (world.below(3) > 0) await world.within(producing.open(main)());
     for (let left = 20 + world.below(80); left > 0; left -= 1) await world.within(takeStep(world));
     await world.within(compareStorage(world));
     return undefined;
