@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import type * as JetStream from '@nats-io/jetstream';
 import type * as Transport from '@nats-io/transport-node';
 import type { Msg, MsgHdrs, PublishOptions } from '@nats-io/transport-node';
@@ -65,6 +66,8 @@ export class NatsConnection {
   #heard = 0;
   #quiet = 0;
   #replacing: Promise<void> | undefined;
+  /** A new connection belongs to whoever opened the first, and not to the job that happens to need it. */
+  readonly #connectAsOpener: () => Promise<void> = AsyncResource.bind(() => this.#connect());
   #ticker: Timer | undefined;
   #retry: Timer | undefined;
   #release: (() => void) | undefined;
@@ -246,7 +249,7 @@ export class NatsConnection {
 
   /** Opens another connection. The present one stays until that works, because its server may only be slow. */
   #replace(): Promise<void> {
-    return (this.#replacing ??= this.#connect().finally(() => (this.#replacing = undefined)));
+    return (this.#replacing ??= this.#connectAsOpener().finally(() => (this.#replacing = undefined)));
   }
 
   async #connect(): Promise<void> {

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks';
 import { withoutSecrets, type Clock } from '@muster/base';
 import type * as Redis from '@redis/client';
 import { BackendError } from '../backend-error.ts';
@@ -36,6 +37,10 @@ export class RedisServers {
   /** With their addresses, also those that only wait for their last answers. */
   readonly #sockets = new Map<RedisSocket, string>();
   readonly #questions = new Lane();
+  /** A new socket belongs to whoever opened the servers, and not to the job that happens to need it. */
+  readonly #newSocket: (...given: ConstructorParameters<typeof RedisSocket>) => RedisSocket = AsyncResource.bind(
+    (...given: ConstructorParameters<typeof RedisSocket>) => new RedisSocket(...given),
+  );
   #isHeld = true;
   #isClosed = false;
   /** An address that led to a replica at first may be meant for reading, whatever role its server has later. */
@@ -116,7 +121,7 @@ export class RedisServers {
     const isSecure = tls !== undefined || cluster.some((seed) => seed.startsWith('rediss:'));
     const login = isSentinel ? {} : { username, password, database, ...loginIn(cluster) };
     try {
-      return new RedisSocket({
+      return this.#newSocket({
         library,
         clock,
         tls,

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Link, Transport } from '@muster/rexi';
 import { ClusterError, memoryNetwork } from '@muster/rexi';
 import { seededEntropy, virtualClock } from '@muster/rexi/testing';
@@ -70,4 +71,19 @@ it('An idle connection to an object server survives a load balancer that closes 
   expect(same(await done(client.get(key)), pattern(10))).toBe(true);
   expect(links).toHaveLength(1);
   await done(Promise.all([client.close(), server.close()]));
+});
+
+it('A connection to an object server belongs to the context that opened the store, not to its first caller', async () => {
+  const user = new AsyncLocalStorage<string>();
+  const seen: unknown[] = [];
+  const dial = () => (seen.push(user.getStore()), Promise.reject(new ClusterError('unreachable', 'nobody is there')));
+  const seams = {
+    clock: virtualClock(),
+    entropy: seededEntropy('context'),
+    transport: { dial } as unknown as Transport,
+  };
+  const home = { instance: 'a'.repeat(22), address: 'ws://objects.test:1' };
+  const ports = user.run('the process', () => linkedPorts({ ...seams, secret: Buffer.from('a secret'), home }));
+  await expect(user.run('a job', async () => ports.to(home, new AbortController().signal))).rejects.toThrow('nobody');
+  expect(new Set(seen)).toEqual(new Set(['the process']));
 });

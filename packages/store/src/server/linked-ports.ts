@@ -1,5 +1,5 @@
 import type { Clock, Entropy, Identity, Link, Transport } from '@muster/rexi';
-import { ClusterError, newIdentity, onAbort } from '@muster/rexi';
+import { CallerContext, ClusterError, newIdentity, onAbort } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { nobodyLeaves } from '../single-flight.ts';
 import { Line } from './line.ts';
@@ -39,6 +39,8 @@ const most = 64;
 export function linkedPorts(options: LinkedPortsOptions): ServerPorts {
   const identity = newIdentity('peer', 'objects', options.entropy);
   const ports = new Map<string, Connection>();
+  // The heartbeats of a connection must not count as work of the job that needs it first.
+  const opener = new CallerContext();
   let isBusy = false;
   let { home } = options;
   let finding: Promise<ServerPorts['home'] | undefined> | undefined;
@@ -52,7 +54,7 @@ export function linkedPorts(options: LinkedPortsOptions): ServerPorts {
       hold(link, isBusy);
     };
     const connection: Connection = {
-      dialled: dial(options, identity, key, over, linked),
+      dialled: opener.run(() => dial(options, identity, key, over, linked)),
       port: undefined,
       link: undefined,
     };
