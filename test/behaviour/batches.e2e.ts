@@ -69,6 +69,7 @@ it('`muster batches` lists and retries rows that are set aside, and removes part
   await batches.checkpoint({ kind: 'file', directory }, 'monday');
   expect(await command('tools', ...reach)).toContain('odd·[2J·name: 1 rows');
   expect(await command('tools', 'aside', 'read', ...reach)).toMatch(/^0 ROW.*\n +0 +1 +it is·broken\n$/);
+  expect(await command('tools', 'retry', 'raed', ...reach)).toMatch(/^2 .*has no task "raed"/);
   expect(await command('tools', 'retry', 'read', ...reach)).toBe('0 The task gets 1 row again.\n');
   expect((await batches.peek('read', 5)).rows).toEqual([0, 1]);
   expect(await command('tools', 'remove', 'main', ...reach)).toMatch(/^0 Removed the partition with 1 row/);

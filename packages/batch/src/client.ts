@@ -137,7 +137,7 @@ export class BatchClient {
   /** Removes rows, or only some columns of them. Without `meta`, all rows of the partition. Their tokens can be used again. */
   async clear(meta?: Pick<BatchMeta, 'partition' | 'rows'>, columns?: readonly string[]): Promise<void> {
     const { partition, rows } = meta ?? { partition: this.#partition, rows: undefined };
-    await this.#storage.clearData({ partition, rows, columns, freesTokens: true });
+    await this.#storage.clearData({ partition, rows, columns, freesTokens: true, forgetsSteps: true });
   }
 
   /** Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`. */
@@ -226,7 +226,7 @@ export class BatchClient {
     task: string,
     { partition = this.#partition, rows }: { readonly partition?: string; readonly rows?: SomeRows } = {},
   ): Promise<void> {
-    await this.#link.ask({ op: 'reset', partition, task, rows: rows && runsFrom(rows) });
+    await this.#link.ask({ op: 'reset', partition, task, rows: rows && runsFrom(rows), forgetsSteps: true });
   }
 
   /** The rows that a task has set aside, each with its attempts and the last reason. */

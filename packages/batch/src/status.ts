@@ -53,6 +53,7 @@ export async function readSetAside(
 /** Gives them to the task again. Returns their number. */
 export async function retrySetAside(link: CatalogLink, partition: string, task: string): Promise<number> {
   const rows = (await readSetAside(link, partition, task)).map(({ row }) => row).sort((a, b) => a - b);
-  if (rows.length > 0) await link.ask({ op: 'reset', partition, task, rows: runsOf(rows), onlyAside: true });
+  if (rows.length > 0)
+    await link.ask({ op: 'reset', partition, task, rows: runsOf(rows), onlyAside: true, forgetsSteps: true });
   return rows.length;
 }

@@ -1,5 +1,6 @@
 import type * as ArrowModule from 'apache-arrow';
 import type { DataType, Dictionary, Field } from 'apache-arrow';
+import { values } from '../columns/column.ts';
 
 export type Arrow = typeof ArrowModule;
 
@@ -9,8 +10,8 @@ interface PlainField {
   readonly type: PlainType;
   readonly nullable: boolean;
   readonly metadata: [string, string][];
-  /** The values of an ordered dictionary, in their order. */
-  readonly categories?: readonly string[] | undefined;
+  /** The values of an ordered dictionary, in their order: packed, as base64. */
+  readonly categories?: string | undefined;
 }
 
 interface PlainType {
@@ -33,11 +34,11 @@ function plainType(type: DataType): PlainType {
 }
 
 /** The type, nullability and metadata of a column, as JSON. */
-export function fieldText(field: Field, categories: readonly string[] | undefined): string {
+export function fieldText(field: Field, categories: string | undefined): string {
   return JSON.stringify({ ...plainField(field), name: undefined, categories });
 }
 
-export function readField(arrow: Arrow, name: string, text: string): { field: Field; categories: readonly string[] } {
+export function readField(arrow: Arrow, name: string, text: string): { field: Field; categories: readonly unknown[] } {
   const fieldOf = (plain: PlainField): Field =>
     new arrow.Field(plain.name ?? name, typeOf(plain.type), plain.nullable, new Map(plain.metadata));
   const typeOf = ({ children, dictionary, indices, ...rest }: PlainType): DataType => {
@@ -49,5 +50,9 @@ export function readField(arrow: Arrow, name: string, text: string): { field: Fi
     return Object.assign(Object.create(prototype) as DataType, rest, children && { children: children.map(fieldOf) });
   };
   const plain = JSON.parse(text) as PlainField;
-  return { field: fieldOf(plain), categories: plain.categories ?? [] };
+  return {
+    field: fieldOf(plain),
+    categories:
+      plain.categories === undefined ? [] : (values.unpack(Buffer.from(plain.categories, 'base64')) as unknown[]),
+  };
 }

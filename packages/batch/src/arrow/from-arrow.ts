@@ -1,5 +1,5 @@
 import type { Data, DataType, Decimal, Dictionary, Field, Timestamp, Vector } from 'apache-arrow';
-import { isArray, type Column, type TypedArray } from '../columns/column.ts';
+import { isArray, values, type Column, type TypedArray } from '../columns/column.ts';
 import { withType } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
 import { decimalText, timeCell } from './exact-numbers.ts';
@@ -60,7 +60,8 @@ export function columnOf(vector: Vector, path: string): Column {
     return ticks.map((cell, at) => (vector.isValid(at) ? timeCell(cell, (type as Timestamp).unit) : null));
   }
   if (name.startsWith('Map')) return vector.data.flatMap((data) => mapsOf(vector, data, path));
-  if (name.startsWith('Dictionary') && !isPlain(type)) return vector.data.flatMap((data) => entriesOf(data, path));
+  if (name === 'Utf8' || name === 'LargeUtf8') return vector.data.flatMap(textsOf);
+  if (name.startsWith('Dictionary')) return vector.data.flatMap((data) => entriesOf(data, path));
   if (isPlain(type)) return each((cell) => cell);
   throw new BatchError(
     'bad_request',
@@ -76,18 +77,26 @@ function mapsOf(vector: Vector, data: Data, path: string): unknown[] {
   const offsets = data.valueOffsets as Int32Array;
   const first = offsets[0] ?? 0;
   const entries = vectorLike(vector, data.children[0] as Data).slice(first, offsets[data.length] ?? first);
-  const [keys, values] = [0, 1].map((at) => columnOf(entries.getChildAt(at) as Vector, path)) as [Column, Column];
+  const [keys, items] = [0, 1].map((at) => columnOf(entries.getChildAt(at) as Vector, path)) as [Column, Column];
   return Array.from({ length: data.length }, (_, at) => {
     if (!data.getValid(at)) return null;
     const [start, end] = [(offsets[at] as number) - first, (offsets[at + 1] as number) - first];
-    const map = new Map(Array.from({ length: end - start }, (_, n) => [keys[start + n], values[start + n]] as const));
+    const map = new Map(Array.from({ length: end - start }, (_, n) => [keys[start + n], items[start + n]] as const));
     if (map.size === end - start) return map;
     throw new BatchError('bad_request', `the column "${path}" has a map with a key twice; cast it to a list`);
   });
 }
 
+/** Arrow's own reader drops a byte order mark. */
+function textsOf(data: Data): unknown[] {
+  const { buffer, byteOffset, byteLength } = data.values as Uint8Array;
+  const [bytes, offsets] = [Buffer.from(buffer, byteOffset, byteLength), data.valueOffsets as Int32Array];
+  const textAt = (at: number): string => bytes.toString('utf8', Number(offsets[at]), Number(offsets[at + 1]));
+  return Array.from({ length: data.length }, (_, at) => (data.getValid(at) ? textAt(at) : null));
+}
+
 function entriesOf(data: Data, path: string): unknown[] {
-  const all = columnOf(data.dictionary as Vector, path);
+  const all = data.length === 0 ? [] : columnOf(data.dictionary as Vector, path);
   return Array.from({ length: data.length }, (_, at) =>
     data.getValid(at) ? all[Number((data.values as Int32Array)[at])] : null,
   );
@@ -101,8 +110,8 @@ function isPlain(type: DataType): boolean {
   return !isList.test(name) && !/^(?:Decimal|Struct|Map|Timestamp)/.test(name);
 }
 
-/** The values of an ordered dictionary of texts. */
-function categoriesOf({ type, data }: Vector): string[] | undefined {
-  const all = (type as Dictionary).isOrdered ? [...(data.at(-1)?.dictionary ?? [])] : undefined;
-  return all?.every((cell) => typeof cell === 'string') === true ? all : undefined;
+/** The values of an ordered dictionary, packed. */
+function categoriesOf({ type, data }: Vector): string | undefined {
+  const all = (type as Dictionary).isOrdered ? data.at(-1)?.dictionary : undefined;
+  return all && Buffer.from(values.pack(Array.from<unknown>(columnOf(all, 'a dictionary')))).toString('base64');
 }

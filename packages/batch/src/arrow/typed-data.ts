@@ -1,5 +1,5 @@
 import type { Data, DataType, Decimal, Dictionary, Field, FixedSizeList, Timestamp } from 'apache-arrow';
-import { isArray, type Column } from '../columns/column.ts';
+import { interner, isArray, type Column } from '../columns/column.ts';
 import { decimalWords, timeTicks } from './exact-numbers.ts';
 import type { Arrow } from './field-text.ts';
 
@@ -58,13 +58,14 @@ export function typedData(arrow: Arrow, column: Column, type: DataType, categori
   }
   if (name.startsWith('Dictionary')) {
     const { dictionary, indices } = type as Dictionary;
+    const same = interner();
     const places = new Map(
-      [...new Set([...categories, ...cells.filter((cell) => cell !== null)])].map((cell, at) => [cell, at]),
+      [...new Set([...categories, ...cells.filter((cell) => cell !== null)].map(same))].map((cell, at) => [cell, at]),
     );
     const wide = indices.bitWidth > 32 ? BigInt : Number;
     const { values } = typedData(
       arrow,
-      each((cell) => wide(places.get(cell) as number), wide(0)),
+      each((cell) => wide(places.get(same(cell)) as number), wide(0)),
       indices,
     );
     return make({

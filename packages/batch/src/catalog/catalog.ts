@@ -26,7 +26,7 @@ import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from
 import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import { shareOf, takeDrawn } from './steps.ts';
+import { forgetSteps, shareOf, takeDrawn } from './steps.ts';
 import type { Task } from './task.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
@@ -100,6 +100,7 @@ export class Catalog implements CatalogState {
     if (op.op !== 'claim' && op.op !== 'draw') return false;
     const task = this.partitions.get(op.partition)?.tasks.get(op.task);
     if (op.op === 'draw') return task?.offers === op.seen && !task?.steps.has(op.step ?? '') && !this.hasNoMore(op);
+    if (task !== undefined && this.partitions.get(op.partition)?.reads(task, op.columns) === false) return false;
     if (task === undefined || isEnough(task, op) || this.#earlier(op) !== undefined) return false;
     return !this.hasNoMore(op);
   }
@@ -174,6 +175,7 @@ export class Catalog implements CatalogState {
       case 'reset':
         return this.#reset(op);
       case 'hold':
+        if (op.by !== undefined && op.ms === 0) this.#endHold();
         this.heldUntil = this.now + op.ms;
         if (op.saved !== undefined) this.saved = { name: op.saved, at: this.now };
         return null;
@@ -283,7 +285,9 @@ export class Catalog implements CatalogState {
         for (const row of eachOf(put.rows)) if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
     const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
-    for (const column of written) writer?.writes.add(column);
+    // A put without a claim is taken for one of the tasks that have its rows.
+    const holders = [...partition.tasks.values()].filter((task) => !put.isNew && task.isClaimed(put.rows[0] as number));
+    for (const task of writer ? [writer] : holders) for (const column of written) task.writes.add(column);
     if (acks === true && writer !== undefined) this.#ack({ op: 'ack', claim, rows: put.rows });
     return null;
   }
@@ -452,10 +456,14 @@ export class Catalog implements CatalogState {
     return null;
   }
 
-  #clear({ partition: name, rows, columns }: Extract<Change, { op: 'clear' }>): BlockList {
+  #clear({ partition: name, rows, columns, forgetsSteps }: Extract<Change, { op: 'clear' }>): BlockList {
     const partition = this.partition(name);
     const all = rows === undefined ? [...partition.all()] : [...eachOf(rows)].filter((row) => partition.has(row));
-    if (columns === undefined) return this.#remove(partition, all);
+    if (columns === undefined) {
+      const garbage = this.#remove(partition, all);
+      if (forgetsSteps === true) for (const task of partition.tasks.values()) forgetSteps(this, task);
+      return garbage;
+    }
     const dead: number[] = [];
     for (const column of columns.map((each) => partition.column(each)))
       for (const row of all) this.#release(partition, partition.unset(row, column), dead);
@@ -498,6 +506,11 @@ export class Catalog implements CatalogState {
     return { blocks: runsOf(blocks), ...(Object.keys(notes).length > 0 && { notes }) };
   }
 
+  /** What has become garbage during a checkpoint can be deleted now. */
+  #endHold(): void {
+    for (const [block, from] of this.garbage) if (from === this.heldUntil) this.garbage.set(block, this.now);
+  }
+
   /** Blocks were deleted. */
   #forget(blocks: Runs): null {
     for (const block of eachOf(blocks)) {
@@ -516,7 +529,7 @@ export class Catalog implements CatalogState {
     return this.#deletable(due, lease);
   }
 
-  #reset({ partition: name, task: taskName, rows, onlyAside }: Extract<Change, { op: 'reset' }>): null {
+  #reset({ partition: name, task: taskName, rows, onlyAside, forgetsSteps }: Extract<Change, { op: 'reset' }>): null {
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName);
     if (task === undefined) throw new BatchError('bad_request', `"${name}" has no task "${taskName}"`);
@@ -525,6 +538,7 @@ export class Catalog implements CatalogState {
       task.forget(row);
       if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     }
+    if (forgetsSteps === true) forgetSteps(this, task);
     return null;
   }
 

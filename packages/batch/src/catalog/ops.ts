@@ -164,6 +164,8 @@ export type Change =
       readonly columns?: readonly string[] | undefined;
       /** Tokens whose last rows go can be used again. */
       readonly freesTokens?: boolean | undefined;
+      /** Steps that had these rows are drawn anew. */
+      readonly forgetsSteps?: boolean | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
     }
@@ -176,6 +178,8 @@ export type Change =
       readonly rows?: Runs | undefined;
       /** Rows that are done stay so. */
       readonly onlyAside?: boolean | undefined;
+      /** Steps that had these rows are drawn anew. */
+      readonly forgetsSteps?: boolean | undefined;
     }
   | { readonly op: 'sweep'; readonly count: number; readonly lease: number }
   | {

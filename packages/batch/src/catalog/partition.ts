@@ -171,6 +171,11 @@ export class Partition {
     return task;
   }
 
+  /** Whether these are the columns of a task. */
+  reads({ columns }: Task, names: readonly string[]): boolean {
+    return names.length === columns.length && names.every((name) => columns.includes(this.find(name)));
+  }
+
   /** Whether a task will get nothing more than what is ready. Rows that another task has set aside may never be complete. */
   isOver(task: Task): boolean {
     if (!this.isFinished || this.writing > 0 || task.claimed > 0) return false;

@@ -1,7 +1,7 @@
 import { BatchError } from '../errors.ts';
 import type { Change, Claimed } from './ops.ts';
 import type { Partition } from './partition.ts';
-import { eachOf } from './runs.ts';
+import { eachOf, type Runs } from './runs.ts';
 import type { CatalogState } from './state.ts';
 import type { Step, Task } from './task.ts';
 
@@ -52,3 +52,16 @@ export function shareOf(state: CatalogState, partition: Partition, task: Task, k
     ...partition.locate(share, task.columns, state.blocks.notes),
   };
 }
+
+/** Forgets the steps that have ended, and of whose rows some were reset or removed. */
+export function forgetSteps(state: CatalogState, task: Task): void {
+  for (const [key, { claims, rows }] of task.steps) {
+    const isOpen = claims.some(
+      (claim, at) => state.claims.has(claim) && hasRow(rows[at], (row) => task.isClaimed(row)),
+    );
+    if (!isOpen && rows.some((share) => hasRow(share, (row) => !task.isTaken(row)))) task.steps.delete(key);
+  }
+}
+
+const hasRow = (rows: Runs | undefined, holds: (row: number) => boolean): boolean =>
+  [...eachOf(rows ?? [])].some(holds);

@@ -1,6 +1,6 @@
 import { isInteger } from '@muster/base';
 import type { BlockFacts, ColumnForm } from '../catalog/ops.ts';
-import { countOf, isRuns, type Runs } from '../catalog/runs.ts';
+import { countOf, eachOf, isRuns, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import { cellsOf, formOf, isArray, partsOf, sizeOf, type Cells, type Column, type Columns } from './column.ts';
 import { typeOf } from './source-type.ts';
@@ -26,6 +26,8 @@ export interface Block extends Omit<BlockFacts, 'bytes'> {
 
 /** Columns that are smaller than this share a block, since each object of a store has its price. */
 const smallColumn = 64 * 1024;
+/** More runs of rows are not searched one by one. */
+const fewRuns = 16;
 const aligned = (length: number): number => Math.ceil(length / 8) * 8;
 
 export interface BlockOptions {
@@ -136,7 +138,9 @@ export function readBlock(bytes: Uint8Array, name: string): ReadBlock {
       return [form.name, { form, get cells() { return read(); } }] as const; // prettier-ignore
     }),
   );
-  return { columns, indexOf: (row) => indexIn(rows, row) };
+  if (rows.length <= 2 * fewRuns) return { columns, indexOf: (row) => indexIn(rows, row) };
+  const places = new Map(Array.from(eachOf(rows), (row, at) => [row, at]));
+  return { columns, indexOf: (row) => places.get(row) ?? -1 };
 }
 
 function headerOf(text: Buffer): Header | undefined {

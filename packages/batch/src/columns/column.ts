@@ -100,7 +100,12 @@ export function fitted(
   });
   if (type === 'value') return as('value');
   if (isArray(given)) return undefined;
-  const present = given.filter((cell) => !isNull(cell));
+  // A typed array has no room for a null, so such a cell is a list.
+  const hasNullItems = (cell: unknown): boolean =>
+    type.endsWith('[]') &&
+    Array.isArray(cell) &&
+    fitted({ name, type: type.slice(0, -2), width: 0 }, cell)?.type === withNulls;
+  const present = given.filter((cell) => !isNull(cell) && !hasNullItems(cell));
   // Their readers get a list, which holds any cell.
   if (type === 'string' || type.endsWith('[]'))
     return present.length === 0 || formOf(name, present).type === type ? as('value') : undefined;
@@ -108,6 +113,16 @@ export function fitted(
   const numbers = constructorOf(type).from(present as number[]);
   if (!present.every((cell, at) => cell === numbers[at] || Object.is(cell, numbers[at]))) return undefined;
   return present.length === given.length ? as(type, numbers) : as(withNulls);
+}
+
+/** Returns a function that gives equal cells one identity, also dates, bytes and other objects. */
+export function interner(): (cell: unknown) => unknown {
+  const first = new Map<string, unknown>();
+  return (cell) => {
+    if (typeof cell !== 'object' || cell === null) return cell;
+    const key = Buffer.from(values.pack(cell)).toString('latin1');
+    return first.get(key) ?? (first.set(key, cell), cell);
+  };
 }
 
 /** The cells at some places. */

@@ -1,7 +1,9 @@
 import type { Claimed } from '../catalog/ops.ts';
-import { eachOf, runsOf } from '../catalog/runs.ts';
+import { countOf, eachOf, runsOf } from '../catalog/runs.ts';
+import { formFor, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import type { CatalogLink, WaitBounds } from '../link.ts';
+import type { BatchMeta } from '../meta.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
 import { choose, chooseFewer, type Sampler } from './sampler.ts';
 
@@ -36,10 +38,26 @@ export async function draw(
 ): Promise<Claimed | 'over'> {
   const { partition, task, columns, count, lease, sampler, step, ranks, rank, timeout = Infinity, signal } = options;
   if (rank >= ranks) throw new BatchError('bad_request', `rank must be 0 to ${ranks - 1}; got ${rank}`);
+  if (ranks > 1 && step === undefined)
+    throw new BatchError(
+      'bad_request',
+      `${ranks} ranks need a step, by which each finds its share; use claim for each step`,
+    );
   if (count < (sampler.least ?? 0))
     throw new BatchError('bad_request', `a group has ${sampler.least} rows, so count cannot be ${count}`);
   const until = link.clock.now() + timeout;
   await link.ask({ op: 'task', partition, task, columns });
+  /** Undefined: some of the rows were removed meanwhile. */
+  const cellsOf = (meta: BatchMeta): Promise<Record<string, Column> | undefined> =>
+    storage.getData(meta).catch(async (error: unknown) => {
+      if (!(error instanceof BatchError && error.code === 'gone')) throw error;
+      const own = await storage.remaining({
+        ...meta,
+        columns: columns.map((name) => ({ ...formFor(name, 'value'), blocks: [] })),
+      });
+      if (countOf(own.rows) === countOf(meta.rows)) throw error;
+      return undefined;
+    });
   let most = usualReady;
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
@@ -50,7 +68,11 @@ export async function draw(
     const names = sampler.columns ?? [];
     const located =
       names.length === 0 ? undefined : await link.ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
-    const cells = located === undefined || rows.length === 0 ? {} : await storage.getData({ partition, ...located });
+    const cells = located === undefined || rows.length === 0 ? {} : await cellsOf({ partition, ...located });
+    if (cells === undefined) {
+      seen = undefined;
+      continue;
+    }
     const hasMore = rows.length === most;
     const [ready, wanted] = [
       { rows, columns: cells },

@@ -1,11 +1,15 @@
+import { interner } from '../columns/column.ts';
+import { BatchError } from '../errors.ts';
 import type { Sampler } from './sampler.ts';
 
 /** The places of rows by what a column says, in the order in which groups appear. */
 function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
   const groups = new Map<unknown, number[]>();
+  const same = interner();
   for (let at = 0; at < by.length; at += 1) {
-    const places = groups.get(by[at]);
-    if (places === undefined) groups.set(by[at], [at]);
+    const key = same(by[at]);
+    const places = groups.get(key);
+    if (places === undefined) groups.set(key, [at]);
     else places.push(at);
   }
   return groups;
@@ -53,6 +57,8 @@ export function balanced({ by, group }: BalancedOptions): Sampler<never> {
         groups.push({ places, length: places.reduce((sum, at) => sum + Number(lengths[at]), 0) });
         left -= places.length;
       }
+      if (groups.length === 0)
+        throw new BatchError('bad_request', `each group that is ready has more than ${count} rows; claim more`);
       const most = Math.ceil(groups.length / ranks);
       const shares = Array.from({ length: ranks }, () => ({ places: [] as number[], groups: 0, length: 0 }));
       for (const { places, length } of groups.toSorted((a, b) => b.length - a.length)) {

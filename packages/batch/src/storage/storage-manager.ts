@@ -2,7 +2,7 @@ import { shown } from '@muster/base';
 import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
-import { fitted, formFor, formOf, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { fitted, formFor, formOf, lengthOf, pick, type Column, type Columns } from '../columns/column.ts';
 import { gathered } from '../columns/gather.ts';
 import { typeOf } from '../columns/source-type.ts';
 import { BatchError, reasonOf } from '../errors.ts';
@@ -128,7 +128,8 @@ export class StorageManager {
     const target = { partition, rows: existing, count, token, room };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
     const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
-    if (begun.put === 0) return { meta: await this.#locate(partition, begun.rows, forms), isRepeated: true };
+    if (begun.put === 0)
+      return { meta: await this.#refilled(given, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
     const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, acks }, bounds);
     this.#isUnproven = false;
     if (earlier === null) {
@@ -138,6 +139,25 @@ export class StorageManager {
     }
     await this.#undo(begun.put, notes);
     return { meta: await this.#locate(partition, earlier, forms), isRepeated: true };
+  }
+
+  /** Stores those cells of a repeated put again that were cleared from its rows. */
+  async #refilled(given: Columns, meta: BatchMeta): Promise<BatchMeta> {
+    const { partition } = meta;
+    const lacking = meta.columns.filter(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block === 0));
+    if (lacking.length === 0 || countOf(meta.rows) !== lengthOf(given)) return meta;
+    const rows = [...eachOf(meta.rows)];
+    for (const { name, blocks } of lacking) {
+      const places = placesWithout(blocks);
+      const target = { partition, rows: runsOf(places.map((at) => rows[at] as number)) };
+      try {
+        await this.putData({ [name]: pick(given[name] as Column, places) }, target);
+      } catch (error) {
+        if (error instanceof BatchError && error.code === 'gone') return meta; // Rows that were removed stay so.
+        throw error;
+      }
+    }
+    return this.#locate(partition, meta.rows, meta.columns);
   }
 
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
@@ -188,10 +208,7 @@ export class StorageManager {
   async remaining({ partition, rows, columns }: BatchMeta): Promise<BatchMeta> {
     const current = await this.#locate(partition, rows, columns);
     const all = [...eachOf(rows)];
-    const gone = new Set<number>();
-    for (const { blocks } of current.columns)
-      for (let at = 0, start = 0; at < blocks.length; start += blocks[at + 1] as number, at += 2)
-        if (blocks[at] === 0) for (const row of all.slice(start, start + (blocks[at + 1] as number))) gone.add(row);
+    const gone = new Set(current.columns.flatMap(({ blocks }) => placesWithout(blocks).map((at) => all[at])));
     return gone.size === 0 ? current : this.#locate(partition, runsOf(all.filter((row) => !gone.has(row))), columns);
   }
 
@@ -365,6 +382,14 @@ function layoutOf(
   }
   if (wanted === undefined || fit === undefined) return { form: own, stored: own, column };
   return { form: formFor(name, wanted.type), stored: formFor(name, fit.type), column: fit.column };
+}
+
+/** The places of the rows that have no cell in a column. */
+function placesWithout(blocks: Runs): number[] {
+  const runs: number[] = [];
+  for (let at = 0, start = 0; at < blocks.length; start += blocks[at + 1] as number, at += 2)
+    if (blocks[at] === 0) runs.push(start, blocks[at + 1] as number);
+  return [...eachOf(runs)];
 }
 
 /** Where a put has its cells. */

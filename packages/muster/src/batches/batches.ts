@@ -1,7 +1,7 @@
-import { isObject, systemClock, wallClock } from '@muster/base';
+import { ClusterError, isObject, systemClock, wallClock } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
-import { duration, many, table } from '@muster/base/text';
-import type { StorageConfig } from '@muster/batch';
+import { duration, many, printable, table } from '@muster/base/text';
+import type { BatchError, StorageConfig } from '@muster/batch';
 import type * as Operator from '@muster/batch/operator';
 import { connect, nodesFrom } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
@@ -65,8 +65,15 @@ export const batches: Command = {
     const texts = { nodes: 'text', secret: 'text', partition: 'text', checkpoints: 'text', remove: 'text' } as const;
     const args = read(argv, { ...texts, json: 'switch', help: 'switch' }, 'words');
     const storage = args.text('checkpoints');
-    print(terminal, args, storage === undefined ? await ofCatalog(args) : await ofCheckpoints(storage, args));
-    return 0;
+    try {
+      print(terminal, args, storage === undefined ? await ofCatalog(args) : await ofCheckpoints(storage, args));
+      return 0;
+    } catch (error) {
+      const { name, code, detail = '', cause } = error as BatchError;
+      if (name !== 'BatchError') throw error;
+      if (code === 'bad_request') throw badUsage(`${printable(detail)}.`);
+      throw cause instanceof ClusterError ? cause : new ClusterError('unavailable', detail, { cause: error });
+    }
   },
 };
 
