@@ -41,6 +41,7 @@ async function bank(options: object = {}) {
       erase: async (_: Account, amount: number, ctx: Context) => (ctx.record(amount), ctx.delete()),
       read: async ({ balance }: Account) => balance,
       large: async (_: Account, bytes: number, ctx: Context) => (ctx.record(1), new Uint8Array(bytes)),
+      slowAndLarge: (state: Account, bytes: number, ctx: Context) => slow(state, 1, ctx).then(() => 'x'.repeat(bytes)),
       async mail(state: Account, amount: number, ctx: Context) {
         await deposit(state, amount, ctx);
         await ctx.saved();
@@ -97,6 +98,17 @@ describe('A message with an idempotency key', () => {
     expect((await scene.logs.kinds('account/ada'))[0]).toBe(entryKinds.snapshotBegin);
     const later = await elsewhere();
     expect([await later('deposit', 1, 'a'), await later('deposit', 1, 'c'), await later('read')]).toEqual([1, 3, 3]);
+  });
+
+  it('is remembered, and its actor starts, if a snapshot has replaced only the first pieces of its entry', async () => {
+    const { scene, call, elsewhere, seen } = await bank({ snapshotMs: 500 });
+    await call('slowAndLarge', 1_100_000, 'a');
+    await scene.world.clock.pass(2_000);
+    const kinds = await scene.logs.kinds('account/ada');
+    expect(kinds.slice(0, 3)).toEqual([entryKinds.eventsPiece, entryKinds.keyed, entryKinds.snapshotBegin]);
+    const later = await elsewhere();
+    expect(await later('read')).toBe(1);
+    expect([await later('slowAndLarge', 0, 'a'), seen.runs]).toEqual(['x'.repeat(1_100_000), 1]);
   });
 
   it('is forgotten after a day, and the next snapshot removes its entry', async () => {

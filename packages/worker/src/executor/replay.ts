@@ -78,6 +78,8 @@ export class Replay {
   }
 
   #keyed(entry: Uint8Array): void {
+    // A store trims whole appends, so the end of an entry may be left before the snapshot that has replaced it.
+    if (!this.#isMade && this.#snapshot === undefined) return;
     for (const events of this.#factory.keyed?.(entry, this.#isMade) ?? []) this.#events(events);
   }
 
