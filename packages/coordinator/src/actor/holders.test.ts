@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Holders } from './holders.ts';
 
 /** Nodes by what they say of the log; an error: they do not answer. */
-function bench(says: Readonly<Record<string, 'here' | 'none' | 'silent'>>) {
+function bench(says: Record<string, 'here' | 'given' | 'none' | 'silent'>, later: typeof says = {}) {
   const asked: string[] = [];
   const jobs = new Map([['account.add', {}]]);
   const holders = new Holders({
@@ -10,7 +10,9 @@ function bench(says: Readonly<Record<string, 'here' | 'none' | 'silent'>>) {
     ask: async (order, _name, node) => {
       asked.push(`${order} ${node}`);
       if (says[node] === 'silent') throw new Error('no answer');
-      return { reason: order === 'begin' ? 'here' : (says[node] ?? 'none') };
+      const reason = order === 'begin' ? 'here' : (says[node] ?? 'none');
+      says[node] = later[node] ?? says[node] ?? 'none';
+      return { reason };
     },
     found: (_name, node) => asked.push(`found ${node}`),
     journey: () => '1',
@@ -32,4 +34,13 @@ it('A durable actor begins only after every node has said that it has no log of 
     code: 'unavailable',
     message: expect.stringContaining('it may be on b') as string,
   });
+});
+
+it.each([
+  ['is removed if another node still has the log', 'here', true],
+  ['stays if the other node has said only earlier that it has the log', 'given', false],
+] as const)('A log that has begun to leave %s', async (_, a, isRemoved) => {
+  const { locate, asked } = bench({ a: 'here', b: 'given' }, { a });
+  await locate();
+  expect(asked.includes('gone b')).toBe(isRemoved);
 });

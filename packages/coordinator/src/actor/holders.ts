@@ -153,11 +153,7 @@ export class Holders {
     const resident = holders.find(({ node }) => node.state !== 'draining' && mayRun(node, name.kind));
     const given = heard.filter(({ reason }) => reason === 'given');
     if (resident !== undefined) {
-      // What is left of a move would bring the actor back after it is deleted.
-      await Promise.all([
-        rosters.spread(answering(heard)),
-        ...given.map(({ node }) => this.#ask('gone', name, node.name)),
-      ]);
+      await Promise.all([rosters.spread(answering(heard)), this.#removeCopies(name, given, resident)]);
       return resident.node.name;
     }
     // A log that was given away may have arrived at the missing node, and have grown there.
@@ -174,6 +170,13 @@ export class Holders {
         detail: 'drain',
       });
     return this.#place(name, heard, holder, round);
+  }
+
+  /** What is left of a move would bring the actor back after it is deleted. */
+  async #removeCopies(name: ActorName, given: readonly Heard[], resident: Heard): Promise<void> {
+    // If its answer is the older one, the log that has begun to leave may be the only one.
+    if (given.length === 0 || (await this.rosters.ask('where', name, resident.node)).reason !== 'here') return;
+    await Promise.all(given.map(({ node, journey }) => this.#ask('gone', name, node.name, { seen: journey })));
   }
 
   /** The log begins, or comes, where the actor is to live. */
@@ -231,7 +234,7 @@ export class Holders {
         });
       const { values, last = after, isLast = false } = given;
       const { reason, cause } = values
-        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket })
+        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket, from: holder.store })
         : given;
       if (reason === 'none' && part === 0) return false;
       if (reason !== 'here') {
@@ -241,7 +244,7 @@ export class Holders {
       after = last;
       if (isLast) break;
     }
-    await this.#ask('gone', name, from);
+    await this.#ask('gone', name, from, { seen: journey });
     return true;
   }
 

@@ -48,6 +48,27 @@ describe('a log that only one node has', () => {
     expect(await carry(from, to, '3')).toBe(false);
   });
 
+  it.each([
+    ['on this journey', ['1'], undefined, 'here'],
+    ['on a later journey', ['1', '2'], true, 'given'],
+    ['for a coordinator that names no journey', [], undefined, 'given'],
+  ])('stays whole if it is to arrive in the store that it leaves %s', async (_, journeys, isOwn, holding) => {
+    const [store, from] = two();
+    const to = new GivenLogs(store, 'b');
+    for (let n = 0; n < 3; n += 1) await store.open('a/k').append([new Uint8Array(200_000)]);
+    for (const journey of journeys) await from.depart('a/k', journey);
+    const isTaken = await to.take('a/k', { journey: '1', part: 0, ...(await from.give('a/k', 0)) }, isOwn);
+    expect([isTaken, await to.holding('a/k'), (await valuesIn(store, 'a/k')).length]).toEqual([false, holding, 3]);
+  });
+
+  it('is not removed for the sake of an earlier journey', async () => {
+    const [store, from] = two();
+    await store.open('a/k').append([bytes('x')]);
+    await from.depart('a/k', '2');
+    await from.gone('a/k', '1');
+    expect(await valuesIn(store, 'a/k')).toEqual(['x']);
+  });
+
   it('says that it was trimmed, since its positions begin anew', async () => {
     const [one, from, other, to] = two();
     const log = one.open('a/k');

@@ -19,6 +19,8 @@ export interface LogPart {
 /** Beside the log of an actor there may be one of these, whose last entry says which journey it is on. No kind has such a name. */
 const leaving = (actor: string): string => `/leaving/${actor}`;
 const arriving = (actor: string): string => `/arriving/${actor}`;
+/** The journey of a coordinator that does not tell the giving node its name. */
+const nameless = 'leaving';
 
 /**
  * Logs that nodes keep to themselves, and give to another one when they drain. A log counts as here once it has arrived whole, and no more
@@ -80,7 +82,7 @@ export class GivenLogs {
 
   /** Entries behind a position, and the position of the last of them. The log is given from now on. */
   async give(actor: string, after: number): Promise<{ values: Uint8Array[]; last: number; isLast: boolean }> {
-    if ((await this.holding(actor)) === 'here') await this.depart(actor, 'leaving');
+    if ((await this.holding(actor)) === 'here') await this.depart(actor, nameless);
     return this.part(actor, after);
   }
 
@@ -105,9 +107,16 @@ export class GivenLogs {
     }
   }
 
-  /** False: the log is here already, or another journey has begun. */
-  async take(actor: string, { journey, part, values, isLast }: LogPart): Promise<boolean> {
-    if ((await this.holding(actor)) === 'here') return false;
+  /** False: the log is here already, or another journey has begun. `isOwn`: whether it comes from this store, if that is known. */
+  async take(actor: string, { journey, part, values, isLast }: LogPart, isOwn?: boolean): Promise<boolean> {
+    const holding = await this.holding(actor);
+    if (holding === 'here') return false;
+    if (holding === 'given') {
+      // Nodes may share a directory. Then this is no outdated copy, but the log itself, which has nowhere to go.
+      const left = await this.journeyOf(actor);
+      if (left === journey) await this.#store.remove(leaving(actor));
+      if (left === journey || left === '' || (isOwn ?? left === nameless)) return false;
+    }
     const mark = `${journey} ${part}`;
     if (part === 0) {
       for (const name of [arriving(actor), leaving(actor)]) await this.#store.remove(name);
@@ -121,9 +130,10 @@ export class GivenLogs {
     return true;
   }
 
-  /** It has arrived elsewhere. One that was taken back meanwhile stays. */
-  async gone(actor: string): Promise<void> {
+  /** It has arrived elsewhere. One that was taken back meanwhile stays, and so does one that leaves on a later journey. */
+  async gone(actor: string, journey?: string): Promise<void> {
     if ((await this.holding(actor)) !== 'given') return;
+    if (journey !== undefined && journey !== (await this.journeyOf(actor))) return;
     for (const name of [actor, leaving(actor)]) await this.#store.remove(name);
   }
 

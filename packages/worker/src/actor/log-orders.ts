@@ -26,6 +26,7 @@ interface Args extends Partial<LogPart> {
   readonly isHome?: boolean;
   readonly ticket?: number;
   readonly seen?: string;
+  readonly from?: string;
   readonly digest?: string;
   readonly roster?: unknown;
   readonly introduces?: boolean;
@@ -128,7 +129,7 @@ export class LogOrders {
   ): Promise<Answer> {
     const { end, clock } = this.#options;
     if (order === 'gone') {
-      await given.gone(actor);
+      await given.gone(actor, seen);
       this.#goneAt.set(actor, clock.now());
       return { reason: 'none' };
     }
@@ -149,8 +150,9 @@ export class LogOrders {
     const isEnrolled = roster.id === '' || roster.own?.kinds.includes(kind) === true;
     const isValid = isEnrolled && args.ticket === this.#tickets.get(actor);
     if (this.#leaving > 0 || (args.ticket !== undefined && !isValid)) return { reason: 'none' };
+    const isOwn = args.from && roster.id ? args.from === roster.id : undefined;
     if (order !== 'take') await logs.begin(actor);
-    else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart))) return { reason: 'none' };
+    else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart, isOwn))) return { reason: 'none' };
     if (order !== 'take' || args.isLast === true) this.#tickets.set(actor, undefined);
     return { reason: 'here' };
   }

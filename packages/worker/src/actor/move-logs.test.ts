@@ -42,6 +42,15 @@ describe('Moving logs to another store', () => {
     expect([await read(to, 'k/arrived'), await read(to, 'k/under way')]).toEqual([['old', 'new'], ['old']]);
   });
 
+  it('replaces no log of the target by another one if both had begun to leave', async () => {
+    const [from, to] = [place('from'), place('to')];
+    await write(from, 'k/1', 'old');
+    await write(to, 'k/1', 'old', 'new');
+    for (const { store } of [from, to]) await new GivenLogs(store, '').depart('k/1', '1');
+    await expect(moveLogs([from], to)).rejects.toThrow('different logs of actor k/1');
+    expect(await read(to, 'k/1')).toEqual(['old', 'new']);
+  });
+
   it('wakes those actors in the new store that had a reminder in the old one', async () => {
     const [from, to] = [place('from'), place('to')];
     for (const name of ['k/due', 'k/idle']) await write(from, name, 'one');

@@ -36,7 +36,8 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
   // Nothing has changed yet if two logs of one actor differ.
   const found = await find(sources);
   await each(found, async ({ from, actor, isGiven }) => {
-    const there = isGiven ? undefined : await digestOf(target, actor);
+    const hasArrived = isGiven && (await logsOf(target).holding(actor)) === 'here';
+    const there = hasArrived ? undefined : await digestOf(target, actor);
     if (there !== undefined && there !== (await digestOf(from, actor))) throw differ(actor, from, target);
   });
   const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
