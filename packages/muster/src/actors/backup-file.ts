@@ -67,7 +67,7 @@ export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
   if ((await file.stat()).isDirectory()) throw badUsage(`${path} is a directory, not a file of muster actors export.`);
   const hash = createHash('sha256');
   let [log, state]: [ActorLog | undefined, 'new' | 'open' | 'whole'] = [undefined, 'new'];
-  for await (const line of file.readLines({ autoClose: false })) {
+  for await (const line of linesOf(file.createReadStream({ autoClose: false, encoding: 'utf8' }))) {
     const value = parsed(line);
     if (state === 'new') checkHead(path, value);
     else if (state === 'whole') throw damaged;
@@ -84,6 +84,18 @@ export async function* readBackup(path: string): AsyncGenerator<ActorLog> {
     hash.update(`${line}\n`);
   }
   if (state !== 'whole') throw damaged;
+}
+
+/** Newer versions of Node's `readLines` also end a line at U+2028 and U+2029, which JSON leaves as they are. */
+async function* linesOf(chunks: AsyncIterable<string>): AsyncGenerator<string> {
+  let rest = '';
+  for await (const chunk of chunks) {
+    const [first, ...others] = chunk.split('\n');
+    const lines = [rest + (first as string), ...others];
+    rest = lines.pop() as string;
+    for (const line of lines) yield line.endsWith('\r') ? line.slice(0, -1) : line;
+  }
+  if (rest !== '') yield rest;
 }
 
 function checkHead(path: string, value: unknown): void {
