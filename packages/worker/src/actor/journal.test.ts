@@ -110,6 +110,14 @@ describe('the log of a durable actor', () => {
     expect(await (await begin('b')).replayed()).toEqual(['snapshot of 150', 'meanwhile', 'later']);
   });
 
+  it('is closed only when the store has said whether output may leave', async () => {
+    const { journal, log, losses } = await lives()('a');
+    const end = log.end.bind(log);
+    vi.spyOn(log, 'end').mockImplementationOnce(() => new Promise(setImmediate).then(() => end()));
+    await Promise.allSettled([journal.saved(), journal.close()]);
+    expect(losses).toEqual([]);
+  });
+
   it('refuses entries of a later build, and parts that are no snapshot', async () => {
     const { journal, replayed } = await lives()('a');
     const replay = new Replay({ init: () => 0, restore: () => 0, apply: ignored });

@@ -70,6 +70,8 @@ export class Journal {
   #remover: LogFence | undefined;
   /** Resolves when the deletion of the actor has succeeded or failed. */
   #erasure: Promise<unknown> | undefined;
+  /** Questions about the end of the log for which output waits. */
+  readonly #questions: Set<Promise<unknown>> = new Set();
 
   constructor(options: JournalOptions) {
     this.#options = options;
@@ -231,7 +233,7 @@ export class Journal {
     const held = { after: Infinity, run };
     const saved = this.#saved;
     this.#held.push(held);
-    this.#options.log.end().then(
+    const question = this.#options.log.end().then(
       (end) => {
         if (end < saved || end > this.#last) return this.#failed(undefined, true);
         // Later entries are those of this run only if its appends succeed.
@@ -240,16 +242,19 @@ export class Journal {
       },
       (error: unknown) => this.#failed(error),
     );
+    this.#questions.add(question);
+    void question.then(() => this.#questions.delete(question));
   }
 
   #release(): void {
     while ((this.#held[0]?.after ?? Infinity) <= this.#saved) this.#held.shift()?.run();
   }
 
-  /** Resolves when no write is running. */
+  /** Resolves when no write is running, and no output waits for an answer of the store. */
   async close(): Promise<void> {
     void this.#entries?.return?.();
     await this.#erasure;
+    while (this.#questions.size > 0) await Promise.all(this.#questions);
     await this.#options.log.close();
   }
 
