@@ -135,6 +135,20 @@ describe.each(places)('With logs on %s, a reminder', (place) => {
     expect(fired).toHaveLength(100);
   });
 
+  it('is not kept waiting by many actors whose reminders are always due', async () => {
+    const rounds = new Map<unknown, number>();
+    const onReminder = async (_: unknown, { name, message }: Due, ctx: CartContext): Promise<void> => {
+      rounds.set(message, (rounds.get(message) ?? 0) + 1);
+      ctx.remind(name, 100, message);
+      await new Promise<void>((resolve) => void scene.world.clock.after(1_000, resolve));
+    };
+    const { scene, cluster } = await reminded(place, { onReminder });
+    const keys = Array.from({ length: 220 }, (_, n) => `${n}`);
+    await scene.outcome(Promise.all(keys.map((key) => cluster.actor('cart', key).call('remind', ['a', 1_000, key]))));
+    await scene.pass(10_000);
+    expect(keys.filter((key) => (rounds.get(key) ?? 0) < 2)).toEqual([]);
+  }, 60_000);
+
   it('goes with its deleted actor', async () => {
     const { scene, ada, fired } = await reminded(place);
     await scene.outcome(ada.call('remind', ['a', 5_000]));
@@ -185,6 +199,17 @@ describe.each(places)('With logs on %s, an actor with expireMs', (place) => {
     await scene.pass(2_000);
     expect(await scene.outcome(next.actor('cart', 'ada').call('items'))).toEqual(['x']);
     await scene.pass(15_000);
+    expect(await scene.stored()).toEqual({});
+  });
+
+  it('expires in time after a later life has cancelled a distant reminder', async () => {
+    const cancel = (ctx: CartContext): void => ctx.cancelReminder('a');
+    const { scene, ada } = await reminded(place, { expireMs: 8_000, idleMs: 100 }, { cancel });
+    await scene.outcome(ada.call('add', 'x'));
+    await scene.outcome(ada.call('remind', ['a', 1e9]));
+    await scene.pass(500);
+    await scene.outcome(ada.call('run', 'cancel'));
+    await scene.pass(10_000);
     expect(await scene.stored()).toEqual({});
   });
 
@@ -285,6 +310,28 @@ it('ctx.remind fails for a kind without onReminder, and beyond the room for remi
   };
   const { scene, ada } = await reminded('a shared store', {}, { many });
   expect(await scene.outcome(ada.call('run', 'many'))).toMatch(/^overloaded: .*"10000" was not set/);
+});
+
+it.each([
+  ['runs again if it has recorded nothing', [], /^fine$/],
+  ['fails again if it has recorded events', ['x'], /^overloaded: .*"more" was not set/],
+])('A message with an idempotency key whose reminder had no room %s', async (_, events, outcome) => {
+  const steps = {
+    fill: (ctx: CartContext) => Array.from({ length: 256 }, (_, n) => ctx.remind(`${n}`, 1e9, new Uint8Array(65_500))),
+    more: (ctx: CartContext) => (
+      ctx.remind('more', 1e9, new Uint8Array(65_500)),
+      events.map((each) => ctx.record(each))
+    ),
+    free: (ctx: CartContext) => ctx.cancelReminder('0'),
+  };
+  const { scene, ada } = await reminded('a shared store', { idleMs: 100 }, steps);
+  const more = () => scene.outcome(ada.call('run', 'more', { idempotencyKey: 'k' }).then(() => 'fine'));
+  await scene.outcome(ada.call('run', 'fill'));
+  for (let n = 0; n < 2; n += 1) expect(await more()).toMatch(/^overloaded: .*"more" was not set/);
+  await scene.outcome(ada.call('run', 'free'));
+  await scene.pass(1_000);
+  expect(await more()).toMatch(outcome);
+  expect(await scene.outcome(ada.call('items'))).toEqual(events);
 });
 
 it.each([

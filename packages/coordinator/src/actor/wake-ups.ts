@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
+import { Slots } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
 
 export interface WakeUpsOptions {
@@ -18,7 +19,7 @@ interface DueActors {
 
 /** Milliseconds between two questions to a node, at most and at least. */
 const [pollMs, minPollMs] = [500, 10];
-/** A node is not asked while so many actors that it has named are being woken. */
+/** A node is not asked while so many actors that it has named get their first reminder. As many more get further ones, in turn. */
 const maxWaking = 48;
 /** Milliseconds for which a handle that is being closed waits for the reminders that it is delivering. */
 const closingMs = 10_000;
@@ -28,6 +29,8 @@ interface Watch {
   /** Undefined: a question is under way. */
   timer: Timer | undefined;
   waking: number;
+  /** For further reminders of an actor, which may never end. */
+  readonly turns: Slots;
 }
 
 /**
@@ -43,7 +46,7 @@ export class WakeUps {
   readonly #watches: Map<ActorHost, Watch> = new Map();
   readonly #waking: Set<string> = new Set();
   readonly #reminding: Set<Promise<unknown>> = new Set();
-  #isStopped = false;
+  readonly #stopping: AbortController = new AbortController();
 
   constructor(options: WakeUpsOptions) {
     this.#options = options;
@@ -52,7 +55,7 @@ export class WakeUps {
   /** A node has announced its jobs. */
   watch(node: ActorHost): void {
     if (this.#watches.has(node) || !hasReminders(node)) return;
-    const watch: Watch = { timer: undefined, waking: 0 };
+    const watch: Watch = { timer: undefined, waking: 0, turns: new Slots(maxWaking) };
     this.#watches.set(node, watch);
     this.#plan(node, watch, pollMs);
   }
@@ -62,7 +65,7 @@ export class WakeUps {
    * Their handlers need this coordinator, and no caller would hear that they were cut off.
    */
   stop(): Promise<void> | undefined {
-    this.#isStopped = true;
+    this.#stopping.abort();
     if (this.#reminding.size === 0) return undefined;
     return new Promise((resolve) => {
       const timer = this.#options.clock.after(closingMs, resolve);
@@ -78,7 +81,7 @@ export class WakeUps {
   /** Whatever fails here stays in the index, and is named again. */
   async #poll(node: ActorHost, watch: Watch): Promise<void> {
     watch.timer = undefined;
-    if (this.#isStopped) return;
+    if (this.#stopping.signal.aborted) return;
     if (node.state === 'closed' || !hasReminders(node)) return this.#leave(node);
     const isAsked = (node.state === 'up' || node.state === 'suspect') && watch.waking < maxWaking;
     const answer = isAsked ? await this.#options.ask(node).catch(() => undefined) : undefined;
@@ -88,14 +91,11 @@ export class WakeUps {
       const actor = `${kind}/${key}`;
       if (this.#waking.has(actor)) continue;
       this.#waking.add(actor);
-      watch.waking += 1;
       // An actor that runs may be pinned to its node.
-      void this.#wake({ kind, key, node: isLive ? node.name : undefined }).then((hasWorked) => {
-        this.#waking.delete(actor);
-        watch.waking -= 1;
-        if (hasWorked && watch.timer !== undefined && watch.waking % (maxWaking / 2) === 0)
-          this.#plan(node, watch, minPollMs);
-      });
+      const name = { kind, key, node: isLive ? node.name : undefined };
+      void this.#wake(name, node, watch)
+        .catch(() => undefined)
+        .then(() => this.#waking.delete(actor));
     }
   }
 
@@ -109,15 +109,30 @@ export class WakeUps {
     }
   }
 
-  async #wake(name: ActorName): Promise<boolean> {
-    const { send } = this.#options;
+  async #wake(name: ActorName, node: ActorHost, watch: Watch): Promise<void> {
+    watch.waking += 1;
+    let isDue: boolean;
     try {
-      while (((await send(name, '$wake')) as { readonly reason: string }).reason === 'due' && !this.#isStopped)
-        await this.#remind(name);
-      return true;
-    } catch {
-      return false;
+      isDue = (await this.#isDue(name)) && (await this.#deliver(name));
+    } finally {
+      watch.waking -= 1;
     }
+    if (watch.timer !== undefined && watch.waking % (maxWaking / 2) === 0) this.#plan(node, watch, minPollMs);
+    while (isDue) {
+      await watch.turns.take(this.#stopping.signal);
+      isDue = await this.#deliver(name).finally(() => watch.turns.give());
+    }
+  }
+
+  async #isDue(name: ActorName): Promise<boolean> {
+    return ((await this.#options.send(name, '$wake')) as { readonly reason: string }).reason === 'due';
+  }
+
+  /** Delivers one reminder. Returns whether the next one is due. */
+  async #deliver(name: ActorName): Promise<boolean> {
+    if (this.#stopping.signal.aborted) return false;
+    await this.#remind(name);
+    return this.#isDue(name);
   }
 
   async #remind(name: ActorName): Promise<void> {

@@ -20,7 +20,8 @@ export interface HeldEventsOptions {
 export interface MessageLife {
   /** Writes events, like `Journal.record`. */
   record(events: Uint8Array, saved: () => void): void;
-  change(operation: 'remind' | 'delete', payload: Uint8Array): void;
+  /** Returns why not, if it is refused. Then the message has failed. */
+  change(operation: 'remind' | 'delete', payload: Uint8Array): Error | void;
   /** The handler has returned a value. */
   returned(): void;
 }
@@ -104,7 +105,7 @@ export class HeldEvents implements ExecutorEvents {
   request(task: number, request: number, operation: string, payload: Uint8Array): void {
     const { journal, executor, life } = this.#options;
     if (operation === 'record') return (life ?? journal).record(payload, () => (this.hasEffects = true));
-    if (operation === 'remind' || operation === 'delete') return this.#change(operation, payload);
+    if (operation === 'remind' || operation === 'delete') return this.#change(request, operation, payload);
     if (operation === 'repeats') return void (this.#isRepetition = true);
     if (operation === 'saved') return this.#confirm(request);
     const leaves = operation === 'ask';
@@ -120,9 +121,11 @@ export class HeldEvents implements ExecutorEvents {
     else journal.whenSaved(send);
   }
 
-  #change(operation: 'remind' | 'delete', payload: Uint8Array): void {
-    const { journal, life } = this.#options;
-    life?.change(operation, payload);
+  /** Request 0 expects no answer. */
+  #change(request: number, operation: 'remind' | 'delete', payload: Uint8Array): void {
+    const { journal, life, executor } = this.#options;
+    const refusal = life?.change(operation, payload);
+    if (request !== 0) executor.answer(request, !refusal, refusal ? packRefusal(refusal) : empty);
     journal.whenSaved(() => (this.hasEffects ||= !journal.isLost));
   }
 

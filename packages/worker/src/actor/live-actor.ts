@@ -437,11 +437,9 @@ export class LiveActor {
         if (operation === 'delete') return this.#erase(life, message.job);
         const refusal = schedule?.remind(payload, message.reminder);
         if (refusal !== undefined) this.#options.fail(message.job, refusal);
+        return refusal;
       },
-      returned: () => {
-        schedule?.useUp(message.reminder, (end) => end && journal.change(end));
-        schedule?.use();
-      },
+      returned: () => (schedule?.useUp(message.reminder, (end) => end && journal.change(end)), schedule?.use()),
     };
   }
 

@@ -81,7 +81,11 @@ export class Schedule {
     } = readChange(payload) as Wish;
     const { reminders, bytes } = journal.agenda;
     const before = reminders.get(name);
-    if (at === undefined && before !== undefined) journal.change({ removed: name });
+    if (at === undefined && before !== undefined) {
+      journal.change({ removed: name });
+      // The expiry may come before the reminder that has held it off.
+      if (reminders.size === 0) this.#cover(journal.agenda.nextAt(this.#options.expireMs));
+    }
     if (at === undefined) return undefined;
     const count = reminders.size + (before ? 0 : 1);
     if (count > maxReminders || bytes - (before?.message.length ?? 0) + message.length > maxBytes) {

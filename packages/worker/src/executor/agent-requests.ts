@@ -13,7 +13,8 @@ export class AgentRequests {
 
   /** Sends a request with a unique number. */
   add(say: (request: number) => void): Promise<Uint8Array> {
-    this.#last = (this.#last + 1) % firstAside;
+    // 0 is for requests without an answer.
+    this.#last = (this.#last % (firstAside - 1)) + 1;
     const request = this.#last;
     return new Promise((resolve, reject) => {
       this.#waiting.set(request, { resolve, reject });

@@ -158,6 +158,7 @@ export class DurableState {
     this.#recorded += 1;
     this.#isDeleted = operation === 'delete';
     if (this.#isDeleted) this.stopWriting();
+    if (operation === 'remind' && this.keyed.remind(by, payload)) return;
     this.#actor.host.send({ type: 'request', task: by.id, request: 0, operation, payload });
     if (this.#isDeleted) this.keyed.drop();
   }

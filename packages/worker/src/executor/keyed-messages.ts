@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/rexi';
 import { keyedRecord, pieceBytes } from '../actor/journal-entry.ts';
 import type { ActorOutput } from './actor-output.ts';
 import type { HostedActor, HostedTask } from './host.ts';
@@ -14,6 +15,7 @@ interface Running {
   /** Repetitions that wait for its end. */
   readonly repetitions: (() => void)[];
   hasRecorded: boolean;
+  refusal?: Promise<ClusterError | undefined>;
 }
 
 /** Events are kept back up to this size in bytes, so that they fit into one entry with a reply. */
@@ -100,6 +102,23 @@ export class KeyedMessages {
     this.#output.beforeNext(() => this.#send(by, running.id, { is: 'begun' }));
     if (unsent.bytes > maxUnsentBytes) this.#output.catchUp();
     return true;
+  }
+
+  /** Sets or cancels a reminder. False: the message has no key. */
+  remind(by: HostedTask, payload: Uint8Array): boolean {
+    const running = this.#running.get(by);
+    if (running === undefined) return false;
+    const refusal = this.#actor.host.ask(by, 'remind', payload).then(
+      () => undefined,
+      (error: unknown) => (error instanceof ClusterError && error.code === 'overloaded' ? error : undefined),
+    );
+    running.refusal = running.refusal?.then((earlier) => earlier ?? refusal) ?? refusal;
+    return true;
+  }
+
+  /** Resolves with the error if the agent had no room for a reminder of the message. Undefined: it has changed none. */
+  refusalOf(by: HostedTask): Promise<ClusterError | undefined> | undefined {
+    return this.#running.get(by)?.refusal;
   }
 
   /** The handler has ended. Without an outcome, its key counts only if it has recorded events. */

@@ -1,3 +1,4 @@
+import type { ClusterError } from '@muster/rexi';
 import type { DurableState } from './durable-state.ts';
 import type { Failure } from './executor.ts';
 import { failure } from './failure.ts';
@@ -46,8 +47,23 @@ export class KeyedTask extends FunctionTask {
     if (this.#phase === 'waiting') this.skip();
   }
 
-  /** A handler that was aborted and has recorded nothing may have given up, so it runs again. */
+  /** The agent fails a message whose reminder has no room, so the value is its reply only after that is known. */
   protected override conclude(type: 'reply' | 'last', value: unknown): void {
+    const refusal = this.#durable.keyed.refusalOf(this);
+    if (refusal === undefined) return this.#conclude(type, value);
+    void refusal.then((error) => (error === undefined ? this.#conclude(type, value) : this.#refused(error)));
+  }
+
+  #refused({ text, detail }: ClusterError): void {
+    const failed = failure('overloaded', text, detail);
+    this.#end(
+      () => (this.#durable.keyed.hasRecorded(this) ? this.#kept('error', failed) : undefined),
+      () => super.fail(failed),
+    );
+  }
+
+  /** A handler that was aborted and has recorded nothing may have given up, so it runs again. */
+  #conclude(type: 'reply' | 'last', value: unknown): void {
     const counts = this.state === 'open' || this.#durable.keyed.hasRecorded(this);
     this.#end(
       () => (counts ? this.#kept('value', value) : undefined),
