@@ -1,7 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { shared } from '@muster/metrics';
 import { countsOf } from '@muster/metrics/testing';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { addConsumer, removeConsumer } from './consumer/open-consumers.ts';
 import { MemoryEvents, StreamConsumer, StreamProducer } from './index.ts';
 
 it('adds events to the metrics of the process, and how each delivery has ended', async () => {
@@ -30,6 +31,10 @@ it('adds events to the metrics of the process, and how each delivery has ended',
 });
 
 it('shows how many events a group has not acknowledged: what the broker answers is part of the next page', async () => {
+  // Another broker, which never answers, changes nothing.
+  const silent = { topic: 'silent', group: 'a', behind: () => new Promise<number>(() => undefined) };
+  addConsumer(silent);
+  onTestFinished(() => removeConsumer(silent));
   const subscriber = new MemoryEvents();
   const open = (group?: string): Promise<StreamConsumer> =>
     StreamConsumer.open({ subscriber, topic: 'late', ...(group !== undefined && { group }) });

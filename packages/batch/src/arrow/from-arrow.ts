@@ -1,9 +1,8 @@
-import type { Data, DataType, Decimal, Dictionary, Field, Timestamp, Vector } from 'apache-arrow';
-import { isArray, values, type Column, type TypedArray } from '../columns/column.ts';
+import type { Field, Vector } from 'apache-arrow';
+import { isArray, type Column } from '../columns/column.ts';
 import { withType } from '../columns/source-type.ts';
-import { BatchError } from '../errors.ts';
-import { decimalText, timeCell } from './exact-numbers.ts';
 import { fieldText } from './field-text.ts';
+import { categoriesOf, columnOf, namesOf } from './read-vector.ts';
 
 /** What an Arrow table has, without the types of its package, which may not be installed. */
 export interface ArrowTable {
@@ -28,90 +27,4 @@ export function fromArrow(table: ArrowTable): Record<string, Column> {
     return [name, withType(own, fieldText(table.schema.fields[at] as Field, categoriesOf(vector)))] as const;
   });
   return Object.fromEntries(columns);
-}
-
-function namesOf(fields: readonly { readonly name: string }[], owner: string): string[] {
-  const names = fields.map(({ name }) => name);
-  const twice = names.find((name, at) => names.indexOf(name) !== at);
-  if (twice !== undefined) throw new BatchError('bad_request', `${owner} has the name "${twice}" twice; rename one`);
-  return names;
-}
-
-const isList = /^(?:Large|FixedSize)?List/;
-
-/** `path`: the name of the column, for errors. Types are told by their names, which need no import. */
-export function columnOf(vector: Vector, path: string): Column {
-  const type = vector.type as DataType;
-  const name = String(type);
-  if (vector.nullCount === 0 && name === 'Float16') return Float32Array.from(vector);
-  if (vector.nullCount === 0 && /^(?:Int|Uint|Float)\d+$/.test(name)) return vector.toArray() as TypedArray;
-  const each = <Cell>(convert: (cell: Cell, at: number) => unknown): unknown[] =>
-    Array.from(vector, (cell: Cell | null, at) => (cell === null ? null : convert(cell, at)));
-  if (isList.test(name)) return each((list: Vector) => columnOf(list, path));
-  if (name.startsWith('Decimal')) return each((words: Uint32Array) => decimalText(words, (type as Decimal).scale));
-  if (name.startsWith('Struct')) {
-    const fields = namesOf(type.children, `the column "${path}"`).map(
-      (field, at) => [field, columnOf(vector.getChildAt(at) as Vector, `${path}.${field}`)] as const,
-    );
-    return each((_, at) => Object.fromEntries(fields.map(([field, cells]) => [field, cells[at]])));
-  }
-  if (name.startsWith('Timestamp')) {
-    const ticks = vector.data.flatMap((data) => Array.from((data.values as BigInt64Array).subarray(0, data.length)));
-    return ticks.map((cell, at) => (vector.isValid(at) ? timeCell(cell, (type as Timestamp).unit) : null));
-  }
-  if (name.startsWith('Map')) return vector.data.flatMap((data) => mapsOf(vector, data, path));
-  if (name === 'Utf8' || name === 'LargeUtf8') return vector.data.flatMap(textsOf);
-  if (name.startsWith('Dictionary')) return vector.data.flatMap((data) => entriesOf(data, path));
-  if (isPlain(type)) return each((cell) => cell);
-  throw new BatchError(
-    'bad_request',
-    `the column "${path}" has the type ${name}, which cannot be read; cast it to another type`,
-  );
-}
-
-/** A vector of one chunk. */
-const vectorLike = (other: Vector, data: Data): Vector =>
-  new (other.constructor as new (chunks: Data[]) => Vector)([data]);
-
-function mapsOf(vector: Vector, data: Data, path: string): unknown[] {
-  const offsets = data.valueOffsets as Int32Array;
-  const first = offsets[0] ?? 0;
-  const entries = vectorLike(vector, data.children[0] as Data).slice(first, offsets[data.length] ?? first);
-  const [keys, items] = [0, 1].map((at) => columnOf(entries.getChildAt(at) as Vector, path)) as [Column, Column];
-  return Array.from({ length: data.length }, (_, at) => {
-    if (!data.getValid(at)) return null;
-    const [start, end] = [(offsets[at] as number) - first, (offsets[at + 1] as number) - first];
-    const map = new Map(Array.from({ length: end - start }, (_, n) => [keys[start + n], items[start + n]] as const));
-    if (map.size === end - start) return map;
-    throw new BatchError('bad_request', `the column "${path}" has a map with a key twice; cast it to a list`);
-  });
-}
-
-/** Arrow's own reader drops a byte order mark. */
-function textsOf(data: Data): unknown[] {
-  const { buffer, byteOffset, byteLength } = data.values as Uint8Array;
-  const [bytes, offsets] = [Buffer.from(buffer, byteOffset, byteLength), data.valueOffsets as Int32Array];
-  const textAt = (at: number): string => bytes.toString('utf8', Number(offsets[at]), Number(offsets[at + 1]));
-  return Array.from({ length: data.length }, (_, at) => (data.getValid(at) ? textAt(at) : null));
-}
-
-function entriesOf(data: Data, path: string): unknown[] {
-  const all = data.length === 0 ? [] : columnOf(data.dictionary as Vector, path);
-  return Array.from({ length: data.length }, (_, at) =>
-    data.getValid(at) ? all[Number((data.values as Int32Array)[at])] : null,
-  );
-}
-
-/** Whether what Arrow returns for a cell is its value, and can travel. */
-function isPlain(type: DataType): boolean {
-  const name = String(type);
-  if (name.startsWith('Dictionary')) return isPlain((type as Dictionary).dictionary);
-  if (/^(?:Dense|Sparse)?Union/.test(name)) return type.children.every((child: Field<DataType>) => isPlain(child.type));
-  return !isList.test(name) && !/^(?:Decimal|Struct|Map|Timestamp)/.test(name);
-}
-
-/** The values of an ordered dictionary, packed. */
-function categoriesOf({ type, data }: Vector): string | undefined {
-  const all = (type as Dictionary).isOrdered ? data.at(-1)?.dictionary : undefined;
-  return all && Buffer.from(values.pack(Array.from<unknown>(columnOf(all, 'a dictionary')))).toString('base64');
 }

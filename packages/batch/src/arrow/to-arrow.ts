@@ -4,7 +4,8 @@ import { isArray, type Column, type Columns } from '../columns/column.ts';
 import { typeOf } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
 import { readField, type Arrow } from './field-text.ts';
-import { columnOf, type ArrowTable } from './from-arrow.ts';
+import type { ArrowTable } from './from-arrow.ts';
+import { columnOf } from './read-vector.ts';
 import { fieldOf, itemsOf, typedData } from './typed-data.ts';
 
 /**

@@ -31,42 +31,51 @@ export function removeConsumer(consumer: OpenConsumer): void {
   opened.delete(consumer);
 }
 
-/** Asks brokers how far behind the groups are that have a consumer in this process. */
-export function consumerGroups(): Promise<ConsumerGroup[]> {
-  const groups = new Map<unknown, OpenConsumer[]>();
+function groupsOpen(): [OpenConsumer, ...OpenConsumer[]][] {
+  const groups = new Map<unknown, [OpenConsumer, ...OpenConsumer[]]>();
   for (const consumer of opened) {
     const { topic, group } = consumer;
     const key = group === undefined ? consumer : JSON.stringify([topic, group]);
-    groups.set(key, [...(groups.get(key) ?? []), consumer]);
+    if (groups.get(key)?.push(consumer) === undefined) groups.set(key, [consumer]);
   }
-  return Promise.all(
-    Array.from(groups.values(), async (consumers) => {
-      const [one] = consumers as [OpenConsumer];
-      const behind = await one.behind().catch(() => undefined);
-      return { topic: one.topic, group: one.group, consumers: consumers.length, behind };
-    }),
-  );
+  return [...groups.values()];
 }
 
 /** An answer that takes longer than this is none, in ms. */
 const patience = 5_000;
-let known: readonly ConsumerGroup[] = [];
-/** When brokers were asked, as long as one of them has not answered. */
-let askedAt: number | undefined;
+
+function behindOf(consumer: OpenConsumer): Promise<number | undefined> {
+  return new Promise((resolve) => {
+    const timer = systemClock.after(patience, () => resolve(undefined));
+    const answer = (behind?: number): void => (timer.cancel(), resolve(behind));
+    consumer.behind().then(answer, () => answer());
+  });
+}
+
+/** Asks brokers how far behind the groups are that have a consumer in this process. */
+export function consumerGroups(): Promise<ConsumerGroup[]> {
+  return Promise.all(
+    groupsOpen().map(async ([one, ...others]) => {
+      return { topic: one.topic, group: one.group, consumers: 1 + others.length, behind: await behindOf(one) };
+    }),
+  );
+}
+
+/** The last answer for each group, and the groups whose answer is awaited. A silent broker holds up no other. */
+const known = new WeakMap<OpenConsumer, number | undefined>();
+const asked = new WeakSet<OpenConsumer>();
 
 /** Metrics are read at once, and brokers answer later: what they say is part of the next page. */
 function lags(): (readonly [topic: string, group: string, behind: number])[] {
-  if (systemClock.now() - (askedAt ?? Infinity) > patience) known = [];
-  if (askedAt === undefined && opened.size > 0) void ask();
-  const isOpen = (one: ConsumerGroup): boolean =>
-    [...opened].some(({ topic, group }) => topic === one.topic && group === one.group);
-  return known
-    .filter(isOpen)
-    .flatMap(({ topic, group = '', behind }) => (behind === undefined ? [] : [[topic, group, behind]]));
+  return groupsOpen().flatMap(([one]) => {
+    if (!asked.has(one)) void ask(one);
+    const behind = known.get(one);
+    return behind === undefined ? [] : [[one.topic, one.group ?? '', behind] as const];
+  });
 }
 
-async function ask(): Promise<void> {
-  askedAt = systemClock.now();
-  known = await consumerGroups();
-  askedAt = undefined;
+async function ask(consumer: OpenConsumer): Promise<void> {
+  asked.add(consumer);
+  known.set(consumer, await behindOf(consumer));
+  asked.delete(consumer);
 }
