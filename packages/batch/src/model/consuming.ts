@@ -177,8 +177,9 @@ export const reset: Step = ({ world, batches, partition, table }) => {
   return async () => {
     world.say('reset', task, rows);
     const codes = model.codes({ bad_request: !table.tasks.has(task) });
-    if (await world.expect(codes, batches.reset(task, { partition, ...(rows && { rows }) })))
-      model.reset(table, task, rows);
+    if (!(await world.expect(codes, batches.reset(task, { partition, ...(rows && { rows }) })))) return;
+    model.reset(table, task, rows);
+    model.forgetSteps(table, task);
   };
 };
 

@@ -114,6 +114,20 @@ export function againstNewRows(table: Table, count: number, room?: Space): strin
 export const againstCells = (table: Table, rows: readonly number[], columns: Record<string, Cells>): string[] =>
   codes({ schema: !fits(table, columns), gone: rows.some((row) => !table.rows.has(row)) });
 
+/** A repeated put stores the cells that its rows lack, column by column. Returns why it fails, if it does. */
+export function refill(table: Table, rows: readonly number[], columns: Record<string, Cells>): string[] {
+  for (const [name, all] of Object.entries(columns)) {
+    const lacks = (at: number): boolean => table.rows.get(rows[at] as number)?.cells.has(name) !== true;
+    const lacking = rows.filter((_, at) => lacks(at));
+    if (all.length !== rows.length || lacking.length === 0) continue;
+    const cells = { [name]: all.filter((_: unknown, at: number) => lacks(at)) };
+    if (!fits(table, cells)) return ['schema'];
+    if (lacking.some((row) => !table.rows.has(row))) break;
+    write(table, lacking, cells);
+  }
+  return [];
+}
+
 export function clear(table: Table, rows: readonly number[] | undefined, column?: string): void {
   for (const row of rows ?? [...table.rows.keys()])
     if (column === undefined) table.rows.delete(row);
@@ -194,6 +208,16 @@ export function reset(table: Table, task: string, rows: readonly number[] = [...
     if (row === undefined || (row.seen.get(task) ?? 'claimed') === 'claimed') continue;
     row.seen.delete(task);
     row.failures.delete(task);
+  }
+}
+
+/** After `clear` or `reset`, the steps that have ended and had those rows are drawn anew. */
+export function forgetSteps(table: Table, only?: string): void {
+  for (const [step, leases] of table.steps) {
+    const statesOf = ({ task, given }: Lease): unknown[] => given.map((row) => table.rows.get(row)?.seen.get(task));
+    const isOpen = leases.some((lease) => lease.state === 'open' && statesOf(lease).includes('claimed'));
+    const isOwn = only === undefined || leases[0]?.task === only;
+    if (isOwn && !isOpen && leases.flatMap(statesOf).includes(undefined)) table.steps.delete(step);
   }
 }
 

@@ -36,8 +36,10 @@ export const put: Step = (scene) => {
     calmIfLimited(scene);
     world.say('put', columns, { token, room: room?.id });
     const known = count === 0 ? [] : table.tokens.get(token ?? '');
-    const codes = [...model.againstNewRows(table, count, space), ...model.againstCells(table, [], columns)];
-    const got = await world.expect(known ? [] : codes, batches.put(columns, { partition, token, room, timeout: 0 }));
+    const codes = known
+      ? model.refill(table, known, columns)
+      : [...model.againstNewRows(table, count, space), ...model.againstCells(table, [], columns)];
+    const got = await world.expect(codes, batches.put(columns, { partition, token, room, timeout: 0 }));
     if (got === undefined) return;
     const rows = BatchMeta.rows(got.value);
     world.say('  rows', rows);
@@ -116,6 +118,7 @@ export const clear: Step = ({ world, batches, partition, table }) => {
     world.say('clear', rows, column);
     await batches.clear(rows && { partition, rows: BatchMeta.runs(rows) }, column && [column]);
     model.clear(table, rows, column);
+    if (column === undefined) model.forgetSteps(table);
   };
 };
 
