@@ -10,6 +10,12 @@ export interface Pages {
   readonly overflowPages: number;
 }
 
+interface Paged {
+  getStats(): object;
+  /** Forgets the readers that have died. Until then, no page that they could see is used again. */
+  readerCheck(): unknown;
+}
+
 /** What a write changes. */
 export interface Change {
   readonly entries: number;
@@ -33,7 +39,7 @@ let zeros: Buffer | undefined;
 export class Reserve {
   /** Only appends, which never overwrites what another process has written. */
   readonly #file: number;
-  readonly #pages: () => Pages;
+  readonly #database: Paged;
   /** Of the writes that are not committed yet. */
   #entries = 0;
   #bytes = 0;
@@ -42,9 +48,9 @@ export class Reserve {
   #spare = 0;
   #until = 0;
 
-  constructor(path: string, pages: () => Pages) {
+  constructor(path: string, database: Paged) {
     this.#file = openSync(path, 'a');
-    this.#pages = pages;
+    this.#database = database;
   }
 
   /** Call `done` afterwards, also if this throws. Removals are never refused. @throws the system's error */
@@ -55,7 +61,7 @@ export class Reserve {
     const now = systemClock.now();
     if (this.#spare >= 0 && now < this.#until) return;
     this.#until = 0;
-    const pages = this.#pages();
+    const pages = this.#database.getStats() as Pages;
     const { end, needed, free } = this.#measure(pages);
     try {
       this.#growTo(end + needed);
@@ -90,6 +96,7 @@ export class Reserve {
 
   #growTo(least: number): void {
     let { size } = fstatSync(this.#file);
+    if (size < least) this.#database.readerCheck();
     const goal = size < least ? least + step : size;
     try {
       while (size < goal) size += writeSync(this.#file, (zeros ??= Buffer.alloc(step)));

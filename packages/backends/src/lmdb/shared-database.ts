@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import type * as Lmdb from 'lmdb';
 import { BackendError } from '../backend-error.ts';
-import { Reserve, type Pages } from './reserve.ts';
+import { Reserve } from './reserve.ts';
 import { checkRoomForReader, makeRoom, maxReaders } from './lock-file.ts';
 
 export type Database = Lmdb.RootDatabase<Uint8Array>;
@@ -48,7 +48,7 @@ export async function hold(library: typeof Lmdb, options: DatabaseOptions): Prom
     checkRoomForReader(path, database.readerList().split('\n').length);
     becomeReader(database, path);
     handleLostPromises(database);
-    const reserve = new Reserve(path, () => database.getStats() as Pages);
+    const reserve = new Reserve(path, database);
     const shared = { file: fileAt(path), database, reserve, fsync, users: 1 };
     open.add(shared);
     return shared;

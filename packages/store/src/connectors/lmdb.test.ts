@@ -1,4 +1,5 @@
-import { rmSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '@muster/rexi';
 import { open } from 'lmdb';
@@ -33,7 +34,36 @@ connectorSuite({ describe, it }, 'lmdbConnector', {
   },
 });
 
+/** Runs code in another process that has the `database` of this directory open. No timer of this one fires meanwhile. */
+function elsewhere(directory: string, code: string): void {
+  const options = JSON.stringify({ path: join(directory, 'objects.mdb'), encoding: 'binary', maxReaders: 4_096 });
+  const program = `const database = require('lmdb').open(${options}); ${code}`;
+  expect(String(spawnSync(process.execPath, ['-e', program], { cwd: import.meta.dirname }).stderr)).toBe('');
+}
+
 describe('an lmdb connector', () => {
+  it('sees at once what another process has stored or removed', async () => {
+    const directory = fresh();
+    const connector = await lmdbConnector({ directory });
+    const key = connector.keyFor?.('shared') ?? '';
+    expect(await connector.get(key)).toBeUndefined();
+    elsewhere(directory, `database.putSync('${key}', Buffer.of(7))`);
+    expect([...((await connector.get(key)) ?? [])]).toEqual([7]);
+    elsewhere(directory, `database.removeSync('${key}')`);
+    expect(await connector.exists(key)).toBe(false);
+    await connector.close();
+  });
+
+  it('uses its pages again after a process was killed while it was reading', async () => {
+    const directory = fresh();
+    const connector = await lmdbConnector({ directory, fsync: false });
+    await connector.put(pattern(10));
+    elsewhere(directory, `database.useReadTransaction(); process.kill(process.pid, 'SIGKILL')`);
+    for (let n = 0; n < 200; n += 1) await connector.evict(await connector.put(pattern(100_000)));
+    expect(statSync(join(directory, 'objects.mdb')).size).toBeLessThan(5_000_000);
+    await connector.close();
+  });
+
   it('writes to the disk by default, and finds its objects when it is opened again', async () => {
     const directory = fresh();
     const first = await lmdbConnector({ directory });

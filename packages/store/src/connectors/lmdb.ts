@@ -84,8 +84,7 @@ class LmdbBackend implements Backend {
   }
 
   read(id: string): Uint8Array | undefined {
-    this.#mustBeThere();
-    return this.#connection.database.getBinary(id);
+    return this.#current().getBinary(id);
   }
 
   write(id: string, bytes: Uint8Array): Promise<unknown> {
@@ -109,8 +108,7 @@ class LmdbBackend implements Backend {
   }
 
   size(id: string): number | undefined {
-    this.#mustBeThere();
-    return this.#connection.database.getBinaryFast(id)?.length;
+    return this.#current().getBinaryFast(id)?.length;
   }
 
   remove(id: string): Promise<unknown> {
@@ -131,8 +129,11 @@ class LmdbBackend implements Backend {
     return this.#isRemoved;
   }
 
-  #mustBeThere(): void {
+  /** The database with all that other processes have committed. By itself, lmdb shows that only after a timer. */
+  #current(): LmdbConnection['database'] {
     if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed`);
+    this.#connection.database.resetReadTxn();
+    return this.#connection.database;
   }
 
   /** Simultaneous writes share it. */
