@@ -237,7 +237,8 @@ export class BackendConnector implements Connector {
     // The usual case for a local backend: the call cannot be cancelled, so nothing has to be watched.
     const isFree = signal === undefined && timeout === undefined && deadline === undefined;
     const bounds = isFree ? undefined : { signal, timeout, deadline };
-    const controller = isFree || this.#backend.isUnstoppable ? undefined : new AbortController();
+    // A call that is repeated after its caller has left could undo a later one.
+    const controller = isFree || (this.#backend.isUnstoppable && !this.#steady) ? undefined : new AbortController();
     try {
       if (bounds) refuseOver(bounds, { clock: this.#clock, about });
       const answer = work(controller?.signal ?? nobodyLeaves);

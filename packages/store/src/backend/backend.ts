@@ -9,7 +9,7 @@ export type MaybePromise<T> = T | Promise<T>;
  * batches, undoing failed writes, and closing. IDs are 22 characters of base64url from the connector.
  */
 export interface Backend {
-  /** Whether its calls ignore signals and always run to their end. Then no signals are created. */
+  /** Whether its calls ignore signals and always run to their end. Then only retries get signals. */
   readonly isUnstoppable?: boolean;
   /** Returns the bytes. Undefined: the object does not exist. `signal`: nobody waits any more. */
   read(id: string, signal: AbortSignal): MaybePromise<Uint8Array | undefined>;

@@ -125,6 +125,17 @@ describe('the calls of a backend', () => {
     await Promise.all([expect(connector.get(key, { timeout: 500 })).rejects.toMatchObject(failure), clock.pass(500)]);
   });
 
+  it('are not repeated after their timeout, when they could undo later calls', async () => {
+    const { clock, backend, connector, key, within } = setup();
+    backend.state = 'away';
+    const calls = [connector.set(key, Uint8Array.of(9), { timeout: 300 }), connector.evict(key, { timeout: 300 })];
+    expect(await Promise.all(calls.map((call) => within(300, call)))).toEqual(['timeout', 'timeout']);
+    backend.state = 'well';
+    await connector.set(key, bytes);
+    await clock.pass(10_000);
+    expect(await connector.get(key)).toEqual(bytes);
+  });
+
   it('are not repeated after a permanent error', async () => {
     const { backend, connector, key, within } = setup();
     backend.state = 'forbidden';

@@ -59,7 +59,6 @@ export async function redisConnector(options: RedisConnectorOptions = {}): Promi
 }
 
 class RedisBackend implements Backend {
-  readonly isUnstoppable = true;
   readonly #connection: RedisConnection;
   readonly #prefix: string;
   readonly #expiry: readonly string[];
