@@ -12,6 +12,7 @@ export {
   anInteger,
   anObject,
   anything,
+  aSecret,
   aSwitch,
   aText,
   checkOptions,

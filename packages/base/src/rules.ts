@@ -5,6 +5,8 @@ import { ClusterError, type ErrorContext } from './cluster-error.ts';
 export interface Rule {
   readonly holds: (value: unknown) => boolean;
   readonly is: string;
+  /** A message must not show the value. */
+  readonly isSecret?: boolean;
 }
 
 /** One rule per option. A missing rule does not compile, and an option without a rule is unknown to users. */
@@ -12,6 +14,7 @@ export type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule 
 
 export const aFunction: Rule = { holds: (value) => typeof value === 'function', is: 'a function' };
 export const aText: Rule = { holds: (value) => typeof value === 'string' && value !== '', is: 'a non-empty string' };
+export const aSecret: Rule = { ...aText, isSecret: true };
 export const aSwitch: Rule = { holds: (value) => typeof value === 'boolean', is: 'true or false' };
 export const anObject: Rule = { holds: isObject, is: 'an object' };
 export const anything: Rule = { holds: () => true, is: 'anything' };
@@ -56,8 +59,9 @@ export function checkOptions(options: unknown, rules: Readonly<Record<string, Ru
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     if (rule === undefined) throw unknown(name, Object.keys(rules), subject);
-    if (value !== undefined && !rule.holds(withoutHoles(value)))
-      throw new ClusterError('bad_options', `${within}${name} must be ${rule.is}; got ${shown(value)}.`, context);
+    if (value === undefined || rule.holds(withoutHoles(value))) continue;
+    const got = rule.isSecret && value !== '' ? `a value of type ${typeof value}` : shown(value);
+    throw new ClusterError('bad_options', `${within}${name} must be ${rule.is}; got ${got}.`, context);
   }
 }
 
@@ -86,9 +90,9 @@ export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host` at its start. A password may hold `@` and `/`, and a user name may be a token. */
+/** A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host` at its start. A password may hold any sign, and a user name may be a token. */
 export function withoutSecrets(text: string): string {
-  return text.replace(/(:\/\/|^(?=[^\s:/]+:(?!\/\/)))\S*@/g, '$1***@');
+  return text.replace(/(:\/\/).*@|^[^\s:/]+:(?!\/\/)\S*@/s, '$1***@');
 }
 
 function shownText(text: string): string {

@@ -1,4 +1,4 @@
-import { aSwitch, aText, isInteger, isObject, type Rule, type Rules } from '@muster/base';
+import { aSecret, aSwitch, aText, isInteger, isObject, type Rule, type Rules } from '@muster/base';
 
 /** How to reach NATS. The connector, the log store and the event systems all take these options. */
 export interface NatsOptions {
@@ -74,10 +74,10 @@ export const natsRules: Rules<NatsOptions> = {
     is: 'a list of addresses',
   },
   user: aText,
-  password: aText,
-  token: aText,
+  password: aSecret,
+  token: aSecret,
   credentialsFile: aText,
-  nkey: aText,
+  nkey: aSecret,
   tls: {
     holds: (value) =>
       isObject(value)

@@ -1,4 +1,4 @@
-import { anInteger, aText, checkOptions, ClusterError, isObject, type Rule, type Rules } from '@muster/base';
+import { anInteger, aSecret, aText, checkOptions, ClusterError, isObject, type Rule, type Rules } from '@muster/base';
 
 /** How to reach Redis or Valkey. Connectors, logs and event systems all take these options. */
 export interface RedisOptions {
@@ -37,8 +37,7 @@ export const redisRules: Rules<RedisOptions> = {
     is: 'an object with name and addresses',
   },
   username: aText,
-  // Checked below, since the message of a rule shows the value.
-  password: { holds: () => true, is: 'a text' },
+  password: { ...aSecret, holds: (value) => typeof value === 'string', is: 'a text' },
   database: anInteger(0),
   tls: { holds: isObject, is: 'an object with ca, cert, key or servername' },
   replicas: anInteger(0),
@@ -46,10 +45,9 @@ export const redisRules: Rules<RedisOptions> = {
 };
 
 /** What `redisRules` cannot say. @throws ClusterError `bad_options` */
-export function checkCombination({ url, cluster, sentinel, password, database, tls }: RedisOptions): void {
+export function checkCombination({ url, cluster, sentinel, database, tls }: RedisOptions): void {
   checkOptions(sentinel ?? {}, { name: aText, addresses }, { of: 'sentinel', within: 'sentinel.' });
   checkOptions(tls ?? {}, { ca: aText, cert: aText, key: aText, servername: aText }, { of: 'tls', within: 'tls.' });
-  if (password !== undefined && typeof password !== 'string') throw bad('password must be a text.');
   if (sentinel && (url ?? cluster)) throw bad('Give only one of url, cluster and sentinel.');
   if (cluster && database) throw bad(`A Redis Cluster has only database 0; got database ${database}.`);
   if (url?.startsWith('unix:') && tls) throw bad('A unix socket has no TLS: leave out tls.');

@@ -1,5 +1,5 @@
 import { importPeer } from '@muster/backends';
-import { aText, systemClock, systemEntropy, type Rules } from '@muster/base';
+import { aSecret, aText, systemClock, systemEntropy, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
@@ -33,8 +33,8 @@ const rules: Rules<Omit<S3ConnectorOptions, 'name' | keyof ConnectorSeams>> = {
   },
   bucket: aText,
   accessKeyId: aText,
-  secretAccessKey: aText,
-  sessionToken: aText,
+  secretAccessKey: aSecret,
+  sessionToken: aSecret,
   region: aText,
   prefix: anyText,
   timeout: someTime,

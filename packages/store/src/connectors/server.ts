@@ -1,4 +1,4 @@
-import { anObject, aSwitch, aText, oneOf, type Rules } from '@muster/base';
+import { anObject, aSecret, aSwitch, aText, oneOf, type Rules } from '@muster/base';
 import type { ConnectorSeams } from '../backend/backend-connector.ts';
 import { checkConnector, someBytes, someTime } from '../backend/connector-rules.ts';
 import { linkedPorts } from '../server/linked-ports.ts';
@@ -17,7 +17,7 @@ export interface ServerConnectorSettings extends ServerSettings, ConnectorSeams 
 /** The first user starts the server for all others, so typos must not be ignored. */
 const rules: Rules<Omit<ServerConnectorSettings, 'name' | keyof ConnectorSeams>> = {
   server: aText,
-  secret: aText,
+  secret: aSecret,
   timeout: someTime,
   listen: aText,
   advertise: aText,
