@@ -222,6 +222,14 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect([bytesOf(all), await acknowledge(again, all), await again.close()]).toEqual([upTo(12), [], []]);
     });
 
+    it('a group that begins at a time which the broker has not reached gets the next events', async () => {
+      const events = await open(kind);
+      const reader = await events.subscribe('ahead', { group: 'a', from: { time: new Date(Date.now() + 3_600_000) } });
+      await events.publish('ahead', messages(1, 2), { producer });
+      expect(await reader.behind?.()).toBe(2);
+      expect(bytesOf(await take(reader, 2))).toEqual([1, 2]);
+    });
+
     it('a topic without groups keeps events too', async () => {
       const events = await open(kind);
       await events.open('unread', { keep: { bytes: 1e6 } });

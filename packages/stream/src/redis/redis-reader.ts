@@ -36,6 +36,9 @@ const times = {
 /** Milliseconds for which a read blocks at most. */
 export const longestBlock: number = times.look;
 
+/** Milliseconds of silence after which a reader is dead. */
+export const readerLife: number = times.life;
+
 /** The name of the field of a message without an object, m. */
 const plain = 0x6d;
 

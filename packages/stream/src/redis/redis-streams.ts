@@ -14,13 +14,15 @@ import type {
 } from '../events.ts';
 import { orUnsent, waitForRoom } from '../pause.ts';
 import { EventsConnection, type RedisEventsOptions } from './connection.ts';
-import { longestBlock, RedisReader } from './redis-reader.ts';
+import { longestBlock, readerLife, RedisReader } from './redis-reader.ts';
 import * as scripts from './scripts.ts';
 
 const { keysOf } = scripts;
 
 /** Milliseconds for which Redis knows a producer's last message and its drafts: as long as one may be published again. */
 const known = 3_600_000;
+/** A producer that finds its topic full looks for dead readers at once, and then about every 2 s. */
+const refusalsPerLook = 10;
 /** The names of encoded groups, and of those that belong to one reader. */
 const reservedGroup = /^~(~|[\w-]{22}$)/;
 const ofOneReader = /^~[\w-]{22}$/;
@@ -130,10 +132,17 @@ class RedisStreams implements Topics {
       left = left.slice(accepted);
       if (accepted > 0) onProgress?.();
       refusals = accepted > 0 ? 0 : refusals + 1;
+      if (refusals % refusalsPerLook === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
       if (left.length > 0)
         await orUnsent(waitForRoom(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
     }
     return unread;
+  }
+
+  /** Readers do this too, but the dead one may have been the last. */
+  async #dismissDead(key: string): Promise<void> {
+    const needed = await this.#connection.run<Buffer[]>(scripts.ungrouped, keysOf(key), `${readerLife}`);
+    if (needed.length > 0) await this.#connection.run(scripts.dismiss, [...keysOf(key), ...needed]);
   }
 
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {

@@ -1,6 +1,7 @@
+import { systemClock } from '@muster/base';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
-import { lacks, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
+import { lacks, poll, startRedis, type TestServer } from '../../../store/src/testing/servers.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
@@ -146,6 +147,25 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     (await forget('missed')).close();
     await events.subscribe('missed');
     await expect(reader.read(1)).rejects.toMatchObject({ code: 'fenced' });
+  });
+
+  it('lets a producer go on when the only consumer, which has no group, has died', async () => {
+    const events = await opened(redisStreams({ url }));
+    await events.open('watched', { behind: 2 });
+    await (
+      await opened(redisStreams({ url, clock: { ...systemClock, after: () => ({ cancel() {} }) } }))
+    ).subscribe('watched');
+    await events.publish('watched', messages(1, 2, true), { producer: 'one' });
+    // As after an outage, the consumer gets time to come back.
+    await command(server, 'HSET', 'muster:{watched}:topic', 'heard', 1);
+    (await forget('watched')).close();
+    const publishing = events.publish('watched', messages(3, 3), { producer: 'one' });
+    await poll(async () => (await command(server, 'HGET', 'muster:{watched}:topic', 'grace')) ?? undefined);
+    expect(await command(server, 'XLEN', 'muster:{watched}')).toBe(2);
+    await command(server, 'HSET', 'muster:{watched}:topic', 'grace', 1);
+    expect(await publishing).toMatchObject([{ number: 3 }]);
+    const next = await events.subscribe('watched');
+    expect(new Set(bytesOf(await next.close()))).toEqual(new Set([1, 2]));
   });
 
   it('says that a group could not be removed, and keeps its events', async () => {

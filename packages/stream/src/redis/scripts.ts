@@ -189,6 +189,22 @@ local function leave(group, last)
   call('HDEL', key('topic'), 'since:' .. group)
   expire()
 end
+local function isDead(consumer) return isDeclared('alive:' .. consumer) and call('EXISTS', key('alive:' .. consumer)) == 0 end
+local function isQuiet(life) return now() - (call('HGET', key('topic'), 'heard') or now()) > life * 2 / 3 end
+local function needOfTemporary(group, wasQuiet, life, needed)
+  if wasQuiet then call('HSETNX', key('topic'), 'grace', now() + life) end
+  needed[#needed + 1] = key('alive:' .. group)
+end
+local function removeDeadTemporaries()
+  if figure('grace') > now() then return end
+  call('HDEL', key('topic'), 'grace')
+  for _, info in ipairs(groupsBut()) do
+    if isTemporary(info.name) and isDead(info.name) then
+      leave(info.name, info['last-delivered-id'])
+      call('SET', key('alive:' .. info.name), 'gone', 'EX', 86400)
+    end
+  end
+end
 `;
 
 /** The keys of a topic that any script may use, and some more. */
@@ -335,19 +351,38 @@ export const live: Script = script(`
 evenIfFull()
 if call('GET', key('alive:' .. ARGV[1])) ~= 'gone' then call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2]) end
 local time = now()
-local wasQuiet = time - (call('HGET', key('topic'), 'heard') or time) > ARGV[2] * 2 / 3
+local wasQuiet = isQuiet(ARGV[2])
 call('HSET', key('topic'), 'heard', time)
 if wasQuiet and ARGV[3] == '1' then call('HSET', key('topic'), 'outage', time + ARGV[2] / 3) end
 local needed = {}
 local function need(name) needed[#needed + 1] = key(name) end
 for _, group in ipairs(groups()) do
   need('again:' .. group[2])
-  if isTemporary(group[2]) and wasQuiet then call('HSETNX', key('topic'), 'grace', time + ARGV[2]) end
-  if isTemporary(group[2]) then need('alive:' .. group[2]) end
+  if isTemporary(group[2]) then needOfTemporary(group[2], wasQuiet, ARGV[2], needed) end
   for _, consumer in ipairs(call('XINFO', 'CONSUMERS', stream, group[2])) do need('alive:' .. consumer[2]) end
 end
 for _, producer in ipairs(call('ZRANGEBYSCORE', key('drafts'), 0, now())) do need('drafts:' .. producer) end
 return needed
+`);
+
+/** Milliseconds for which a reader counts as alive. Answers with the keys that `dismiss` needs; with none if each reader has a group. */
+export const ungrouped: Script = script(`
+evenIfFull()
+local needed = {}
+for _, group in ipairs(groups()) do
+  if isTemporary(group[2]) then
+    needOfTemporary(group[2], isQuiet(ARGV[1]), ARGV[1], needed)
+    needed[#needed + 1] = key('again:' .. group[2])
+  end
+end
+return needed
+`);
+
+/** For a producer that waits: forgets readers without a group that have died. Their objects are left to the next reader. */
+export const dismiss: Script = script(`
+evenIfFull()
+isUnattended = true
+removeDeadTemporaries()
 `);
 
 /** group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not know it. */
@@ -383,7 +418,10 @@ if isTemporary(ARGV[1]) and call('GET', key('alive:' .. ARGV[1])) == 'gone' then
 call('XGROUP', 'CREATE', stream, ARGV[1], ARGV[2], 'MKSTREAM')
 enter()
 if ARGV[2] ~= '$' then
-  call('HSET', key('topic'), 'since:' .. ARGV[1], fields(call('XINFO', 'STREAM', stream))['last-generated-id'])
+  local last = fields(call('XINFO', 'STREAM', stream))['last-generated-id']
+  call('HSET', key('topic'), 'since:' .. ARGV[1], last)
+  -- The caller's clock may be ahead, and the group would skip what comes until then.
+  if ARGV[2] ~= '0' and isAfter(ARGV[2], last) then call('XGROUP', 'SETID', stream, ARGV[1], '$') end
 end
 return 1
 `);
@@ -485,7 +523,6 @@ return over
 
 /** Looks after readers and producers that have died, for all groups. Answers like depart, with what they have left to remove. */
 export const sweep: Script = script(`
-local function isDead(consumer) return isDeclared('alive:' .. consumer) and call('EXISTS', key('alive:' .. consumer)) == 0 end
 evenIfFull()
 local isBack = figure('outage') > now()
 if not isBack and figure('opened') < now() - ${producerTimes.grace} then
@@ -495,16 +532,10 @@ if not isBack and figure('opened') < now() - ${producerTimes.grace} then
     if heard ~= 'left' and producer ~= latest and tonumber(heard) < before then forget(producer) end
   end)
 end
-local isEarly = tonumber(call('HGET', key('topic'), 'grace') or '0') > now()
-if not isEarly then call('HDEL', key('topic'), 'grace') end
+removeDeadTemporaries()
 for _, each in ipairs(groups()) do
   local info = fields(each)
-  if isTemporary(info.name) then
-    if not isEarly and isDead(info.name) then
-      leave(info.name, info['last-delivered-id'])
-      call('SET', key('alive:' .. info.name), 'gone', 'EX', 86400)
-    end
-  elseif not isBack and isDeclared('again:' .. info.name) then
+  if not isTemporary(info.name) and not isBack and isDeclared('again:' .. info.name) then
     for _, one in ipairs(call('XINFO', 'CONSUMERS', stream, info.name)) do
       local consumer = fields(one).name
       if consumer ~= '-' and isDead(consumer) then handBackAll(info.name, consumer, true) end
