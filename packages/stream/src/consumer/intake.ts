@@ -5,7 +5,7 @@ import { tickEvery, type HeardProducers } from '../heard-producers.ts';
 import { holding } from '../pause.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { ReadAhead } from './read-ahead.ts';
-import { StreamEvent, type Arrival, type EventState, type Handler } from './stream-event.ts';
+import { StreamEvent, type Arrival, type Decision, type EventState, type Handler } from './stream-event.ts';
 import { isSuspect, Suspects } from './suspects.ts';
 
 export interface IntakeOptions<T> {
@@ -118,9 +118,9 @@ export class Intake<T> {
   }
 
   /** Records the one decision about an event. It keeps its room in the window until `release`. */
-  settle(event: StreamEvent<T>, stored: Promise<void>, isAcknowledged: boolean = false): void {
+  settle(event: StreamEvent<T>, stored: Promise<void>, as: Decision): void {
     if (event.state.is === 'handed') this.#handed -= 1;
-    event.state = { is: 'settled', stored, isAcknowledged };
+    event.state = { is: 'settled', stored, as };
     this.#suspects.settled(event, stored);
     this.#wake();
   }
@@ -161,14 +161,14 @@ export class Intake<T> {
     const { subscription, handler } = this.#options;
     const all = events.filter(({ state }) => state.is !== 'settled');
     if (subscription.handBack === undefined) {
-      for (const event of all) this.settle(event, Promise.resolve());
+      for (const event of all) this.settle(event, Promise.resolve(), 'handed back');
       this.#offerFirst(all.map(({ arrival, at, attempt }) => new StreamEvent(handler, arrival, at, attempt)));
       return Promise.resolve();
     }
     const back = [...all, ...this.#ready.splice(this.#at)];
     if (this.#reading) this.#reading.isOvertaking = true;
     const stored = this.#return([...new Set(back.map(({ arrival }) => arrival.delivery))], earlier);
-    for (const event of back) this.settle(event, stored);
+    for (const event of back) this.settle(event, stored, 'handed back');
     this.#held -= back.length;
     this.#suspects.stopWaiting();
     return stored;

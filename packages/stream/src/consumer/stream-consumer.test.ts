@@ -395,3 +395,16 @@ describe('Members of a group', () => {
     expect(reads).toBeLessThan(60);
   });
 });
+
+describe('An event that is sent on to another topic', () => {
+  it('gives one warning if it is sent as its reference, whose object goes with the event', async () => {
+    await lab.fill(2, stored);
+    const [consumer, producer] = [await lab.consumer({ subscriber: lab.events }), lab.producer()];
+    const events = await batch(consumer, 2);
+    const send = (value: unknown) => lab.within(1, producer.send('next', value));
+    for (const event of events) await send([await event.get(), await lab.store.put(1)]);
+    expect(warnings).toEqual([]);
+    for (const event of events) await send({ frame: event.ref });
+    expect(warnings).toEqual([expect.stringContaining('await event.get()')]);
+  });
+});

@@ -13,6 +13,7 @@ import {
 } from '@muster/base';
 import { types } from 'node:util';
 import { ObjectRef, refHook, storeCodec, StoreError, type Store } from '@muster/store';
+import { lent } from '../borrowed.ts';
 import {
   isDurable,
   type CloseOptions,
@@ -107,8 +108,8 @@ const unfinished = 'its consumers have ended before they acknowledged it';
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
-  /** Says that a dispatch takes the events, until the returned function is called. */
-  enter(): () => void;
+  /** Says that a dispatch takes the events, and limits the window, until the returned function is called. */
+  enter(maxWindow: number): () => void;
   /** Allows so many events beyond the window, unless the user has chosen its size. */
   widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
@@ -142,6 +143,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #attempts: number;
   /** Most events that this consumer has at a time without having acknowledged them. */
   window: number;
+  /** The window before the dispatches that run. */
+  #ownWindow = 0;
   #beyondWindow = 0;
   /** What the filter has thrown. The user hears it when it is the event's turn. */
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
@@ -204,7 +207,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     });
     this.#intake = new Intake<T>({
       subscription,
-      handler: this.#handler(),
+      handler: this.#handler(own !== undefined),
       figures,
       clock,
       attempts,
@@ -220,9 +223,14 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     });
     controls.set(this, {
       closing: this.#leaving.signal,
-      enter: () => {
+      enter: (maxWindow) => {
+        if (this.#intake.dispatches === 0) this.#ownWindow = this.window;
         this.#intake.dispatches += 1;
-        return () => void (this.#intake.dispatches -= 1);
+        this.window = Math.min(this.window, maxWindow);
+        return () => {
+          this.#intake.dispatches -= 1;
+          if (this.#intake.dispatches === 0) this.window = this.#ownWindow;
+        };
       },
       widen: (count) => {
         const before = this.#beyondWindow;
@@ -355,14 +363,14 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     warn(`A consumer of "${this.topic}" has closed without handing back its events: ${silence}.`);
   }
 
-  #handler(): Handler<T> {
+  #handler(isStored: boolean): Handler<T> {
     const { topic, store } = this.#options;
     const codec = storeCodec(refHook(store ?? unbound));
     return {
       topic,
       // A copy, since others may get the same bytes.
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
-      refTo: (key) => this.#ref<T>(key),
+      refTo: (key) => (isStored ? lent(this.#ref<T>(key)) : this.#ref<T>(key)),
       acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
       retry: (event, options) => this.#retry(this.#asked(event, 'retry'), options),
       reject: (event, error, attempts) => this.#reject(this.#asked(event, 'reject'), error, attempts),
@@ -372,7 +380,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
   #asked(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
     const { state } = event;
-    const isGone = state.is === 'settled' && state.isAcknowledged && call !== 'acknowledge';
+    const isGone = state.is === 'settled' && state.as === 'acknowledged' && call !== 'acknowledge';
     const isBack = state.is !== 'settled' && this.#decisions.isClosed && call !== 'retry';
     if (this.#hasWarned || !(isGone || isBack)) return event;
     this.#hasWarned = true;
@@ -435,7 +443,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (outcome) return outcome;
     this.#figures.acknowledged.add();
     const stored = this.#decisions.acknowledge(event.arrival);
-    this.#intake.settle(event, stored, true);
+    this.#intake.settle(event, stored, 'acknowledged');
     this.#intake.release();
     return stored;
   }
@@ -448,7 +456,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#figures.retried.add();
     const [subscription, ms] = [this.#subscription, after > 0 ? after : 0];
     const stored = this.#decisions.tell(() => subscription.retry?.(event.arrival.delivery, ms));
-    this.#intake.settle(event, stored);
+    this.#intake.settle(event, stored, 'retried');
     if (subscription.retry) this.#intake.release();
     else this.#intake.retry(event, ms);
     return stored;
@@ -458,7 +466,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     const stored = this.#releasing(this.#decisions.bury(event, error, attempts));
-    this.#intake.settle(event, stored);
+    this.#intake.settle(event, stored, 'rejected');
     return stored;
   }
 

@@ -17,12 +17,14 @@ export interface Arrival {
   left: number;
 }
 
+export type Decision = 'acknowledged' | 'handed back' | 'rejected' | 'retried';
+
 /** An event only moves forward. If it comes again, that is another object. */
 export type EventState =
   | { readonly is: 'fetched' }
   | { readonly is: 'handed' }
   /** `stored` resolves when the event system knows the decision. */
-  | { readonly is: 'settled'; readonly stored: Promise<void>; readonly isAcknowledged: boolean };
+  | { readonly is: 'settled'; readonly stored: Promise<void>; readonly as: Decision };
 
 const fetched: EventState = { is: 'fetched' };
 
@@ -84,7 +86,10 @@ export class StreamEvent<T> {
     return metadata && this.#handler.decode(metadata);
   }
 
-  /** Stays at its store until `get` is called, and can be passed on. Undefined if the value came with the event. */
+  /**
+   * Stays at its store until `get` is called, and can be passed to a job. Its object goes with the event, so send the value and not this to
+   * another topic. Undefined if the value came with the event.
+   */
   get ref(): ObjectRef<T> | undefined {
     const { isKey, body } = this.#packed;
     return isKey ? this.#handler.refTo(Buffer.from(body).toString()) : undefined;

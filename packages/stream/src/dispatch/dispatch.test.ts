@@ -310,3 +310,24 @@ describe('In virtual time, dispatch', () => {
     for (const { done } of await at.within(7_000, Promise.all([run(), run()]))) expect(done).toBeGreaterThanOrEqual(16);
   });
 });
+
+describe('A dispatch', () => {
+  it('counts an event that onResult has retried or rejected as that, and not as done', async () => {
+    const at = new Lab();
+    await at.fill(3);
+    const onResult = (n: unknown, event: StreamEvent<number>) =>
+      n === 1 ? event.retry() : n === 2 ? event.reject('no') : event.acknowledge();
+    const over = dispatch(await at.consumer(), async (n) => n, { onResult, clock: at.clock });
+    expect(await at.within(1_000, over)).toMatchObject({ done: 1, failed: 2, retried: 4 });
+    expect(await at.letters()).toHaveLength(2);
+  });
+
+  it('leaves the window of its consumer as it was, also beside another one', async () => {
+    const at = new Lab();
+    await at.fill(3);
+    const consumer = await at.consumer();
+    const run = (concurrency: number) => dispatch(consumer, async () => {}, { concurrency, clock: at.clock });
+    await at.within(1_000, Promise.all([run(8), run(4), run(2)]));
+    expect(consumer.window).toBe(256);
+  });
+});

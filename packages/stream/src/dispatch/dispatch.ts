@@ -29,7 +29,7 @@ export type DispatchedJob<Args, Result> = (
 ) => PromiseLike<Result>;
 
 export interface DispatchProgress {
-  /** Events whose job has succeeded. */
+  /** Events whose job has succeeded, unless `onResult` has retried or rejected them. */
   readonly done: number;
   /** Events that went to the dead letters. */
   readonly failed: number;
@@ -146,12 +146,10 @@ class Dispatch<T, Args, Result> {
 
   async run(): Promise<DispatchProgress> {
     const { key, signal, onProgress } = this.#options;
-    const stream = this.#stream;
-    const { window } = stream;
     // Events that wait here are missed by other consumers of the group. Only where keys decide, later events may overtake.
-    if (key === undefined) stream.window = Math.min(window, 4 * this.#queue.concurrency);
+    const maxWindow = key === undefined ? 4 * this.#queue.concurrency : Infinity;
     const undo = [
-      this.#controls.enter(),
+      this.#controls.enter(maxWindow),
       whenAborted(signal, () => this.#abort(signal?.reason)),
       whenAborted(this.#controls.closing, () => this.#controls.expect(this.#drain())),
     ];
@@ -160,7 +158,6 @@ class Dispatch<T, Args, Result> {
     const behind = await this.#finish();
     this.#controls.widen(0);
     for (const forget of undo) forget();
-    stream.window = window;
     if (this.#failure) throw this.#failure.error;
     const progress = this.#progress(behind);
     onProgress?.(progress);
@@ -263,12 +260,18 @@ class Dispatch<T, Args, Result> {
     let hasCrashed = false;
     for (let attempt = event.attempt, tries = 0; !signal.aborted; tries += 1) {
       const outcome: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
+      // The user's callbacks may have decided.
+      const { state } = event;
+      if (state.is === 'settled') {
+        if (state.as === 'rejected') this.#failed += 1;
+        else if (state.as === 'retried') this.#retried += 1;
+        else if (outcome === 'done') this.#done += 1;
+        return state.stored;
+      }
       if (outcome === 'done') {
         this.#done += 1;
         return event.acknowledge();
       }
-      // The user's callbacks may have decided.
-      if (event.state.is === 'settled') return event.state.stored;
       if (outcome === 'stopped' || signal.aborted) return;
       const { error, wasAlone } = outcome;
       if (isClosed(error)) return this.#fail(error);

@@ -16,6 +16,7 @@ import {
   type Timer,
 } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
+import { warningOfBorrowed } from '../borrowed.ts';
 import { signsOfLife } from '../brokers.ts';
 import {
   isDurable,
@@ -129,6 +130,8 @@ const keepRules: Rules<NonNullable<TopicSettings['keep']>> = { ms: aLimit, bytes
 /** Milliseconds for which `close` waits at least for the next accepted event, and at most for the word that it has left. */
 const closePatience = 5_000;
 
+const refs = refHook(unbound);
+
 const unlabelled: Pick<PackedEvent, 'id' | 'metadata'> = { metadata: undefined, id: undefined };
 
 /** A topic to which this producer sends. */
@@ -165,7 +168,7 @@ export class StreamProducer implements AsyncDisposable {
   readonly #options: StreamProducerOptions;
   readonly #id: string;
   readonly #clock: Clock;
-  readonly #unresolved = new UnresolvedRefs(refHook(unbound));
+  readonly #unresolved = new UnresolvedRefs({ ...refs, encode: warningOfBorrowed(refs.encode) });
   readonly #codec: StoreCodec = storeCodec(this.#unresolved.hook);
   readonly #batch: Batch;
   readonly #inlineUpTo: number;
