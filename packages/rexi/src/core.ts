@@ -32,6 +32,7 @@ export * from './read-memory.ts';
 export * from './reduction/groups.ts';
 export * from './job-name.ts';
 export * from './row-reader.ts';
+export * from './serial-map.ts';
 export * from './turnover-map.ts';
 export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';

@@ -32,6 +32,7 @@ export { readMemory } from './read-memory.ts';
 export { ownFile } from './build/bundled.ts';
 export { KeptBuild } from './build/kept-build.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
+export { SerialMap } from './serial-map.ts';
 export { TurnoverMap } from './turnover-map.ts';
 export { chance, spoil } from '#chance';
 export { failpoints } from './failpoint/points.ts';

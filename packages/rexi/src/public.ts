@@ -247,6 +247,7 @@ export {
   /** @deprecated */ text,
   /** @deprecated */ tooOld,
   /** @deprecated */ traceOf,
+  /** @deprecated */ SerialMap,
   /** @deprecated */ TurnoverMap,
   /** @deprecated */ u32,
   /** @deprecated */ u48,
@@ -258,5 +259,4 @@ export {
   /** @deprecated */ Writer,
 } from './index.ts';
 export { /** @deprecated */ LendingReads } from './deprecated/lending-reads.ts';
-export { /** @deprecated */ SerialMap } from './deprecated/serial-map.ts';
 export { /** @deprecated */ writeAtOnce } from './deprecated/write-at-once.ts';

@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { hasEscapedKeys, tooOld, TurnoverMap } from '@muster/rexi';
+import { hasEscapedKeys, tooOld, SerialMap } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -80,7 +80,7 @@ export interface CastHandler {
 
 /** The running casts of one session, by their counters. */
 export class Casts {
-  readonly #handlers: TurnoverMap<number, CastHandler> = new TurnoverMap();
+  readonly #handlers: SerialMap<CastHandler> = new SerialMap();
   /** Callers that wait for the end of a cast. */
   readonly #watchers: Map<number, (() => void)[]> = new Map();
 

@@ -5,7 +5,7 @@ import { decodeMessage, encodeMessage } from '../message/codec.ts';
 import type { Message } from '../message/message.ts';
 import { writeMessage } from '../message/testing/spoken.ts';
 import { formatRef } from '../ref.ts';
-import { TurnoverMap } from '../turnover-map.ts';
+import { SerialMap } from '../serial-map.ts';
 import { Life } from '../testing/life.ts';
 import { FrameBuffers } from '../transport/fast/frame-buffers.ts';
 import { WsReader } from '../transport/fast/ws-reader.ts';
@@ -108,7 +108,7 @@ describe('Over a long life', { timeout: 60_000 }, () => {
 
   it('the tables and the references of jobs agree with a Map and with toString', () =>
     Life.run((life) => {
-      const [fast, plain] = [new TurnoverMap<number, object>(), new Map<number, object>()];
+      const [fast, plain] = [new SerialMap<object>(), new Map<number, object>()];
       for (let n = 0, counter = 1; n < 50_000; n++) {
         counter += life.int(300) === 0 ? life.int(1_000) : 1;
         const [added, ended] = [

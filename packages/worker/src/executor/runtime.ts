@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { TurnoverMap, ValueCodec, valueLimits } from '@muster/rexi';
+import { SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';
@@ -109,7 +109,7 @@ export class Runtime implements Host, Tenants, Crowd {
   readonly #agentRequests: AgentRequests = new AgentRequests();
   readonly #counts: Counts;
   readonly #heldObjects: HeldObjects;
-  readonly #tasks: TurnoverMap<number, RunningTask> = new TurnoverMap();
+  readonly #tasks: SerialMap<RunningTask> = new SerialMap();
   /** Whether a job has ended that was not tracked all the time. */
   #hasUntracked = false;
   /** Ended jobs whose connections others may use, see `ErrorScene`. */

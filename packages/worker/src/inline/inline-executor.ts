@@ -1,5 +1,5 @@
 import type { Clock, HoldFacts } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import { outside } from '../executor/job-contexts.ts';
 import type { Executor, ExecutorEvents, Task, Totals } from '../executor/executor.ts';
 import { jobOver } from '../wire/refusal.ts';
@@ -40,7 +40,7 @@ export class InlineExecutor implements Executor {
   readonly #options: InlineOptions;
   readonly #runtime: GuestRuntime;
   readonly #watch: LoopWatch;
-  readonly #running: TurnoverMap<number, Running> = new TurnoverMap();
+  readonly #running: SerialMap<Running> = new SerialMap();
   #outgoing: FromExecutor[] = [];
   /** Streams that wait until they are read again. Undefined: they are being read. */
   #paused: (() => void)[] | undefined;

@@ -1,5 +1,5 @@
 import type { Clock, Reader } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import type { Breach } from '../job/limits.ts';
 import { describeBreach } from '../job/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
@@ -64,7 +64,7 @@ export class ExecutorProcess implements PooledExecutor {
   readonly #aside: Outbox;
   /** Before the executor has sent its capabilities, only the messages of the first release are used. */
   #codecs: MessageCodecs = codecsFor();
-  readonly #events: TurnoverMap<number, ExecutorEvents> = new TurnoverMap();
+  readonly #events: SerialMap<ExecutorEvents> = new SerialMap();
   readonly #aborted: Set<number> = new Set();
   readonly #gone: Promise<void>;
   #killing: Promise<void> | undefined;

@@ -1,5 +1,5 @@
 import type { Ref } from '@muster/rexi';
-import { TurnoverMap } from '@muster/rexi';
+import { SerialMap } from '@muster/rexi';
 import type { Executor } from '../../executor/executor.ts';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import { Counters } from './counters.ts';
@@ -8,7 +8,7 @@ import type { Job } from './job.ts';
 /** The jobs of a session, by counter. A session has them from its first cast or kill until it and its jobs have ended. */
 export interface SessionJobs {
   readonly counters: Counters;
-  readonly jobs: TurnoverMap<number, Job>;
+  readonly jobs: SerialMap<Job>;
   ended: { readonly code: SessionEndCode; readonly by: EndedBy } | undefined;
   killed: number;
 }
@@ -17,14 +17,14 @@ export interface SessionJobs {
 export class JobTable {
   readonly sessions: Map<Session, SessionJobs> = new Map();
   /** By task id. */
-  readonly #executors: WeakMap<Executor, TurnoverMap<number, Job>> = new WeakMap();
+  readonly #executors: WeakMap<Executor, SerialMap<Job>> = new WeakMap();
   readonly #idle: (() => void)[] = [];
 
   /** Returns the session's jobs, and creates their table if necessary. */
   open(session: Session): SessionJobs {
     const known = this.sessions.get(session);
     if (known !== undefined) return known;
-    const fresh: SessionJobs = { counters: new Counters(), jobs: new TurnoverMap(), ended: undefined, killed: 0 };
+    const fresh: SessionJobs = { counters: new Counters(), jobs: new SerialMap(), ended: undefined, killed: 0 };
     this.sessions.set(session, fresh);
     return fresh;
   }
@@ -62,7 +62,7 @@ export class JobTable {
   assign(job: Job, executor: Executor): void {
     job.executor = executor;
     let jobs = this.#executors.get(executor);
-    if (jobs === undefined) this.#executors.set(executor, (jobs = new TurnoverMap()));
+    if (jobs === undefined) this.#executors.set(executor, (jobs = new SerialMap()));
     jobs.set(job.task.id, job);
   }
 

@@ -1,0 +1,93 @@
+import { TurnoverMap } from './turnover-map.ts';
+
+/** Maximum length of the list, and of a gap in it. */
+const maxListed = 512;
+const maxGap = 16;
+
+/**
+ * A Map for short-lived entries whose keys are whole numbers that mostly ascend, such as running jobs. The latest ones are in a list,
+ * which needs no hashing. Entries that stay longer, or come out of order, move to a Map.
+ */
+export class SerialMap<V extends object> {
+  /** Entries with keys below `#first`. All were added before those in the list. */
+  readonly #older: TurnoverMap<number, V> = new TurnoverMap();
+  readonly #list: (V | undefined)[] = [];
+  /** The key of the list's first place, and the place behind the last one that was used. */
+  #first = 0;
+  #end = 0;
+  /** Number of entries in the list. */
+  #listed = 0;
+
+  get size(): number {
+    return this.#listed + this.#older.size;
+  }
+
+  has(key: number): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  get(key: number): V | undefined {
+    const at = key - this.#first;
+    if (at < 0) return this.#older.get(key);
+    return at < this.#end ? this.#list[at] : undefined;
+  }
+
+  /** A running iteration may miss entries from now on. */
+  set(key: number, value: V): void {
+    const at = key - this.#first;
+    if (this.#listed === 0 || at < this.#end || at > this.#end + maxGap || at >= maxListed) {
+      this.#emptyList();
+      if (key < this.#first) return this.#older.set(key, value);
+      this.#first = key;
+    }
+    const place = key - this.#first;
+    while (this.#list.length <= place) this.#list.push(undefined);
+    this.#list[place] = value;
+    this.#end = place + 1;
+    this.#listed += 1;
+  }
+
+  /** Returns whether the key existed. */
+  delete(key: number): boolean {
+    const at = key - this.#first;
+    if (at < 0) return this.#older.delete(key);
+    if (at >= this.#end || this.#list[at] === undefined) return false;
+    this.#list[at] = undefined;
+    this.#listed -= 1;
+    return true;
+  }
+
+  clear(): void {
+    this.#emptyList();
+    this.#older.clear();
+  }
+
+  *keys(): IterableIterator<number> {
+    for (const [key] of this) yield key;
+  }
+
+  *values(): IterableIterator<V> {
+    for (const [, value] of this) yield value;
+  }
+
+  /** In the order in which they were added. */
+  *[Symbol.iterator](): IterableIterator<[number, V]> {
+    yield* this.#older;
+    for (let at = 0; at < this.#end; at += 1) {
+      const value = this.#list[at];
+      if (value !== undefined) yield [this.#first + at, value];
+    }
+  }
+
+  #emptyList(): void {
+    for (let at = 0; this.#listed > 0; at += 1) {
+      const value = this.#list[at];
+      if (value === undefined) continue;
+      this.#older.set(this.#first + at, value);
+      this.#list[at] = undefined;
+      this.#listed -= 1;
+    }
+    this.#first += this.#end;
+    this.#end = 0;
+  }
+}
