@@ -224,7 +224,7 @@ export class CatalogLink {
 }
 
 /** A claim whose answer was lost may have rows. Other calls have their effect once anyway. */
-const again = <O extends Op>(op: O): O => (op.op === 'claim' ? { ...op, isAgain: true } : op);
+const again = <O extends Op>(op: O): O => (op.op === 'claim' || op.op === 'take' ? { ...op, isAgain: true } : op);
 
 function accepted<O extends Op>(answer: unknown): ResultOf<O> {
   if (!isRefused(answer)) return answer as ResultOf<O>;

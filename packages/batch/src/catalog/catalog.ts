@@ -37,6 +37,8 @@ export interface LoggedCall {
   readonly ops: readonly Change[];
 }
 
+type Claiming = Extract<Change, { op: 'claim' | 'take' }>;
+
 /** Puts and claims whose end is remembered, so that a late call is refused. */
 const keptFailures = 100_000;
 /** Removed partitions whose rows are not numbered from 0 again, so that no row is taken for one that is gone. */
@@ -160,7 +162,7 @@ export class Catalog implements CatalogState {
       case 'claim':
         return this.#claim(op);
       case 'take':
-        return takeDrawn(this, op);
+        return this.#again(op) ?? takeDrawn(this, op);
       case 'task':
         this.partition(op.partition).task(op.task, op.columns, this.now);
         return null;
@@ -335,11 +337,8 @@ export class Catalog implements CatalogState {
     const { partition: name, task: taskName, columns, count, lease, key } = op;
     const partition = this.partition(name);
     const task = partition.task(taskName, columns, this.now);
-    const earlier = this.#earlier(op);
-    if (earlier !== undefined) {
-      this.#extend(earlier, lease);
-      return this.#handOver(earlier, columns);
-    }
+    const earlier = this.#again(op, columns);
+    if (earlier !== undefined) return earlier;
     if (!isEnough(task, op)) {
       if (!partition.isOver(task)) return 'empty';
       if (task.ready === 0) return 'over';
@@ -354,14 +353,21 @@ export class Catalog implements CatalogState {
   }
 
   /** The claim that a call has made whose answer was lost. */
-  #earlier({ key, isAgain }: Extract<Change, { op: 'claim' }>): number | undefined {
+  #earlier({ key, isAgain }: Claiming): number | undefined {
     if (isAgain !== true || key === undefined) return undefined;
     for (const [id, claim] of this.claims) if (claim.key === key) return id;
     return undefined;
   }
 
-  /** What the owner of a claim gets. */
-  #handOver(claim: number, columns: readonly string[]): Claimed {
+  #again(op: Claiming, columns?: readonly string[]): Claimed | undefined {
+    const earlier = this.#earlier(op);
+    if (earlier === undefined) return undefined;
+    this.#extend(earlier, op.lease);
+    return this.#handOver(earlier, columns);
+  }
+
+  /** What the owner of a claim gets. `columns`: those of its task, in another order. */
+  #handOver(claim: number, columns?: readonly string[]): Claimed {
     const { partition: name, task: taskName, rows, until } = this.claims.get(claim) as Claim;
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName) as Task;
@@ -369,11 +375,7 @@ export class Catalog implements CatalogState {
       claim,
       lease: until - this.now,
       attempts: task.attemptsOf(rows),
-      ...partition.locate(
-        rows,
-        columns.map((each) => partition.column(each)),
-        this.blocks.notes,
-      ),
+      ...partition.locate(rows, columns?.map((each) => partition.column(each)) ?? task.columns, this.blocks.notes),
     };
   }
 

@@ -84,6 +84,8 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     rank: whole,
     step: maybe(text),
     lease: positive,
+    key: maybe(whole),
+    isAgain: maybe(isSwitch),
   },
   task: { partition: text, task: text, columns: listOf(text) },
   draw: { partition: text, task: text, count: positive, step: maybe(text), rank: whole, seen: maybe(whole) },

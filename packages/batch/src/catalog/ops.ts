@@ -136,6 +136,9 @@ export type Change =
       /** What the sampler wants to know next time. */
       readonly state?: unknown;
       readonly lease: number;
+      /** As for `claim`. Ranks need neither, since they find their shares by the step. */
+      readonly key?: number | undefined;
+      readonly isAgain?: boolean | undefined;
     }
   /** Makes a task known, so that it can draw. */
   | { readonly op: 'task'; readonly partition: string; readonly task: string; readonly columns: readonly string[] }

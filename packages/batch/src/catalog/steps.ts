@@ -24,7 +24,8 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
   const claims = shares.map((share) => {
     task.take(share);
     const claim = state.nextId++;
-    state.claims.set(claim, { partition: name, task: taskName, rows: share, until, step, ...(isShared && { ranks }) });
+    const own = { partition: name, task: taskName, rows: share, until, step, key: op.key };
+    state.claims.set(claim, isShared ? { ...own, ranks } : own);
     state.watch(claim, until);
     return claim;
   });

@@ -71,7 +71,6 @@ export const sample: Step = (scene) => {
     return [0, 1, 2].map((group) => all.filter((each) => each === group).length);
   };
   return async () => {
-    world.isRough = false; // If the answer to a choice is lost, its rows return only when their lease ends.
     world.say(size === 1 ? 'claim the newest' : `claim groups of ${size}`, count);
     table.tasks.add(task);
     const sampler = size === 1 ? newest : groupsOf('group', size);

@@ -194,7 +194,6 @@ export function end(table: Table, lease: Lease, how: Ending, some: readonly numb
     else fail(table, lease.task, row, how === 'nack' ? 'bad' : 'other');
   lease.rows = lease.rows.filter((row) => !some.includes(row));
   if (lease.rows.length === 0) lease.state = how === 'expire' ? 'expired' : 'ended';
-  // The guide does not say so: a step of which rows were given back is drawn anew.
   if (how !== 'ack' && lease.step !== undefined) table.steps.delete(lease.step);
 }
 

@@ -102,6 +102,7 @@ export async function draw(
       step,
       state: choice.state,
       lease,
+      key: step === undefined ? link.newKey() : undefined,
     });
     if (taken !== 'changed') return taken;
     seen = undefined;
