@@ -19,7 +19,8 @@ export async function serve({ port }) {
 export async function client({ port }) {
   const connection = { host: '127.0.0.1', port };
   const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
-  const events = new QueueEvents(name, { connection });
+  // Until its first event it would ask for new ones only, and miss those that come while it reconnects after a timeout.
+  const events = new QueueEvents(name, { connection, lastEventId: '0' });
   await events.waitUntilReady();
   let left = 0;
   /** @type {() => void} */
