@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasActors, hasKind, homeOf, kindsOf, mayRun } from './actor-place.ts';
+import { expectOne, hasNoCopies, outdatedOf } from './left-copies.ts';
 import type { AskAboutLog, Heard, LogAnswer } from './log-answer.ts';
 import { knowsRosters, noActor } from './log-answer.ts';
 import { inDoubt } from './missing-logs.ts';
@@ -42,7 +43,11 @@ export class Holders {
 
   constructor(options: HoldersOptions) {
     this.#options = options;
-    this.rosters = new Rosters({ ...options, ask: (...asked) => this.#ask(...asked) });
+    this.rosters = new Rosters({
+      ...options,
+      ask: (...asked) => this.#ask(...asked),
+      departed: (actors) => void this.#sweep(actors).catch(() => undefined),
+    });
   }
 
   /** @throws ClusterError `unavailable` if a node that cannot be reached may have the log */
@@ -92,7 +97,7 @@ export class Holders {
       const { reason, keys, isLast = true } = await this.#ask('held', noActor, node.name, { after });
       if (reason === 'unknown') failed();
       if (keys === undefined) return;
-      yield keys.map((name) => ({ kind: name.slice(0, name.indexOf('/')), key: name.slice(name.indexOf('/') + 1) }));
+      yield keys.map(nameOf);
       if (isLast) return;
       after = keys.at(-1) ?? after;
     }
@@ -142,7 +147,7 @@ export class Holders {
       if (rosters.isGivenUp(each)) this.#givenUp.add(each.node);
       else if (each.reason !== 'unknown') this.#givenUp.delete(each.node);
     }
-    return heard.map((each) => (rosters.isGivenUp(each) ? { ...each, reason: 'none' } : each));
+    return heard.map((each) => (rosters.isGivenUp(each) ? { ...each, reason: 'none', replaces: [] } : each));
   }
 
   /** Returns the node where the log is now. Undefined: the answers do not decide it, and the nodes must be asked again. */
@@ -153,15 +158,23 @@ export class Holders {
     const resident = holders.find(({ node }) => node.state !== 'draining' && mayRun(node, name.kind));
     const given = heard.filter(({ reason }) => reason === 'given');
     if (resident !== undefined) {
-      await Promise.all([rosters.spread(answering(heard)), this.#removeCopies(name, given, resident)]);
+      await Promise.all([
+        rosters.spread(answering(heard)),
+        this.#removeCopies(name, given, resident),
+        this.#forgetCopies(name, heard),
+      ]);
       return resident.node.name;
     }
+    const outdated = outdatedOf(heard);
+    if (outdated.length > 0) return this.#remove(name, outdated).then(() => undefined);
+    await this.#forgetCopies(name, heard);
     // A log that was given away may have arrived at the missing node, and have grown there.
     const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
       throw inDoubt(actor, doubts, rosters.isFixed);
     }
+    if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
     // It may have arrived at a node after that one answered.
     if (holder === undefined && round === 0 && heard.some(({ hasLeft }) => hasLeft)) return undefined;
@@ -176,7 +189,33 @@ export class Holders {
   async #removeCopies(name: ActorName, given: readonly Heard[], resident: Heard): Promise<void> {
     // If its answer is the older one, the log that has begun to leave may be the only one.
     if (given.length === 0 || (await this.rosters.ask('where', name, resident.node)).reason !== 'here') return;
-    await Promise.all(given.map(({ node, journey }) => this.#ask('gone', name, node.name, { seen: journey })));
+    await this.#remove(name, given);
+  }
+
+  async #remove(name: ActorName, copies: readonly Heard[]): Promise<void> {
+    await Promise.all(copies.map(({ node, journey }) => this.#ask('gone', name, node.name, { seen: journey })));
+  }
+
+  /** Nodes need not remember copies that are gone. */
+  async #forgetCopies(name: ActorName, heard: readonly Heard[]): Promise<void> {
+    const knowing = heard.filter(({ replaces = [] }) => replaces.length > 0);
+    if (knowing.length > 0 && hasNoCopies(name.kind, heard, this.rosters.entries))
+      await Promise.all(knowing.map(({ node, replaces = [] }) => this.#forget(name, node.name, replaces)));
+  }
+
+  /** `seen` keeps a node that does not know `removed` from removing its log. */
+  async #forget(name: ActorName, node: string, removed: readonly string[]): Promise<void> {
+    await this.#ask('gone', name, node, { removed, seen: '' });
+  }
+
+  /** Removes outdated copies, which nobody might ask for. It places no log. */
+  async #sweep(actors: readonly string[]): Promise<void> {
+    for (const name of actors.map(nameOf)) {
+      const outdated = outdatedOf(await this.#askAll(name));
+      if (outdated.length === 0) continue;
+      await this.#remove(name, outdated);
+      await this.#forgetCopies(name, await this.#askAll(name));
+    }
   }
 
   /** The log begins, or comes, where the actor is to live. */
@@ -225,6 +264,7 @@ export class Holders {
     const [from, seen] = [holder.node.name, holder.journey ?? ''];
     const journey = this.#options.journey();
     let after = 0;
+    let departure: string | undefined;
     for (let part = 0; ; part += 1) {
       const given = await this.#options
         .ask('give', name, from, { after, journey, seen })
@@ -232,19 +272,21 @@ export class Holders {
           if (cause.code === 'deadline' && part === 0) throw new BusyError(name, from, cause);
           return { reason: 'unknown' };
         });
-      const { values, last = after, isLast = false } = given;
+      const { values, last = after, isLast = false, replaces } = given;
       const { reason, cause } = values
-        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket, from: holder.store })
+        ? await this.#ask('take', name, to, { journey, part, values, isLast, ticket, from: holder.store, replaces })
         : given;
       if (reason === 'none' && part === 0) return false;
       if (reason !== 'here') {
         const text = `The log of actor ${name.kind}/${name.key} could not be moved from ${from} to ${to}`;
         throw unavailable(cause === undefined ? `${text}; try again.` : `${text}: ${cause}`);
       }
-      after = last;
+      [after, departure] = [last, given.departure];
       if (isLast) break;
     }
-    await this.#ask('gone', name, from, { seen: journey });
+    const { reason } = await this.#ask('gone', name, from, { seen: journey });
+    const target = this.#options.nodes().find((node) => node.name === to);
+    if (reason === 'none' && departure && target && knowsRosters(target)) await this.#forget(name, to, [departure]);
     return true;
   }
 
@@ -269,6 +311,10 @@ class BusyError extends ClusterError {
     const text = `The log of actor ${kind}/${key} has not left ${node} in time, probably because a message still runs there; try again.`;
     super('unavailable', text, { detail: 'log', cause });
   }
+}
+
+function nameOf(actor: string): ActorName {
+  return { kind: actor.slice(0, actor.indexOf('/')), key: actor.slice(actor.indexOf('/') + 1) };
 }
 
 function isAway({ state, trouble }: ActorHost): boolean {

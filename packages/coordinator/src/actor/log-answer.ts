@@ -17,6 +17,10 @@ export interface LogAnswer {
   readonly ticket?: number;
   /** The journey on which the log has begun to leave this node. */
   readonly journey?: string;
+  /** The first of its journeys, by which this copy is known. Empty: it has no name. */
+  readonly departure?: string;
+  /** The departures of copies that are outdated, and may not have been removed. */
+  readonly replaces?: readonly string[];
   /** The log has left this node a moment ago. */
   readonly hasLeft?: boolean;
   readonly keys?: readonly string[];

@@ -11,6 +11,8 @@ export interface RostersOptions {
   readonly nodes: () => readonly ActorHost[];
   /** Never rejects. */
   readonly ask: AskAboutLog;
+  /** A node has come up with logs that have begun to leave it, named `kind/key`. */
+  readonly departed?: (actors: readonly string[]) => void;
   /** Whether the nodes are an array. Default: true. */
   readonly isFixed?: boolean;
   /** When the actors of a missing node are given up without an operator. Default: never. */
@@ -139,7 +141,7 @@ export class Rosters {
    * holds messages to durable actors back until it has the roster of some others.
    */
   async #introduce(node: ActorHost): Promise<void> {
-    const { waits, reason } = await this.ask('roster', noActor, node);
+    const { waits, reason, keys } = await this.ask('roster', noActor, node, { joins: true });
     if (waits === true || reason === 'unknown') {
       const others = this.#options.nodes().filter((other) => other !== node && mayWitness(other));
       const best = others.sort((a, b) => Number(isUp(b)) - Number(isUp(a))).slice(0, maxWitnesses);
@@ -148,6 +150,7 @@ export class Rosters {
       await this.ask('roster', noActor, node, { ...(roster.length > 0 && { roster }), introduces: true });
     }
     await this.spread();
+    if (keys !== undefined) this.#options.departed?.(keys);
   }
 }
 

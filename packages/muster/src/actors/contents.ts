@@ -5,6 +5,7 @@ import { many, printable } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
 import { LogError } from '@muster/log';
 import { entriesOf, explain, StoredActors } from '@muster/worker';
+import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import type { Arguments } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
@@ -120,20 +121,25 @@ export const importLogs: Action = {
     const isChosen = (actor: string): boolean =>
       chosen.length === 0 || chosen.includes(actor) || chosen.includes(partsOf(actor).kind);
     const missing = new Set(chosen);
-    for await (const { actor } of readBackup(path))
+    const hash = createHash('sha256');
+    for await (const { actor, entries } of readBackup(path)) {
       for (const name of [actor, partsOf(actor).kind]) missing.delete(name);
+      for (const part of [actor, ...entries]) hash.update(part);
+    }
     if (missing.size > 0) throw badUsage(`${path} has no ${[...missing].join(', ')}.`);
     return withStore(args, 'write', async (stored) => {
       const same = new Set<string>();
       for await (const log of readBackup(path))
         if (isChosen(log.actor) && (await isThere(stored, log))) same.add(log.actor);
       let count = 0;
-      for await (const { actor, entries } of readBackup(path)) {
-        if (!isChosen(actor) || same.has(actor)) continue;
-        expectGoing(terminal);
-        await stored.write(actor, entries);
-        count += 1;
-      }
+      await stored.importing(hash.digest('hex'), async () => {
+        for await (const { actor, entries } of readBackup(path)) {
+          if (!isChosen(actor) || same.has(actor)) continue;
+          expectGoing(terminal);
+          await stored.write(actor, entries);
+          count += 1;
+        }
+      });
       terminal.out(
         `Imported the logs of ${many(count, 'actor')}${same.size > 0 ? `; ${same.size} were there` : ''}.\n`,
       );
@@ -212,6 +218,7 @@ async function withStore(
       const stored = new StoredActors(store);
       const target = await stored.movedTo();
       if (target !== undefined) throw badUsage(`The logs of ${word} were moved to ${target}, and are outdated.`);
+      if (use === 'read') await stored.expectFinished();
       await work(stored);
       return 0;
     } finally {

@@ -9,6 +9,7 @@ import { Recent } from './recent.ts';
 import { hasLogsOf, identify, sealOf, unseal } from './store-identity.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Turns } from './turns.ts';
+import { expectFinished, finish } from './unfinished-store.ts';
 import { allowDeletions, VanishedLogs } from './vanished-logs.ts';
 
 export interface ActorLogsOptions {
@@ -47,6 +48,8 @@ export class ActorLogs {
   readonly #entropy: Entropy;
   /** Actors that may begin in a shared store although other nodes hold logs of their kind. */
   readonly #begun: Recent<true> = new Recent();
+  /** Actors that were refused because a shared store has only a part of their logs. */
+  readonly #halves: Set<string> = new Set();
   #store: Promise<LogStore> | undefined;
   #checked: Promise<Checked> | undefined;
   /** What the memory says, once it has been read. */
@@ -79,7 +82,14 @@ export class ActorLogs {
 
   /** The log for a new life of the actor. @throws ClusterError `bad_options`, `unavailable`; LogError */
   async of(actor: string): Promise<Log> {
-    const { store, id } = await this.#checkAgain();
+    const [{ store, id }, isHalf] = await Promise.all([
+      this.#checkAgain(),
+      this.isShared && this.given().then((given) => given.isHalf(actor)),
+    ]);
+    if (isHalf) {
+      this.#halves.add(actor);
+      throw half(this.node, actor);
+    }
     if (this.lasts && this.vanished.has(actor)) await this.vanished.check(store, actor);
     if (!this.isGivenUp) await this.#remember(id);
     return store.open(actor);
@@ -154,9 +164,12 @@ export class ActorLogs {
   /** An operator says that the store is right as it is. Returns what was missing: an earlier store, or single logs. */
   async accept(): Promise<'store' | 'logs' | undefined> {
     const [store, used] = [await this.#open(), await this.#memory?.read()];
+    const wasUnfinished = (await finish(store)) || this.#halves.size > 0;
+    for (const actor of this.#halves) await new GivenLogs(store, this.node).dropHalf(actor);
+    this.#halves.clear();
     if ((await sealOf(store)) !== undefined) await unseal(store);
     else if (used === undefined || (await hasLogsOf(store, used)))
-      return this.vanished.clear(false) ? 'logs' : undefined;
+      return this.vanished.clear(false) || wasUnfinished ? 'logs' : undefined;
     this.vanished.clear(true);
     await (this.#checked = this.#identify(true).catch((error: unknown) => this.#uncheck(error)));
     return 'store';
@@ -203,6 +216,7 @@ export class ActorLogs {
     const used = (this.#remembered = await this.#memory?.read());
     const target = this.lasts ? await sealOf(store) : undefined;
     if (target !== undefined) throw moved(this.node, target);
+    if (this.lasts) await expectFinished(store, this.node);
     if (used !== undefined && !isAccepted && !(await hasLogsOf(store, used))) throw anotherStore(this.node, store);
     const given = new GivenLogs(store, this.node);
     const id = this.lasts ? await identify(store, Buffer.from(this.#entropy.bytes(12)).toString('hex')) : undefined;
@@ -243,6 +257,13 @@ function anotherStore(node: string, { name }: LogStore): ClusterError {
       `has lost its data. Bring the earlier store back, or move its logs with "muster actors move". To let the actors begin anew, run: muster actors accept ${node}`,
     { detail: 'log' },
   );
+}
+
+function half(node: string, actor: string): ClusterError {
+  const text =
+    `Only a part of the log of actor ${actor} has arrived in the store. Bring back the node that was handing it over. ` +
+    `To let the actor begin anew, run: muster actors accept ${node}`;
+  return new ClusterError('unavailable', text, { detail: 'log' });
 }
 
 function moved(node: string, target: string): ClusterError {

@@ -102,7 +102,8 @@ export class BlankLogs {
       const store = await logs.store();
       await withLog(store, actor, async (log) => {
         const end = await blankEndOf(log);
-        if (end === undefined) return;
+        // It keeps an older copy on another node from bringing a deleted actor back.
+        if (end === undefined || (await (await logs.given()).replacedBy(actor)).length > 0) return;
         if (isLive(actor)) this.suspect(actor);
         // Nodes of one machine may share a directory.
         else await (log.fence?.()?.removeAt(end) ?? store.remove(actor));

@@ -1,6 +1,7 @@
 import type { LogStore } from '@muster/log';
 import { memoryLogs } from '@muster/log';
 import { describe, expect, it } from 'vitest';
+import { overriding } from '../testing/fragile-logs.ts';
 import { GivenLogs } from './given-logs.ts';
 import { entryKinds, packEntry } from './journal-entry.ts';
 
@@ -59,6 +60,19 @@ describe('a log that only one node has', () => {
     for (const journey of journeys) await from.depart('a/k', journey);
     const isTaken = await to.take('a/k', { journey: '1', part: 0, ...(await from.give('a/k', 0)) }, isOwn);
     expect([isTaken, await to.holding('a/k'), (await valuesIn(store, 'a/k')).length]).toEqual([false, holding, 3]);
+  });
+
+  it('never counts as here in an older copy when the node is killed as a newer one arrives', async () => {
+    const [one, from, other, to] = two();
+    for (const store of [one, other]) await store.open('a/k').append([bytes('x')]);
+    await to.depart('a/k', '1');
+    await from.depart('a/k', '2');
+    const remove = async (name: string): Promise<void> => {
+      await other.remove(name);
+      if (name.startsWith('/leaving/')) throw new Error('killed');
+    };
+    await expect(carry(from, new GivenLogs(overriding(other, { remove }), 'b'), '2')).rejects.toThrow('killed');
+    expect(await to.holding('a/k')).toBe('none');
   });
 
   it('is not removed for the sake of an earlier journey', async () => {

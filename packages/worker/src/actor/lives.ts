@@ -117,7 +117,7 @@ export class Lives {
 
   /** The node gets an order about a log. */
   notice({ kind, order }: ActorRole, key: string): void {
-    if (order === 'begin' || order === 'take') this.blank.suspect(`${kind}/${key}`);
+    if (order === 'begin' || order === 'take' || order === 'gone') this.blank.suspect(`${kind}/${key}`);
     if (order === 'give') this.#gaveAt = this.#options.clock.now();
   }
 

@@ -7,6 +7,7 @@ import { blankEndOf } from './blank-logs.ts';
 import { GivenLogs } from './given-logs.ts';
 import { entryKinds, pieceBytes } from './journal-entry.ts';
 import { identityOf, sealOf } from './store-identity.ts';
+import { expectFinished, fill } from './unfinished-store.ts';
 import { withLog } from './whole-log.ts';
 
 type ReadPart = (after: number) => ReturnType<GivenLogs['part']>;
@@ -52,6 +53,16 @@ export class StoredActors {
     return sealOf(this.#store);
   }
 
+  /** @throws ClusterError `unavailable` while an import or a move into the store has not ended */
+  expectFinished(): Promise<void> {
+    return expectFinished(this.#store);
+  }
+
+  /** Nodes refuse the store from now on, until the work for this backup has succeeded. @throws ClusterError `unavailable`; LogError */
+  importing(digest: string, work: () => Promise<void>): Promise<void> {
+    return fill(this.#store, `import ${digest}`, work);
+  }
+
   /** The names `kind/key` of the actors with a state, in order. @throws ClusterError `unavailable`; LogError */
   async *names(kind?: string): AsyncGenerator<string> {
     this.#identity ??= await identityOf(this.#store);
@@ -81,17 +92,26 @@ export class StoredActors {
 
   /** Writes the log of an actor that has no state here. It counts once it is whole. @throws ClusterError `unavailable`; LogError */
   async write(actor: string, entries: readonly Uint8Array[]): Promise<void> {
-    const taken = new ClusterError('unavailable', `Actor ${actor} was written to meanwhile. Stop the nodes first.`);
-    if (await this.has(actor)) throw taken;
-    await this.#store.remove(actor);
-    for (let part = 0, from = 0; from < entries.length; part += 1) {
+    const parts: Uint8Array[][] = [];
+    for (let from = 0; from < entries.length;) {
       let to = from;
       for (let bytes = 0; to < entries.length && to - from < maxEntries && bytes < pieceBytes; to += 1)
         bytes += (entries[to] as Uint8Array).length;
-      const [values, isLast] = [entries.slice(from, to), to === entries.length];
-      if (!(await this.#logs.take(actor, { journey: 'import', part, values, isLast }))) throw taken;
+      parts.push(entries.slice(from, to));
       from = to;
     }
+    const isFree = (await this.#logs.holding(actor)) === 'none' || (await this.#removeIfBlank(actor));
+    if (isFree && (await this.#logs.restore(actor, parts))) return;
+    const text = `Actor ${actor} was written to meanwhile. Stop the nodes, and repeat the import; they refuse the store until it has ended.`;
+    throw new ClusterError('unavailable', text);
+  }
+
+  #removeIfBlank(actor: string): Promise<boolean> {
+    return withLog(this.#store, actor, async (log) => {
+      const end = await blankEndOf(log);
+      if (end !== undefined) await (log.fence?.()?.removeAt(end) ?? this.#store.remove(actor));
+      return end !== undefined;
+    });
   }
 }
 

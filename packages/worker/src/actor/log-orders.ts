@@ -27,6 +27,8 @@ interface Args extends Partial<LogPart> {
   readonly ticket?: number;
   readonly seen?: string;
   readonly from?: string;
+  readonly removed?: readonly string[];
+  readonly joins?: boolean;
   readonly digest?: string;
   readonly roster?: unknown;
   readonly introduces?: boolean;
@@ -87,6 +89,9 @@ export class LogOrders {
     // It opens no store for the sake of a kind that it never had.
     if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
     const given = await logs.given();
+    const { removed } = args;
+    if (order === 'gone' && removed !== undefined)
+      return logs.turns.take(actor, () => given.forget(actor, removed)).then(() => ({ reason: 'none' }));
     if (logs.isShared && order !== 'take' && (args.digest ?? args.ticket) === undefined)
       // Nobody has to give what all of them have.
       return { reason: order === 'where' || order === 'begin' ? 'here' : 'none' };
@@ -111,10 +116,16 @@ export class LogOrders {
     const ticket = args.isHome === true ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
     this.#tickets.set(actor, ticket);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
-    const leaves = reason === 'given' && { journey: await (await logs.given()).journeyOf(actor) };
+    const given = await logs.given();
+    const leaves = reason === 'given' && {
+      journey: await given.journeyOf(actor),
+      departure: await given.departureOf(actor),
+    };
+    const replaces = await given.replacedBy(actor);
     return {
       reason,
       ...leaves,
+      ...(replaces.length > 0 && { replaces }),
       ...this.#facts(args),
       ...(ticket !== undefined && { ticket }),
       ...(hasLeft && { hasLeft }),
@@ -131,7 +142,7 @@ export class LogOrders {
     if (order === 'gone') {
       await given.gone(actor, seen);
       this.#goneAt.set(actor, clock.now());
-      return { reason: 'none' };
+      return { reason: await given.holding(actor) };
     }
     await end(actor);
     if ((await given.holding(actor)) === 'none') return { reason: 'none' };
@@ -141,7 +152,10 @@ export class LogOrders {
       if (after !== 0 || seen !== current) return { reason: 'none' };
       await given.depart(actor, journey);
     }
-    return { reason: 'here', ...(await given.give(actor, Number(after))) };
+    const part = await given.give(actor, Number(after));
+    const departure = await given.departureOf(actor);
+    const replaces = [...(await given.replacedBy(actor)), departure].filter(Boolean);
+    return { reason: 'here', ...part, departure, replaces };
   }
 
   async #receive(order: LogOrder, kind: string, actor: string, args: Args): Promise<Answer> {
@@ -173,7 +187,14 @@ export class LogOrders {
     if (args.leave === true) await this.#leave();
     if (args.listed !== undefined && kinds().has(args.listed)) await logs.expectAll(args.listed);
     const waits = !this.introductions.isOver(session);
-    return { reason: accepted ? 'accepted' : 'roster', ...this.#facts(args), ...(waits && { waits }) };
+    const departed =
+      args.joins === true && logs.roster.own?.state === 'holds' && (await (await logs.own())?.departed());
+    return {
+      reason: accepted ? 'accepted' : 'roster',
+      ...this.#facts(args),
+      ...(waits && { waits }),
+      ...(departed && departed.length > 0 && { keys: departed.slice(0, maxNames) }),
+    };
   }
 
   /** The quiet time begins anew, so that the answer can leave. */

@@ -51,6 +51,19 @@ describe('Moving logs to another store', () => {
     expect(await read(to, 'k/1')).toEqual(['old', 'new']);
   });
 
+  it('takes the newer of two copies that had both begun to leave, or none if no store knows which that is', async () => {
+    const [a, b, to] = [place('a'), place('b'), place('to')];
+    await write(a, 'k/1', 'old');
+    const values = ['old', 'new'].map((text) => Buffer.from(text));
+    await new GivenLogs(b.store, '').take('k/1', { journey: '1', part: 0, values, isLast: true, replaces: ['1'] });
+    await new GivenLogs(b.store, '').depart('k/1', '2');
+    await new GivenLogs(a.store, '').depart('k/1', '1');
+    await moveLogs([a, b], to);
+    expect(await read(to, 'k/1')).toEqual(['old', 'new']);
+    await new GivenLogs(b.store, '').forget('k/1', ['1']);
+    await expect(moveLogs([a, b], place('other'))).rejects.toThrow('different logs of actor k/1');
+  });
+
   it('wakes those actors in the new store that had a reminder in the old one', async () => {
     const [from, to] = [place('from'), place('to')];
     for (const name of ['k/due', 'k/idle']) await write(from, name, 'one');

@@ -5,6 +5,7 @@ import type { LogStore } from '@muster/log';
 import { DueIndex, dueLog } from './due-index.ts';
 import { GivenLogs } from './given-logs.ts';
 import { mark, seal, sealOf } from './store-identity.ts';
+import { expectFinished, fill } from './unfinished-store.ts';
 import { withLog } from './whole-log.ts';
 
 /** A log store, and what people call it. */
@@ -16,7 +17,7 @@ interface Place {
 interface Found {
   readonly from: Place;
   readonly actor: string;
-  /** It had begun to leave its node, so any other log of the actor is at least as new. */
+  /** It had begun to leave its node, so a log of the actor that has not is at least as new. */
   readonly isGiven: boolean;
 }
 
@@ -33,23 +34,26 @@ export async function moveLogs(sources: readonly Place[], target: Place): Promis
   if (gone !== undefined)
     throw bad(`The logs of ${target.label} were moved to ${gone}, and are outdated. Name another store.`);
   await expectOthers(sources, target);
+  for (const { store } of sources) await expectFinished(store);
   // Nothing has changed yet if two logs of one actor differ.
-  const found = await find(sources);
+  const found = await find(sources, target);
   await each(found, async ({ from, actor, isGiven }) => {
     const hasArrived = isGiven && (await logsOf(target).holding(actor)) === 'here';
     const there = hasArrived ? undefined : await digestOf(target, actor);
     if (there !== undefined && there !== (await digestOf(from, actor))) throw differ(actor, from, target);
   });
-  const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
-  for (const from of sources) await copyMarks(from, target);
-  await each(found, ({ from, actor }) => copy(actor, from, target));
-  const after = await find(sources);
-  await each(after, async ({ from, actor, isGiven }) => {
-    if (isGiven || (await digestOf(from, actor)) === (await digestOf(target, actor))) return;
-    const text = `The log of actor ${actor} has changed while it was moved. Stop all nodes, and move the logs to an empty store.`;
-    throw new ClusterError('unavailable', text);
+  await fill(target.store, 'move', async () => {
+    const ids = await Promise.all(sources.map(({ store }) => seal(store, target.label)));
+    for (const from of sources) await copyMarks(from, target);
+    await each(found, ({ from, actor }) => copy(actor, from, target));
+    const after = await find(sources, target);
+    await each(after, async ({ from, actor, isGiven }) => {
+      if (isGiven || (await digestOf(from, actor)) === (await digestOf(target, actor))) return;
+      const text = `The log of actor ${actor} has changed while it was moved. Stop all nodes, and move the logs to an empty store.`;
+      throw new ClusterError('unavailable', text);
+    });
+    for (const id of ids.flat()) await mark(target.store, id);
   });
-  for (const id of ids.flat()) await mark(target.store, id);
   return found.length;
 }
 
@@ -65,7 +69,8 @@ async function expectOthers(sources: readonly Place[], { store, label }: Place):
 }
 
 /** One log for each actor. */
-async function find(sources: readonly Place[]): Promise<Found[]> {
+async function find(sources: readonly Place[], target: Place): Promise<Found[]> {
+  const all = [...sources, target];
   const found = new Map<string, Found>();
   for (const from of sources) {
     const names = await from.store.list?.('');
@@ -75,14 +80,22 @@ async function find(sources: readonly Place[]): Promise<Found[]> {
       async (actor) => {
         const holding = await logsOf(from).holding(actor);
         const other = found.get(actor);
-        if (holding === 'none' || (holding === 'given' && other !== undefined)) return;
-        if (other?.isGiven === false && (await digestOf(from, actor)) !== (await digestOf(other.from, actor)))
+        const isGiven = holding === 'given';
+        if (holding === 'none' || (isGiven && (other?.isGiven === false || (await isReplaced(actor, from, all)))))
+          return;
+        if (other?.isGiven === isGiven && (await digestOf(from, actor)) !== (await digestOf(other.from, actor)))
           throw differ(actor, other.from, from);
-        found.set(actor, { from, actor, isGiven: holding === 'given' });
+        found.set(actor, { from, actor, isGiven });
       },
     );
   }
   return [...found.values()];
+}
+
+/** Whether this copy has arrived in one of the places before. */
+async function isReplaced(actor: string, from: Place, places: readonly Place[]): Promise<boolean> {
+  const replaced = await Promise.all(places.map((place) => logsOf(place).replacedBy(actor)));
+  return replaced.flat().includes(await logsOf(from).departureOf(actor));
 }
 
 /** Actors with reminders or expiry are woken at once in the target, and find their times in their logs. */

@@ -38,9 +38,7 @@ export async function sealOf(store: LogStore): Promise<string | undefined> {
 /** No node uses the store from now on. Returns the identities of the stores whose logs it has. */
 export async function seal(store: LogStore, target: string): Promise<string[]> {
   await withLog(store, sealLog, (log) => log.append([Buffer.from(target)]));
-  const id = await identityOf(store);
-  // Nodes that run look for this before each life.
-  if (id !== undefined) await store.remove(markOf(id));
+  const id = await unmark(store);
   const others = (await store.list?.(markOf(''))) ?? [];
   return [...others.map((name) => name.slice(markOf('').length)), ...(id === undefined ? [] : [id])];
 }
@@ -52,6 +50,13 @@ export async function unseal(store: LogStore): Promise<void> {
 
 export async function mark(store: LogStore, id: string): Promise<void> {
   if (!(await hasLogsOf(store, id))) await writeOnce(store, markOf(id), id);
+}
+
+/** Nodes that run look for the mark before each life, and check the store anew without it. Returns the identity. */
+export async function unmark(store: LogStore): Promise<string | undefined> {
+  const id = await identityOf(store);
+  if (id !== undefined) await store.remove(markOf(id));
+  return id;
 }
 
 /** Returns the text that the log has afterwards. */

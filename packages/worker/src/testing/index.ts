@@ -6,7 +6,7 @@ export type { Script, ScriptCall, Step, StoreAnswer } from './script.ts';
 export { ScriptedExecutor, ScriptedExecutors } from './scripted-executors.ts';
 export type { ScriptedExecutorsOptions } from './scripted-executors.ts';
 export { NodeDisk } from './node-disk.ts';
-export { FragileLogs } from './fragile-logs.ts';
+export { FragileLogs, overriding } from './fragile-logs.ts';
 export { memoryNode, MemoryNode } from './memory-node.ts';
 export type { MemoryNodeOptions } from './memory-node.ts';
 

@@ -21,7 +21,15 @@ export class NodeDisk {
     const open = (name: string): Log => {
       const log = real.open(name);
       const append: Log['append'] = (values, options) => (names.add(name), log.append(values, options));
-      return overriding(log, { append });
+      const fence: Log['fence'] = () => {
+        const own = log.fence?.();
+        const removeAt = async (position: number): Promise<void> => {
+          await own?.removeAt(position);
+          if ((await real.list?.(name))?.includes(name) === false) names.delete(name);
+        };
+        return own && overriding(own, { removeAt });
+      };
+      return overriding(log, { append, fence });
     };
     const remove = (name: string): Promise<void> => (names.delete(name), real.remove(name));
     return overriding(real, { reach: 'machine', open, remove, names: () => [...names], close: async () => undefined });

@@ -1,0 +1,35 @@
+/** Decides about the copies of a log that nodes have kept, because a move was cut off. */
+import { ClusterError } from '@muster/base';
+import type { Roster } from '@muster/rexi';
+import type { Heard } from './log-answer.ts';
+
+/** The copies that are known to have arrived elsewhere. The log may have grown there, or have been deleted. */
+export function outdatedOf(heard: readonly Heard[]): Heard[] {
+  const replaced = new Set(heard.flatMap(({ replaces = [] }) => replaces));
+  return heard.filter(({ reason, departure = '' }) => reason === 'given' && replaced.has(departure));
+}
+
+/** Whether all stores with logs of the kind have answered, and no more than one of them has this one. */
+export function hasNoCopies(kind: string, heard: readonly Heard[], roster: Roster): boolean {
+  const answers = heard.filter(({ reason }) => reason !== 'unknown');
+  return (
+    answers.every(({ reason }) => reason !== 'given') &&
+    storesOf(answers.filter(({ reason }) => reason === 'here')) <= 1 &&
+    roster.every(({ store, kinds }) => !kinds.includes(kind) || answers.some((each) => each.store === store))
+  );
+}
+
+/** Of copies that are not known to be outdated, any may be the newest. @throws ClusterError `unavailable` */
+export function expectOne(actor: string, given: readonly Heard[]): void {
+  if (storesOf(given) <= 1) return;
+  const text =
+    `The nodes ${given.map(({ node }) => node.name).join(', ')} each have a copy of the log of actor ${actor}, and none knows which is the newest. ` +
+    'If that lasts, stop them, and compare with "muster actors show --logs". Then send the actor a message from a service whose array of nodes ' +
+    'leaves out those with older copies.';
+  throw new ClusterError('unavailable', text, { detail: 'log' });
+}
+
+/** Nodes may share a store. */
+function storesOf(heard: readonly Heard[]): number {
+  return new Set(heard.map(({ store, isShared, node }) => isShared ?? (store || node))).size;
+}
