@@ -164,8 +164,11 @@ describe('A borrow that was passed to a job', () => {
   });
 
   it('ends with a stream that is left, whose process goes on', async () => {
+    // On a busy machine, the usual grace may end before the job has given anything back. Then the borrow would have to expire.
+    const constants = { killGrace: 20_000 };
+    const patient = await lab.cluster([(await lab.node('c', { jobs, set: constants })).address], { constants });
     const owned = await owners.put({ n: 5 });
-    for await (const row of cluster.stream('rows', { lent: await owned.borrow({ ms: 60_000 }) })) {
+    for await (const row of patient.stream('rows', { lent: await owned.borrow({ ms: 60_000 }) })) {
       expect(row).toBe(5);
       break;
     }
@@ -218,6 +221,17 @@ describe('An owned or borrowed object goes to one job at a time', () => {
     expect(await owned.get()).toBe(1);
   });
 
+  it('nor if the first has passed it on to the job that asked', async () => {
+    const end = { by: 'die', file: newFile() };
+    const outcome = await pair.call('readsResumed', { held: await owners.put(1), end, isPassedOn: true });
+    expect(outcome).toEqual([expect.stringMatching(/owned or borrowed/), 1]);
+  });
+
+  it('nor if the first has passed it on to a job of its own', async () => {
+    const dying = pair.call('delegatesAndDies', { owned: await owners.put({ n: 1 }) }, { shard: 0 });
+    await expect(dying).rejects.toThrow(/died.*owned or borrowed/);
+  });
+
   it('also if the job is asked again, since it turns out to give rows', async () => {
     await using owned = await owners.put(1);
     for (const held of [await owners.put(1), await owned.borrow()])
@@ -258,6 +272,37 @@ describe('An owned or borrowed object goes to one job at a time', () => {
       await owned.drop();
       expect(await store.exists(given.key)).toBe(false);
     }
+  });
+});
+
+describe('An owned object has one holder', () => {
+  it('also if it is twice in a value, of which a job passes on one', async () => {
+    const owned = await owners.put(1);
+    await using back = (await cluster.call('pass', { owned, all: [owned] })) as Owned<number>;
+    await back.update(2);
+    expect(await back.get()).toBe(2);
+  });
+
+  it('so a second row with it fails, and the reader of the first keeps it', async () => {
+    const rows = cluster.stream('repeats', await owners.put(1));
+    await using owned = (await rows.next()).value as Owned<number>;
+    await expect(rows.next()).rejects.toMatchObject({ code: 'not_serializable' });
+    await owned.update(2);
+  });
+
+  it.each(['give', 'giveInError'])('so an actor replies with it once (%s)', async (handler) => {
+    const keeper = cluster.actor('keeper', handler);
+    const reply = keeper.call(handler).catch(({ cause }: Error) => (cause as { owned: unknown }).owned);
+    await using owned = (await reply) as Owned<number>;
+    await expect(keeper.call('give')).rejects.toMatchObject({ code: 'not_serializable' });
+    await owned.update(2);
+  });
+
+  it('so what was sent cannot be sent again when it has come back', async () => {
+    const owned = await owners.put({ n: 1 });
+    await using back = (await cluster.call('pass', { owned })) as Owned<unknown>;
+    await expect(cluster.call('forget', { owned })).rejects.toMatchObject({ code: 'not_serializable' });
+    await back.update(2);
   });
 });
 

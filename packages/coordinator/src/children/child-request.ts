@@ -44,7 +44,7 @@ export class ChildRequest {
   /** Starts the request, and returns its value or its first rows. */
   async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest): Promise<ChildReply> {
     try {
-      if (begin.carries === true) forwardHolds(packed);
+      if (begin.carries !== undefined) forwardHolds(packed, begin.carries);
       const args = new ChildArgs(packed, (node, counters) => void this.casts.push({ node, counters }));
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {

@@ -139,11 +139,15 @@ function checked(head: unknown): ChildAsk {
   throw new ProtocolError(CloseCode.badMessage, 'The peer sent an invalid request of a job.');
 }
 
-function isBegin({ verb, holds }: ChildBegin): boolean {
+function isBegin({ verb, holds, carries }: ChildBegin): boolean {
   if (!Object.hasOwn(childVerbs, verb)) return false;
+  if (carries !== undefined && !(Array.isArray(carries) && carries.every(isText))) return false;
   if (holds === undefined) return true;
-  const isText = (value: unknown): boolean => typeof value === 'string';
   return isObject(holds) && [holds.kind, holds.key, holds.handler].every(isText) && Array.isArray(holds.concurrent);
+}
+
+function isText(value: unknown): boolean {
+  return typeof value === 'string';
 }
 
 function tooLarge(bytes: number, { node }: Parent): ClusterError {

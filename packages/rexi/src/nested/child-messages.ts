@@ -61,8 +61,8 @@ export interface ChildBegin {
   readonly pieces?: boolean | undefined;
   /** The job is a message that keeps an actor from handling others. Absent: it is not, or an older build. */
   readonly holds?: HeldActor | undefined;
-  /** The arguments have owned or borrowed objects. Absent: they have none, or an older build. */
-  readonly carries?: boolean | undefined;
+  /** The texts of the owned and borrowed objects in the arguments. Absent: they have none, or an older build. */
+  readonly carries?: readonly string[] | undefined;
 }
 
 export type ChildAsk =

@@ -16,6 +16,8 @@ import { Owners } from './owners.ts';
 
 const instance = '0000000000000001';
 let store: RegisteredStore;
+/** Tokens never repeat in one process. */
+let seed = 0;
 afterEach(() => store.close());
 
 /** A server, a store over it that has a name, and the codec of messages between jobs. */
@@ -24,7 +26,13 @@ async function setup() {
   const callHandler = new CallHandler({ budget: 2 ** 20, whenFull: 'refuse', clock });
   const ports = memoryPorts(new Map([[instance, callHandler]]), instance);
   const config = { kind: 'server', name: 'server' };
-  const connector = new ServerConnector({ config, largest: 2 ** 20, clock, entropy: seededEntropy(1), ports });
+  const connector = new ServerConnector({
+    config,
+    largest: 2 ** 20,
+    clock,
+    entropy: seededEntropy((seed += 1)),
+    ports,
+  });
   store = await openStore({ name: 'shared', connector, clock });
   const codec = new ValueCodec({ refs: holdingHook(refHook(store)) });
   const travels = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;

@@ -4,6 +4,7 @@ import { storeNameOf } from '../store-names.ts';
 import { Borrowed } from './borrowed.ts';
 import { parseCarried, type Carried } from './carried.ts';
 import { carry, received } from './handover.ts';
+import { soleHolder } from './holders.ts';
 import { Holding, serverOf, type Ground } from './holding.ts';
 import { Owned } from './owned.ts';
 
@@ -22,7 +23,7 @@ export function holdingHook(
       const carried = text.startsWith('~') ? parseCarried(text) : undefined;
       if (carried === undefined) return refs.decode(text);
       received(text);
-      const held = arrived(carried);
+      const held = soleHolder(text, () => arrived(carried));
       told?.(held);
       return held;
     },

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/base';
+import { parseCarried } from './carried.ts';
 import type { Holding } from './holding.ts';
 
 /*
@@ -11,21 +12,25 @@ const open = new Map<string, Escort>();
 
 /** Accompanies the owned and borrowed objects of one message. While its request is open, they do not expire. @internal */
 export class Escort {
-  /** By the text that each was sent as. Empty: another process renews them. */
-  readonly #held: ReadonlyMap<string, Holding<unknown>>;
+  /** The texts that they were sent as. */
+  readonly texts: readonly string[];
+  /** Empty: another process renews them. */
+  readonly #held: readonly Holding<unknown>[];
   #stops: (() => void)[] = [];
-  /** Whether a job has sent one of them back to this process. */
+  /** Whether a job has sent one of them back to this process, or on through it. */
   isPassedOn = false;
 
-  constructor(held: ReadonlyMap<string, Holding<unknown>> = new Map()) {
+  constructor(texts: readonly string[], held: readonly Holding<unknown>[] = []) {
+    this.texts = texts;
     this.#held = held;
   }
 
   /** @throws ClusterError `bad_options` if an object is in two of these messages, or in an open request */
   static assertSingle(escorts: readonly Escort[], job: string): void {
     const seen = new Set<string>();
-    for (const [text, { key }] of escorts.flatMap((escort) => [...escort.#held])) {
-      if (seen.has(text) || open.has(text)) throw forOneJob(job, `${key} is sent to a second one`);
+    for (const text of escorts.flatMap(({ texts }) => texts)) {
+      if (seen.has(text) || open.has(text))
+        throw forOneJob(job, `${parseCarried(text)?.key ?? 'one'} is sent to a second one`);
       seen.add(text);
     }
   }
@@ -39,18 +44,18 @@ export class Escort {
   }
 
   open(): void {
-    for (const text of this.#held.keys()) open.set(text, this);
-    this.#stops = [...this.#held.values()].map((held) => held.keepSent());
+    for (const text of this.texts) open.set(text, this);
+    this.#stops = this.#held.map((held) => held.keepSent());
   }
 
   /** A job that has died may have left them less time than the next one has to wait. */
   renew(): void {
-    for (const held of this.#held.values()) void held.renewSent();
+    for (const held of this.#held) void held.renewSent();
   }
 
   /** May be called twice. */
   close(): void {
-    for (const text of this.#held.keys()) if (open.get(text) === this) open.delete(text);
+    for (const text of this.texts) if (open.get(text) === this) open.delete(text);
     for (const stop of this.#stops.splice(0)) stop();
   }
 }

@@ -32,16 +32,17 @@ export function received(text: string): void {
 
 /**
  * Encodes a message. If that throws, its owned and borrowed objects come back. Otherwise `takeBack` accepts the result.
+ * `isReply`: it is a result, a row or an error. Unlike a request, it is not repeated, so a later message cannot have the same objects.
  * @internal
  */
-export function handOver<T>(encode: () => T, fate: Fate = 'keep'): T {
+export function handOver<T>(encode: () => T, fate: Fate = 'keep', isReply = false): T {
   const wasCollecting = isCollecting;
   const outer = collected;
   isCollecting = true;
   collected = undefined;
   try {
     const message = encode();
-    if (collected !== undefined && typeof message === 'object' && message !== null) remember(message, collected);
+    if (collected !== undefined) remember(message, collected, isReply);
     return message;
   } catch (error) {
     restore(collected, fate);
@@ -66,9 +67,10 @@ export function escortOf(message: object): Escort | undefined {
   return inMessages?.get(message)?.escort;
 }
 
-/** This message has owned or borrowed objects that another process has encoded, and renews. @internal */
-export function forwardHolds(message: object): void {
-  remember(message, []);
+/** A job has sent this message, whose owned and borrowed objects have these texts. Its process renews them. @internal */
+export function forwardHolds(message: object, texts: readonly string[]): void {
+  for (const text of texts) Escort.arrived(text);
+  (inMessages ??= new WeakMap()).set(message, { all: [], escort: new Escort(texts) });
 }
 
 /** Decodes a message and encodes it anew. The result stands for it in `takeBack` and `escortOf`. @internal */
@@ -80,8 +82,11 @@ export function repack<T extends object>(message: object, recode: () => T): T {
   return again;
 }
 
-function remember(message: object, all: readonly Sent[]): void {
-  (inMessages ??= new WeakMap()).set(message, { all, escort: new Escort(new Map(all)) });
+function remember(message: unknown, all: readonly Sent[], isReply: boolean): void {
+  if (isReply) for (const [, held] of all) held.giveAway();
+  if (typeof message !== 'object' || message === null) return;
+  const held = new Map(all);
+  (inMessages ??= new WeakMap()).set(message, { all, escort: new Escort([...held.keys()], [...held.values()]) });
 }
 
 function restore(all: readonly Sent[] | undefined, fate: Fate): void {

@@ -4,6 +4,7 @@ import { StoreError } from '../errors.ts';
 import type { ServerConnector } from '../server/server-connector.ts';
 import type { Store } from '../store.ts';
 import { storeNameOf } from '../store-names.ts';
+import { holderOf } from './holders.ts';
 import { warnOfLeak } from './own-process.ts';
 import { Renewal } from './renewal.ts';
 import { formatCarried, type Held } from './carried.ts';
@@ -45,6 +46,8 @@ export abstract class Holding<T> implements Disposable {
   #over: string | undefined;
   /** The text that it was sent as, the number of messages that have it, and whether the sender has dropped it since. */
   #sent: { readonly text: string; messages: number; isDropped: boolean } | undefined;
+  /** It was sent in a result or a row, which are never sent again. */
+  #isGivenAway = false;
 
   /** `ground` is a promise if the store must be opened first, because the object arrived in a message. */
   constructor(ground: Ground | Promise<Ground>, key: string, token: string, ms: number | undefined) {
@@ -117,10 +120,14 @@ export abstract class Holding<T> implements Disposable {
    * Encodes the hold for a codec. It ends here, and belongs to whoever decodes the text, as long as that process lives.
    * The receiver has a minute, or as long as an `Escort` is open.
    * @internal
-   * @throws ClusterError `not_serializable` if it was released before, or the store has no name
+   * @throws ClusterError `not_serializable` if it was released or has another holder, or the store has no name
    */
   carry(): string {
+    if (this.#isGivenAway)
+      throw unfit(`${this.key} was given away in an earlier row or reply. Send it once, and its key after that`);
     if (this.#sent !== undefined) {
+      if (holderOf(this.#sent.text) !== undefined)
+        throw unfit(`${this.key} was sent before, and has come back as another object. Send that one`);
       this.#sent.messages += 1;
       return this.#sent.text;
     }
@@ -133,6 +140,11 @@ export abstract class Holding<T> implements Disposable {
     const text = formatCarried({ held: this.held, token, ms: this.ms ?? usualOwner, key: this.key });
     this.#sent = { text, messages: 1, isDropped: false };
     return text;
+  }
+
+  /** No further message can have it. @internal */
+  giveAway(): void {
+    this.#isGivenAway = true;
   }
 
   /**
@@ -168,7 +180,8 @@ export abstract class Holding<T> implements Disposable {
     return this.#token;
   }
 
-  protected get isOver(): boolean {
+  /** @internal */
+  get isOver(): boolean {
     return this.#over !== undefined;
   }
 

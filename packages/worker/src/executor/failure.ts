@@ -1,5 +1,6 @@
 import type { ValueCodec } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
+import { handOver } from '@muster/store';
 import type { Failure } from './executor.ts';
 import { explainMissingFile } from './missing-file.ts';
 
@@ -61,14 +62,19 @@ function isError(value: unknown): value is Error {
 function packError(error: Error, codec: ValueCodec): Pick<Thrown, 'error' | 'keys'> {
   for (const attempt of [() => error, () => reduced(error, codec), () => copyBasics(error)]) {
     try {
-      const snapshot = codec.snapshot(attempt(), 'error');
-      const packed = codec.packSnapshot(snapshot);
-      if (packed.length <= maxErrorBytes) return { error: packed, keys: snapshot.refs };
+      return handOver(() => packWhole(attempt(), codec), 'keep', true);
     } catch {
       // The cause or a getter cannot be serialized, but the rest is still useful.
     }
   }
   return { error: empty, keys: [] };
+}
+
+function packWhole(error: Error, codec: ValueCodec): Pick<Thrown, 'error' | 'keys'> {
+  const snapshot = codec.snapshot(error, 'error');
+  const packed = codec.packSnapshot(snapshot);
+  if (packed.length > maxErrorBytes) throw new RangeError('The error is too large.');
+  return { error: packed, keys: snapshot.refs };
 }
 
 /** Maximum depth of causes that are checked separately. */

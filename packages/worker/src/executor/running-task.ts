@@ -213,11 +213,12 @@ export abstract class RunningTask implements HostedTask {
     const { codec } = this.host;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
-    return handOver(() => {
+    const encode = (): Packed => {
       const snapshot = codec.snapshot(value, 'result');
       const keys = snapshot.refs.length === 0 ? snapshot.refs : [...new Set(snapshot.refs)];
       return { keys, value: codec.packSnapshot(snapshot) };
-    }, this.unsent);
+    };
+    return handOver(encode, this.unsent, true);
   }
 
   /** What becomes of owned and borrowed objects in a value that cannot be sent. Only an actor can still use them. */

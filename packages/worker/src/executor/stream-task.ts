@@ -149,7 +149,7 @@ export class StreamTask extends RunningTask {
   #addRow(row: unknown): boolean {
     try {
       const bytes = this.#write(row);
-      this.#flow.hold(bytes ?? handOver(() => this.#rows.add(row), this.unsent), bytes !== undefined);
+      this.#flow.hold(bytes ?? handOver(() => this.#rows.add(row), this.unsent, true), bytes !== undefined);
     } catch (error) {
       this.fail(notSerializable(error));
       this.#endGenerator();

@@ -97,7 +97,8 @@ export class ChildCall {
     const { codec } = this.#port;
     let head: Uint8Array = empty;
     try {
-      head = handOver(() => codec.pack(escortOf(body) === undefined ? begin : { ...begin, carries: true }, 'options'));
+      const carries = escortOf(body)?.texts;
+      head = handOver(() => codec.pack(carries === undefined ? begin : { ...begin, carries }, 'options'));
       if ((escortOf(head) ?? escortOf(body)) !== undefined) this.#escort([head, body]);
       if (!fitsWhole({ head, body })) {
         await sendPieces(this.#aside, this.#number, head, codec);
