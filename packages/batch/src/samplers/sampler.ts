@@ -45,12 +45,14 @@ export function choose<State>(
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
   const context = createContext({ choose: () => sampler.choose(ready, wanted) });
-  try {
-    return script.runInContext(context, { timeout: mostTime }) as Choice<State> | undefined;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
-    throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
-  }
+  for (let isLast = false; ; isLast = true)
+    try {
+      return script.runInContext(context, { timeout: mostTime }) as Choice<State> | undefined;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
+      // The first time, the process may only have stood still.
+      if (isLast) throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
+    }
 }
 
 /** For the last rows of a task, which are too few for a whole claim: asks for fewer and fewer. */

@@ -77,4 +77,12 @@ describe('A claim with a sampler', () => {
     await expect(claim({ choose: () => { throw new Error('mine'); } })).rejects.toThrow('mine'); // prettier-ignore
     expect(await cellsOf(await claim(every), 'n')).toEqual([4]);
   });
+
+  it('is asked again if its process has stood still for a second', async () => {
+    const batches = await lab();
+    await batches.put({ n: [7] });
+    const stalls = [2_000];
+    const choose = () => (Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, stalls.pop() ?? 0), { shares: [[0]] }); // prettier-ignore
+    expect(await cellsOf(await batches.claim(['n'], 1, { task: 'slow', sampler: { choose } }), 'n')).toEqual([7]);
+  });
 });
