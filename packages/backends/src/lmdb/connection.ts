@@ -88,6 +88,7 @@ export class LmdbConnection {
 
   /** What the pages of the entries take. */
   usedBytes(): number {
+    this.database.resetReadTxn();
     const { pageSize, treeBranchPageCount, treeLeafPageCount, overflowPages } = this.database.getStats() as Pages;
     return (treeBranchPageCount + treeLeafPageCount + overflowPages) * pageSize;
   }

@@ -65,6 +65,7 @@ export class NatsConnection {
   /** The messages that the line had brought at the last tick, and the ticks since it has brought anything. */
   #heard = 0;
   #quiet = 0;
+  #silences = 0;
   #replacing: Promise<void> | undefined;
   /** A new connection belongs to whoever opened the first, and not to the job that happens to need it. */
   readonly #connectAsOpener: () => Promise<void> = AsyncResource.bind(() => this.#connect());
@@ -111,6 +112,11 @@ export class NatsConnection {
   /** The server's limit for a message with its headers, in bytes. */
   get maxPayload(): number {
     return this.#info?.max_payload ?? 2 ** 20;
+  }
+
+  /** How many connections were replaced because they were silent. What was sent over them may still arrive. */
+  get silences(): number {
+    return this.#silences;
   }
 
   get isInCluster(): boolean {
@@ -261,6 +267,7 @@ export class NatsConnection {
       const manager = await this.#library?.jetstreamManager(client, { timeout: this.timeout, checkAPI: false });
       if (manager) await this.#hearAnswers(client, inbox);
       if (this.#isClosed || client.isClosed()) throw this.#down;
+      if (this.#line) this.#silences += 1;
       void this.#drop('the connection to NATS has fallen silent');
       for (const listener of this.#listeners) subscribe(client, listener);
       [this.#line, this.#info, this.#quiet] = [{ client, manager, inbox }, client.info, 0];

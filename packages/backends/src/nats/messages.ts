@@ -38,8 +38,8 @@ export class Messages {
   readonly leader: Leader;
   readonly #nats: NatsConnection;
   readonly #stream: string;
-  /** With several replicas, any of them may answer a direct request, also with what is outdated. */
-  readonly #isDirect: boolean;
+  /** With several replicas, any of them may answer a direct request, also with what is outdated. So may a mirror. */
+  #isDirect: boolean;
   readonly #hasReplicas: boolean;
   readonly #singles = new Slots(singlesUnderWay);
   readonly #pages = new Slots(pagesUnderWay);
@@ -76,6 +76,11 @@ export class Messages {
     });
   }
 
+  /** A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all that the stream had until then. */
+  get removesOneByOne(): boolean {
+    return this.#hasReplicas && this.#nats.version.startsWith('2.9.');
+  }
+
   /** Whether the subject has a message from this sequence on. */
   async hasFrom(subject: string, seq: number): Promise<boolean> {
     return (await this.#inTurn(() => this.#fromLeader({ next_by_subj: subject, seq }))) !== undefined;
@@ -91,9 +96,7 @@ export class Messages {
     first?: string,
   ): Promise<void> {
     const [stream, asked] = [this.#stream, isFinal ? this.leader : this.#nats];
-    // A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all that the stream had until then.
-    if (!this.#hasReplicas || !this.#nats.version.startsWith('2.9.'))
-      return void (await asked.ask(({ streams }) => streams.purge(stream, which)));
+    if (!this.removesOneByOne) return void (await asked.ask(({ streams }) => streams.purge(stream, which)));
     const end = which.seq ?? (await asked.ask(({ streams }) => streams.info(stream))).state.last_seq + 1;
     for (const filter of new Set([first ?? which.filter, which.filter])) await this.#deleteEach(filter, end);
   }
@@ -195,8 +198,11 @@ export class Messages {
     const answer = await ('seq' in query
       ? this.#nats.request(api, JSON.stringify(query), patience)
       : this.#nats.request(`${api}.${query.last_by_subj}`, undefined, patience));
-    // Only messages of the stream have data. Decoding headers takes as long as the rest.
-    return answer.data.length > 0 || answer.headers?.code === 0 ? new DirectMessage(answer) : undefined;
+    if (answer.headers?.code !== 0) return undefined;
+    if (answer.headers.get('Nats-Stream') === this.#stream) return new DirectMessage(answer);
+    // A mirror keeps what was removed from the stream.
+    this.#isDirect = false;
+    return undefined;
   }
 
   /** Some versions do not answer direct requests for a stream that is missing. */
@@ -262,7 +268,7 @@ export class Messages {
   }
 }
 
-/** Decodes the headers only for those who ask. */
+/** The headers of a pulled message are decoded only for those who ask. */
 class DirectMessage implements StoredMessage {
   readonly data: Uint8Array;
   readonly #answer: Msg;

@@ -8,6 +8,8 @@ import { freePort, newFolder, poll, start, type TestServer } from '../../../stor
 export interface NatsServer extends TestServer {
   /** Removes what it has stored. It must have been killed. */
   wipe(): void;
+  /** Kills it, and starts it with other lines of configuration. */
+  restartWith(config: string): Promise<void>;
 }
 
 /**
@@ -18,11 +20,17 @@ export async function natsServer(config = '', jetstream: string | false = ''): P
   const [port, dir] = [await freePort(), newFolder('nats')];
   const [file, data] = [join(dir, 'nats.conf'), join(dir, 'data')];
   const storing = jetstream === false ? '' : `jetstream {\nstore_dir: "${data}"\n${jetstream}\n}`;
-  writeFileSync(file, `listen: "127.0.0.1:${port}"\n${storing}\n${config}\n`);
+  const write = (lines: string): void => writeFileSync(file, `listen: "127.0.0.1:${port}"\n${storing}\n${lines}\n`);
+  write(config);
   const command = process.env['MUSTER_NATS_SERVER'] ?? 'nats-server';
   const server = await start({ command, args: ['--config', file], dir, port, scheme: 'nats' });
   onTestFinished(() => server.stop());
-  return { ...server, wipe: () => rmSync(data, { recursive: true }) };
+  const restartWith = async (lines: string): Promise<void> => {
+    await server.kill();
+    write(lines);
+    await server.revive();
+  };
+  return { ...server, restartWith, wipe: () => rmSync(data, { recursive: true }) };
 }
 
 /** Three servers, named by their index, that have chosen a leader. */
@@ -50,6 +58,17 @@ export async function manage<T>(
   } finally {
     await connection.close();
   }
+}
+
+/** Makes a mirror of a stream that is not empty, and waits until that answers direct requests in its place. */
+export async function mirror(server: TestServer, name: string): Promise<void> {
+  const copy = `${name}_COPY`;
+  await manage([server], async ({ streams, direct }) => {
+    await streams.add({ name: copy, mirror: { name }, mirror_direct: true });
+    const answerer = async (): Promise<string | undefined> =>
+      (await direct.getMessage(name, { seq: 1 }))?.header.get('Nats-Stream');
+    await poll(async () => (await answerer()) === copy || undefined);
+  });
 }
 
 type KeyPair = ReturnType<typeof nkeys.createUser>;

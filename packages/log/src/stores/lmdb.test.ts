@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,6 +52,33 @@ it.each([
   const next = await lmdbLogs({ directory, alone: second });
   expect(await textsIn(next.open('a'))).toEqual(['x']);
   await next.close();
+});
+
+it('keeps the entry of a log that is written anew while the old one is trimmed', async () => {
+  const store = await open();
+  const log = store.open('a');
+  for (let n = 0; n < 2; n += 1) await log.append([Buffer.from('old')]);
+  const spy = vi.spyOn(LmdbConnection.prototype, 'commit');
+  spy.mockImplementationOnce(async function (this: LmdbConnection, change, write) {
+    spy.mockRestore();
+    await store.remove('a');
+    await store.open('a').append([Buffer.from('new')]);
+    return this.commit(change, write);
+  });
+  await log.trim(1);
+  expect(await textsIn(log)).toEqual(['new']);
+  await store.close();
+});
+
+it('names at once a log that another process has begun', async () => {
+  const directory = place();
+  const store = await lmdbLogs({ directory });
+  const options = { path: join(directory, 'logs.mdb'), encoding: 'binary', useVersions: true, maxReaders: 4_096 };
+  const program = `require('lmdb').open(${JSON.stringify(options)}).putSync(['end', 'a'], Buffer.of(), 1)`;
+  expect(store.names()).toEqual([]);
+  execFileSync(process.execPath, ['-e', program], { cwd: import.meta.dirname });
+  expect(store.names()).toEqual(['a']);
+  await store.close();
 });
 
 describe('A process that has its logs for itself', () => {

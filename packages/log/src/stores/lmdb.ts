@@ -102,6 +102,7 @@ class LmdbBackend implements LateBackend {
   }
 
   names(): string[] {
+    this.#database.resetReadTxn();
     const ends = this.#database.getRange({ start: ['end'], end: ['ene'] });
     return Array.from(ends, ({ key, value }) => nameOf((key as string[])[1] as string, value));
   }
@@ -137,7 +138,6 @@ class LmdbBackend implements LateBackend {
   }
 
   async *list(): AsyncGenerator<readonly string[]> {
-    this.#database.resetReadTxn();
     yield this.names();
   }
 
@@ -230,17 +230,19 @@ class LmdbBackend implements LateBackend {
   async trim(log: string, upTo: number): Promise<void> {
     const database = this.#database;
     database.resetReadTxn();
-    const keys = this.#recordsBefore(log, Math.min(upTo + 1, this.endOf(log)));
+    const end = this.endOf(log);
+    const keys = this.#recordsBefore(log, Math.min(upTo + 1, end));
     const newest = keys.at(-1) as [string, string, number] | undefined;
     if (newest === undefined) return;
     const [, key, last] = newest;
     const head = this.#headAt(key, last) ?? nothing;
-    await this.#connection.commit({ entries: keys.length + 1 }, () =>
-      database.ifVersion(newest, last, () => {
-        void database.put(['cut', key], head, last);
-        for (const each of keys) void database.remove(each);
-      }),
-    );
+    const write = (): void => {
+      void database.put(['cut', key], head, last);
+      for (const each of keys) void database.remove(each);
+    };
+    // A log that was written anew may end at `last`. If the commit fails, the outer promise tells of it.
+    const unlessShorter = (): void => void database.ifVersion(['log', key, end], end, write).catch(() => {});
+    await this.#connection.commit({ entries: keys.length + 1 }, () => database.ifVersion(newest, last, unlessShorter));
     database.resetReadTxn();
   }
 

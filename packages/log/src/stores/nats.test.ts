@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { connect } from '@nats-io/transport-node';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { Messages, NatsConnection } from '@muster/backends/nats';
-import { manage, natsServer } from '../../../backends/src/testing/nats-servers.ts';
+import { manage, mirror, natsCluster, natsServer } from '../../../backends/src/testing/nats-servers.ts';
 import { lacks, openSockets, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
 import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
 import { bundledSuite, readsManyOverSlowLink, sharesSlowLink } from '../testing/bundled-suite.ts';
@@ -209,6 +209,61 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     await other.remove('a');
     for (let n = 0; n < count; n += 1) await other.open('a').append([Buffer.from('x')]);
     await expect(follower.next()).rejects.toMatchObject({ code: 'conflict' });
+  });
+
+  it('keeps the entry of a log that is written anew while the old one is trimmed', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'ANEW' });
+    onTestFinished(() => store.close());
+    const log = store.open('a');
+    for (let n = 0; n < 4; n += 1) await log.append([Buffer.from('old')]);
+    const spy = vi.spyOn(Messages.prototype, 'get').mockImplementationOnce(async function (this: Messages, query) {
+      spy.mockRestore();
+      await store.remove('a');
+      await store.open('a').append([Buffer.from('new')]);
+      return this.get(query);
+    });
+    await log.trim(3);
+    expect(await log.end()).toBe(1);
+  });
+
+  it('reads nothing of a removed log from a mirror of its stream', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'MIRRORED' });
+    onTestFinished(() => store.close());
+    const write = async (text: string): Promise<void> => {
+      for (let n = 0; n < 2; n += 1) await store.open('a').append([Buffer.from(text)]);
+    };
+    await write('old');
+    await mirror(server, 'MIRRORED');
+    await store.remove('a');
+    await write('new');
+    const texts = new Set<string>();
+    for (let n = 0; n < 30; n += 1) for await (const { value } of store.open('a').read()) texts.add(String(value));
+    expect([...texts]).toEqual(['new']);
+  });
+
+  it('does not say that a log with replicas is removed if a writer has continued it meanwhile', async () => {
+    const servers = (await natsCluster()).map(({ url }) => url);
+    const store = await natsLogs({ servers, replicas: 3, timeout: 30_000 });
+    onTestFinished(() => store.close());
+    const log = store.open('a');
+    let end = 0;
+    while (end < 20) end = await log.append([Buffer.from('x')]);
+    const outcomes = Promise.allSettled([store.remove('a')]);
+    const append = async (): Promise<unknown> => (end = await log.append([Buffer.from('x')], { after: end }));
+    for (let n = 0; n < 20; n += 1) await append().catch(() => {});
+    const [removal] = await outcomes;
+    expect(removal).toMatchObject((await log.end()) === 0 ? { status: 'fulfilled' } : { reason: { code: 'conflict' } });
+  }, 90_000);
+
+  it('fails a follower that may no longer ask whether its log was removed', async () => {
+    const rights = (denied: string): string =>
+      `authorization { users: [{ user: u, password: p, permissions: { publish: { deny: "${denied}" } } }] }`;
+    const own = await natsServer(rights('nothing'));
+    const store = await natsLogs({ servers: [own.url], user: 'u', password: 'p', timeout: 2_000, report: () => {} });
+    onTestFinished(() => store.close());
+    const waits = store.open('a').follow()[Symbol.asyncIterator]().next();
+    const named = { code: 'unavailable', detail: expect.stringContaining('STREAM.INFO.MUSTER_LOG') as string };
+    await Promise.all([expect(waits).rejects.toMatchObject(named), own.restartWith(rights('$JS.API.STREAM.INFO.*'))]);
   });
 
   it('appends once and in order while connections are cut', async () => {

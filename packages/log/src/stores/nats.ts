@@ -275,7 +275,8 @@ class NatsBackend implements LogBackend {
       if (message !== undefined && readRecord(message.data).last <= after) from = message.sequence + 1;
       else to = middle;
     }
-    return from;
+    // The search may have met a log that was written anew meanwhile.
+    return Math.min(from, newest);
   }
 
   async trim(log: string, upTo: number): Promise<void> {
@@ -293,6 +294,13 @@ class NatsBackend implements LogBackend {
     this.#read.delete(log);
     await this.#claim(log);
     await this.#purge({ filter: this.#subject(log) });
+    const left = this.#messages.removesOneByOne ? await this.#next(log, 1) : undefined;
+    const first = left ? readRecord(left.data).first : 1;
+    if (first > 1)
+      throw new LogError('conflict', {
+        log,
+        detail: `it was continued at ${first} during its removal, and is only trimmed`,
+      });
   }
 
   /** A purge has no condition, but it can spare the messages that come later. */
@@ -326,9 +334,10 @@ class NatsBackend implements LogBackend {
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const tokens = isAmbiguous(log) ? [tokenOf(log), ownTokenOf(log)] : [tokenOf(log)];
     const subjects = tokens.map((token) => `${this.#wanted.config.name}_STORED.${token}`);
+    const needed = [...subjects, `$JS.API.STREAM.INFO.${this.#wanted.config.name}`];
     const undo = [
       this.#watchers.add(log, wake),
-      this.#nats.observe({ denied: (error, subject) => void (subjects.includes(subject) && refused(error)) }),
+      this.#nats.observe({ denied: (error, subject) => void (needed.includes(subject) && refused(error)) }),
       ...subjects.map((subject) => this.#nats.listen(subject, () => wake())),
     ];
     this.#firstLook ??= this.#info().then(

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { RedisConnection } from '@muster/backends/redis';
 import { systemClock } from '@muster/base';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../../../backends/src/testing/redis-servers.ts';
@@ -68,6 +69,19 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     await survivesCuts(store, proxy);
     await store.close();
     await proxy.stop();
+  });
+
+  it('keeps the entry of a log that is written anew while the old one is trimmed', async () => {
+    const store = await opened({ url });
+    const log = store.open('anew');
+    await fill(log, 4, 1);
+    const spy = vi.spyOn(RedisConnection.prototype, 'send');
+    spy.mockImplementationOnce(function (this: RedisConnection, key, args) {
+      spy.mockRestore();
+      return this.send(key, args).finally(() => store.remove('anew').then(() => fill(store.open('anew'), 1, 1)));
+    });
+    await log.trim(3);
+    expect(await countOf(log)).toBe(1);
   });
 
   it('acknowledges an append only when so many replicas have it', async () => {

@@ -87,6 +87,13 @@ call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
 
+/** Takes the first position that stays. The newest record stays too, also of a log that was just written anew. */
+const trim = redisScript(`
+local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
+if not newest then return end
+local last = string.match(newest[1], '^%d+')
+call('XTRIM', KEYS[1], 'MINID', tonumber(ARGV[1]) < tonumber(last) and ARGV[1] or last)`);
+
 /** Stores a name as the owner of a key unless it has one, and answers with the owner. It always writes, for WAIT. */
 const claim = redisScript(`
 local owner = call('GET', KEYS[1]) or ARGV[1]
@@ -155,7 +162,9 @@ class RedisBackend implements LogBackend {
   }
 
   async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    return (await this.#newest(await this.#key(log), signal))?.[1][1];
+    const key = await this.#key(log);
+    const [entry] = await this.#small.until(signal).call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1');
+    return entry?.[1][1];
   }
 
   async *read(
@@ -181,10 +190,7 @@ class RedisBackend implements LogBackend {
   }
 
   async trim(log: string, upTo: number): Promise<void> {
-    const key = await this.#key(log);
-    const [id] = (await this.#newest(key)) ?? [];
-    if (id === undefined) return;
-    await this.#connection.call('XTRIM', key, 'MINID', `${Math.min(upTo + 1, Number.parseInt(id.toString(), 10))}`);
+    await this.#connection.run(trim, [await this.#key(log)], `${upTo + 1}`);
   }
 
   async remove(log: string): Promise<void> {
@@ -239,10 +245,6 @@ class RedisBackend implements LogBackend {
   async close(): Promise<void> {
     for (const timer of this.#looks.values()) timer.cancel();
     this.#connection.close();
-  }
-
-  async #newest(key: Argument, signal?: AbortSignal): Promise<Entry | undefined> {
-    return (await this.#small.until(signal).call<Entry[]>('XREVRANGE', key, '+', '-', 'COUNT', '1'))[0];
   }
 
   /**

@@ -54,6 +54,16 @@ describe('an lmdb connector', () => {
     await connector.close();
   });
 
+  it('has the room in its budget at once that another process has freed', async () => {
+    const directory = fresh();
+    const connector = await lmdbConnector({ directory, budget: 1_000_000 });
+    const key = await connector.put(pattern(700_000));
+    expect(await connector.exists(key)).toBe(true);
+    elsewhere(directory, `database.removeSync('${key}')`);
+    await expect(connector.put(pattern(700_000))).resolves.toBeTypeOf('string');
+    await connector.close();
+  });
+
   it('uses its pages again after a process was killed while it was reading', async () => {
     const directory = fresh();
     const connector = await lmdbConnector({ directory, fsync: false });

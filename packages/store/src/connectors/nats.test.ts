@@ -2,9 +2,12 @@ import { once } from 'node:events';
 import { connect as connectTo, createServer, type AddressInfo, type Socket } from 'node:net';
 import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { Messages } from '@muster/backends/nats';
+import { mirror } from '../../../backends/src/testing/nats-servers.ts';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
+import { setAfterLateEviction } from '../testing/late-eviction.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { quickClock } from '../testing/quick-clock.ts';
 import { lacks, openSockets, poll, startNats, type TestServer } from '../testing/servers.ts';
@@ -80,6 +83,40 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     expect(await connector.get(key)).toBeUndefined();
     await connector.close();
   });
+
+  it.each([4_000_000, 1_500_000])(
+    'does not mix the parts of two objects if %i bytes replace the one that is read',
+    async (size) => {
+      const connector = await natsConnector(options());
+      const key = connector.keyFor?.('model') ?? '';
+      await connector.set?.(key, Buffer.alloc(3_500_000, 1));
+      const spy = vi.spyOn(Messages.prototype, 'get').mockImplementationOnce(async function (this: Messages, query) {
+        spy.mockRestore();
+        const first = await this.get(query);
+        await connector.evict(key);
+        await connector.set?.(key, Buffer.alloc(size, 2));
+        return first;
+      });
+      expect(same(await connector.get(key), Buffer.alloc(size, 2))).toBe(true);
+      await connector.close();
+    },
+  );
+
+  it('does not get an evicted object from a mirror of its stream', async () => {
+    const { stream, ...rest } = options();
+    const connector = await natsConnector({ ...rest, stream });
+    const key = await connector.put(pattern(10));
+    await mirror(server, stream);
+    await connector.evict(key);
+    for (let n = 0; n < 30; n += 1) expect(await connector.get(key)).toBeUndefined();
+    await connector.close();
+  });
+
+  it('keeps an object although a silent connection delivers an earlier eviction late', async () => {
+    const open = (port: number): ReturnType<typeof natsConnector> =>
+      natsConnector({ ...options(), servers: [`127.0.0.1:${port}`], timeout: 3_000, report: () => {} });
+    expect(await setAfterLateEviction(server.port, open)).toBe('new');
+  }, 60_000);
 
   it('uses the timeout of a call, even if that of the connector is shorter', async () => {
     const own = await startNats();

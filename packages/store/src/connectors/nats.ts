@@ -17,6 +17,7 @@ import { settleEach, type Backend } from '../backend/backend.ts';
 import { BackendConnector, namedKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { checkConnector } from '../backend/connector-rules.ts';
+import { WriteOrder } from '../backend/write-order.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 export interface NatsConnectorOptions extends ConnectorSeams, NatsOptions, JetStreamOptions {
@@ -99,12 +100,15 @@ class NatsBackend implements Backend {
   readonly #wanted: WantedStream;
   /** Bytes of an object in one message. */
   readonly #chunk: number;
+  readonly #order: WriteOrder;
 
   constructor(nats: NatsConnection, messages: Messages, wanted: WantedStream, chunk: number) {
     this.#nats = nats;
     this.#messages = messages;
     this.#wanted = wanted;
     this.#chunk = chunk;
+    const { clock, timeout } = nats;
+    this.#order = new WriteOrder({ clock, timeout, reach: () => nats.flush(), silences: () => nats.silences });
     nats.hold(false);
   }
 
@@ -131,14 +135,21 @@ class NatsBackend implements Backend {
   }
 
   async read(id: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    const first = await this.#message(id, 0, signal);
+    return this.#objectOf(id, await this.#message(id, 0, signal), signal);
+  }
+
+  async #objectOf(id: string, first: StoredMessage | undefined, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const chunks = headerOf(first, chunksHeader);
     if (first === undefined || chunks === 0) return first?.data;
     const indexes = Array.from({ length: chunks }, (_, at) => at + 1);
     const found = (await settleEach(indexes, chunksUnderWay, (index) => this.#message(id, index, signal))).map(valueOf);
+    // The object may have been evicted meanwhile, and set again. If not, a newer chunk is a late copy.
+    if (found.some((chunk) => chunk === undefined || chunk.sequence > first.sequence)) {
+      const now = await this.#message(id, 0, signal);
+      signal.throwIfAborted();
+      if (now?.sequence !== first.sequence) return this.#objectOf(id, now, signal);
+    }
     if (!found.every((chunk) => chunk !== undefined)) {
-      // Without its first message, the object was evicted meanwhile.
-      if ((await this.#message(id, 0, signal)) === undefined) return undefined;
       const missing = found.filter((chunk) => chunk === undefined).length;
       throw new StoreError('corrupt', { detail: `${missing} of its ${chunks} parts are missing` });
     }
@@ -148,8 +159,13 @@ class NatsBackend implements Backend {
     );
   }
 
+  write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew = false): Promise<unknown> {
+    const send = (): Promise<unknown> => this.#publish(id, bytes, signal, isNew);
+    return isNew ? send() : this.#order.run('set', id, signal, send);
+  }
+
   /** What tells of the chunks comes last: with it the object is there. */
-  async write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew = false): Promise<unknown> {
+  async #publish(id: string, bytes: Uint8Array, signal: AbortSignal, isNew: boolean): Promise<unknown> {
     signal.throwIfAborted();
     const chunk = this.#chunk;
     const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
@@ -178,8 +194,13 @@ class NatsBackend implements Backend {
     return first && sizeOf(first);
   }
 
-  async remove(id: string): Promise<void> {
+  remove(id: string, signal: AbortSignal): Promise<unknown> {
     const isSmallPut = id.length > 22;
+    const send = (): Promise<void> => this.#purge(id, isSmallPut);
+    return isSmallPut ? send() : this.#order.run('evict', id, signal, send);
+  }
+
+  async #purge(id: string, isSmallPut: boolean): Promise<void> {
     // To look for whatever begins with the id takes the server three times as long.
     const filter = this.#subject(id, isSmallPut ? 0 : '*');
     try {
@@ -209,7 +230,7 @@ class NatsBackend implements Backend {
   }
 }
 
-/** Only a message without data can tell of chunks. Decoding headers takes as long as the rest of a read. */
+/** Only a message without data can tell of chunks. */
 function headerOf(message: StoredMessage | undefined, name: string): number {
   return message?.data.length === 0 ? Number(message.headers?.get(name) ?? 0) : 0;
 }

@@ -7,6 +7,7 @@ import { createClient } from '@redis/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
 import { connectorSuite, FaultyProxy } from '../testing/index.ts';
+import { setAfterLateEviction } from '../testing/late-eviction.ts';
 import { pattern, same } from '../testing/pattern.ts';
 import { quickClock } from '../testing/quick-clock.ts';
 import { lacks, openSockets, poll, startRedis, type TestServer } from '../testing/servers.ts';
@@ -63,18 +64,35 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     await connector.close();
   });
 
-  it('only needs a user with its five commands under its prefix', async () => {
-    await admin.aclSetUser('narrow', [
-      'on',
-      '>secret',
-      '~narrow:*',
-      '-@all',
-      '+get',
-      '+set',
-      '+strlen',
-      '+exists',
-      '+unlink',
-    ]);
+  it('does not take an object for empty that is set while its size is asked for', async () => {
+    const connector = await redisConnector({ url: server.url, prefix: prefix() });
+    const key = connector.keyFor?.('result') ?? '';
+    const [stat] = await Promise.all([connector.stat(key), connector.set?.(key, pattern(5))]);
+    expect([undefined, { size: 5 }]).toContainEqual(stat);
+    await connector.close();
+  });
+
+  it('does not let an eviction overtake a cancelled set that waits behind the confirmation of another write', async () => {
+    const connector = await redisConnector({ url: server.url, prefix: prefix(), replicas: 1, report: () => {} });
+    const key = connector.keyFor?.('result') ?? '';
+    const waiting = connector.put(pattern(1)).catch(() => {});
+    await poll(async () => (await admin.info('clients')).includes('blocked_clients:1') || undefined);
+    await expect(connector.set?.(key, pattern(5), { timeout: 1 })).rejects.toMatchObject({ code: 'timeout' });
+    const eviction = connector.evict(key).catch(() => {});
+    await Promise.all([waiting, eviction]);
+    await poll(async () => (await admin.info('clients')).includes('blocked_clients:0') || undefined);
+    expect(await connector.get(key)).toBeUndefined();
+    await connector.close();
+  }, 30_000);
+
+  it('keeps an object although a silent connection delivers an earlier eviction late', async () => {
+    const open = (port: number): Promise<Connector> =>
+      redisConnector({ url: `redis://127.0.0.1:${port}`, prefix: prefix(), timeout: 3_000, report: () => {} });
+    expect(await setAfterLateEviction(server.port, open)).toBe('new');
+  }, 60_000);
+
+  it('only needs a user with its four commands under its prefix', async () => {
+    await admin.aclSetUser('narrow', ['on', '>secret', '~narrow:*', '-@all', '+get', '+set', '+strlen', '+unlink']);
     const url = server.url.replace('//', '//narrow:secret@');
     const connector = await redisConnector({ url, prefix: 'narrow:' });
     const replies = await connector.putBatch([pattern(10), pattern(20)]);

@@ -1,10 +1,11 @@
 import { BackendError } from '@muster/backends';
 import { RedisConnection, redisRules, type RedisOptions } from '@muster/backends/redis';
-import type { Rules } from '@muster/base';
+import { systemClock, type Clock, type Rules } from '@muster/base';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { anyText, checkConnector, someTime } from '../backend/connector-rules.ts';
+import { WriteOrder } from '../backend/write-order.ts';
 import { StoreError, type StoreErrorCode } from '../errors.ts';
 
 export interface RedisConnectorOptions extends RedisOptions, ConnectorSeams {
@@ -52,21 +53,30 @@ export async function redisConnector(options: RedisConnectorOptions = {}): Promi
     entropy,
     report,
     timeout,
-    backend: new RedisBackend(connection, prefix, options.ttl),
+    backend: new RedisBackend(connection, { prefix, ttl: options.ttl, clock: clock ?? systemClock, timeout }),
     config: { kind: 'redis', name, ...Object.fromEntries(given), prefix, timeout },
     capabilities: { reach: 'network', durable: true, largest },
   });
+}
+
+interface Settings {
+  readonly prefix: string;
+  readonly ttl: number | undefined;
+  readonly clock: Clock;
+  readonly timeout: number;
 }
 
 class RedisBackend implements Backend {
   readonly #connection: RedisConnection;
   readonly #prefix: string;
   readonly #expiry: readonly string[];
+  readonly #order: WriteOrder;
 
-  constructor(connection: RedisConnection, prefix: string, ttl: number | undefined) {
+  constructor(connection: RedisConnection, { prefix, ttl, clock, timeout }: Settings) {
     this.#connection = connection;
     this.#prefix = prefix;
     this.#expiry = ttl === undefined ? [] : ['PX', `${ttl}`];
+    this.#order = new WriteOrder({ clock, timeout, reach: (id) => connection.call('STRLEN', prefix + id) });
     connection.hold(false);
   }
 
@@ -74,20 +84,21 @@ class RedisBackend implements Backend {
     return (await this.#connection.call<Buffer | null>('GET', this.#prefix + id)) ?? undefined;
   }
 
-  write(id: string, bytes: Uint8Array): Promise<unknown> {
+  write(id: string, bytes: Uint8Array, signal: AbortSignal, isNew = false): Promise<unknown> {
     const value = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    return this.#connection.confirmed.call('SET', this.#prefix + id, value, ...this.#expiry);
+    const send = (): Promise<unknown> =>
+      this.#connection.confirmed.call('SET', this.#prefix + id, value, ...this.#expiry);
+    return isNew ? send() : this.#order.run('set', id, signal, send);
   }
 
   async size(id: string): Promise<number | undefined> {
-    const key = this.#prefix + id;
-    const size = await this.#connection.call<number>('STRLEN', key);
-    // 0 is what is said of an empty object and of none.
-    return size > 0 || (await this.#connection.call('EXISTS', key)) === 1 ? size : undefined;
+    const size = await this.#connection.call<number>('STRLEN', this.#prefix + id);
+    // 0 is what is said of an empty object and of none, and one of any size may have come since.
+    return size > 0 ? size : (await this.read(id))?.length;
   }
 
-  remove(id: string): Promise<unknown> {
-    return this.#connection.call('UNLINK', this.#prefix + id);
+  remove(id: string, signal: AbortSignal): Promise<unknown> {
+    return this.#order.run('evict', id, signal, () => this.#connection.call('UNLINK', this.#prefix + id));
   }
 
   busy(is: boolean): void {
