@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { checkCombination } from './options.ts';
+import { checkOptions } from '@muster/base';
+import { checkCombination, redisRules } from './options.ts';
 import { Refusal } from './refusals.ts';
 import { slotOf } from './slot.ts';
 
@@ -33,7 +34,11 @@ it.each([
   [{ sentinel: { name: 'a', addresses: ['host:26379'] } }, /sentinel.addresses must be/],
   [{ sentinel: { name: 'a', addresses: ['redis://a'] }, url: 'redis://b' }, /only one of/],
   [{ tls: { caFile: 'ca.pem' } }, /Unknown option "tls.caFile"/],
-  [{ password: 1234 }, /^password must be a text\.$/],
 ])('refuses the options %j', (options, complaint) => {
   expect(() => checkCombination(options as never)).toThrow(complaint);
+});
+
+it('refuses a password that is no text, without showing it', () => {
+  const check = (): void => checkOptions({ password: 1234 }, redisRules, { of: 'redis' });
+  expect(check).toThrow(/^password must be a text; got a value of type number\.$/);
 });
