@@ -7,6 +7,7 @@ import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { Nats } from './connection.ts';
+import type { Held } from './held.ts';
 import { jetStream } from './index.ts';
 import { Places } from './places.ts';
 import { Trimmer } from './trimmer.ts';
@@ -128,6 +129,30 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await trimmer.leave();
     await trimmer.stop();
     expect(await stored('unlisted')).toBe(3);
+  });
+
+  it('keeps an event that is acknowledged while older ones expire', async () => {
+    const events = await open();
+    await events.open('kept', { groups: ['a'], keep: { bytes: 1e6 } });
+    await events.publish('kept', messages(1, 6), { producer });
+    await events.close();
+    const nats = await Nats.open({ servers: [server.url] }, true);
+    onTestFinished(() => nats.close());
+    const places = new Places(nats, {});
+    const stream = await manager.streams.info('muster-events-kept');
+    await places.setKeep('kept', stream, { ms: Infinity, bytes: stream.state.bytes - 1 });
+    const bare = await jetstream(connection).consumers.get('muster-events-kept', 'a');
+    await (await bare.next())?.ackAck();
+    const trimmer = new Trimmer({ nats, places, topic: 'kept', group: 'a' });
+    const message = places.message.bind(places);
+    vi.spyOn(places, 'message').mockImplementationOnce(async (...args) => {
+      await (await bare.next())?.ackAck();
+      await trimmer.takeAfter([{ place: 2, hasObject: false, losses: 0 } as Held], 0);
+      return message(...args);
+    });
+    await trimmer.take();
+    await trimmer.stop();
+    expect((await manager.streams.info('muster-events-kept')).state).toMatchObject({ first_seq: 2, messages: 5 });
   });
 
   it('is trimmed by its producer for readers that only acknowledge, and the next consumer removes the values', async () => {

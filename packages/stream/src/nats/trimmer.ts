@@ -155,7 +155,7 @@ export class Trimmer {
   }
 
   async #trim(remove: Remove | undefined, upTo: number): Promise<Survey | undefined> {
-    const { places, topic, group } = this.#options;
+    const { places, topic } = this.#options;
     const survey = await places.survey(topic);
     if (survey === undefined) return undefined;
     const { stream, consumers } = survey;
@@ -164,22 +164,30 @@ export class Trimmer {
     this.#created = stream.created;
     this.#first = stream.state.first_seq;
     for (const place of this.#done.keys()) if (place < this.#first) this.#done.delete(place);
-    const passedBy = (some: readonly ConsumerInfo[]): number =>
-      Math.min(stream.state.last_seq, ...some.map(positionOf));
-    this.#passed = passedBy(consumers);
+    this.#passed = passedBy(consumers, stream);
     const { keep } = labelOf(stream.config);
-    if (keep) this.forget();
-    if (keep) await this.#expire(keep, stream, Math.min(this.#passed, upTo), remove);
-    else await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
-    const others = passedBy(consumers.filter(({ name }) => group === undefined || name !== places.group(topic, group)));
-    const ahead = [...this.#done.keys()].filter((place) => place <= others);
+    if (keep) {
+      this.forget();
+      await this.#expire(keep, stream, Math.min(this.#passed, upTo), remove);
+    } else {
+      await this.#deleteUpTo(Math.min(this.#passed, upTo), remove);
+      await this.#deleteAhead(survey, remove);
+    }
+    await this.#settleDoubts(remove);
+    return survey;
+  }
+
+  /** Deletes what the own consumer has acknowledged ahead of its position, if all others have passed it. */
+  async #deleteAhead({ stream, consumers }: Survey, remove: Remove | undefined): Promise<void> {
+    const { places, topic, group } = this.#options;
+    const others = consumers.filter(({ name }) => group === undefined || name !== places.group(topic, group));
+    const last = passedBy(others, stream);
+    const ahead = [...this.#done.keys()].filter((place) => place <= last);
     for (let at = 0; at < ahead.length; at += chunk) {
       // The server may have been away during this pass.
       const some = ahead.slice(at, at + chunk).filter((place) => this.#done.has(place));
       await this.#delete(some, remove);
     }
-    await this.#settleDoubts(remove);
-    return survey;
   }
 
   /** Deletes the oldest messages up to `last` while they are too old, or the stream is too large. */
@@ -260,4 +268,9 @@ export class Trimmer {
       this.#doubtful.delete(place);
     }
   }
+}
+
+/** The last place that none of these consumers needs. */
+function passedBy(consumers: readonly ConsumerInfo[], stream: StreamInfo): number {
+  return Math.min(stream.state.last_seq, ...consumers.map(positionOf));
 }
