@@ -219,6 +219,20 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     expect(await reader.behind?.()).toBe(3);
   });
 
+  it('counts what a group is behind where Redis has missed some of its reads', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('missed', { group: 'a' });
+    await events.open('missed', { groups: ['slow'] });
+    await events.publish('missed', messages(1, 300), { producer: 'one' });
+    await acknowledge(reader, await take(reader, 100));
+    // What a replica of Redis 7.0 has after a failover.
+    const [[position] = []] = (await command<string[][]>(server, 'XRANGE', 'muster:{missed}', '-', '+')).slice(99);
+    await command(server, 'XGROUP', 'SETID', 'muster:{missed}', 'a', `${position}`, 'ENTRIESREAD', '1');
+    expect(await reader.behind?.()).toBe(200);
+    await acknowledge(reader, await take(reader, 200));
+    expect(await reader.behind?.()).toBe(0);
+  });
+
   it('warns of a policy that evicts keys with a time limit', async () => {
     const own = await lab.server('maxmemory 1gb', 'maxmemory-policy volatile-lru');
     const reports: string[] = [];

@@ -5,6 +5,8 @@ import { producerTimes } from '../brokers.ts';
 export const pageBytes: number = 8 * 2 ** 20;
 /** Bytes above which producers note the size of an event, so that readers ask for fewer. */
 const large = 16 * 1024;
+/** Pages that are read on each side of a group's position to count its lag: over 10,000 events, unless they are large. */
+const countedPages = 160;
 
 /*
  * The keys of a topic. All have the topic's name in braces, so that a cluster keeps them together.
@@ -137,11 +139,12 @@ local function eachUnnamed(visit)
   end
 end
 local function behind(info)
-  if info.lag then return info.pending + info.lag end
   -- Counts the shorter side of the group's position, since each page is read with all its bytes.
   local last, size = info['last-delivered-id'], math.ceil(${pageBytes} / 8 / math.max(${large}, largest()))
   local before, after, low, high = 0, 0, '-', '(' .. last
-  while true do
+  for pages = 1, math.huge do
+    -- Redis's own figure is too high after a failover, so it only spares a long count.
+    if pages > ${countedPages} and info.lag and info.lag <= call('XLEN', stream) - before then return info.pending + info.lag end
     local page = call('XRANGE', stream, low, last, 'COUNT', size)
     before = before + #page
     if #page < size then return info.pending + call('XLEN', stream) - before end
@@ -385,7 +388,7 @@ isUnattended = true
 removeDeadTemporaries()
 `);
 
-/** group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not know it. */
+/** group. Answers how many events it has not acknowledged. Redis 6.2 has no lag, and later ones often do not know it, or are wrong. */
 export const behind: Script = script(`
 local info = find(ARGV[1])
 return info and behind(info) or 0
