@@ -1,9 +1,16 @@
+import { types } from 'node:util';
 import { shown } from '@muster/base';
 
 /** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`. */
 export function warn(text: string): void {
   // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
   process.emitWarning(text, 'MusterStreamWarning');
+}
+
+/** A promise counts as true. */
+export function warnOfAsync(filter: unknown, of: string): void {
+  if (types.isAsyncFunction(filter))
+    warn(`The filter of a ${of} is async, so it lets everything pass: return true or false at once.`);
 }
 
 /** The message of anything that was thrown. */

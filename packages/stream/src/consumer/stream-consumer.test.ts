@@ -408,3 +408,12 @@ describe('An event that is sent on to another topic', () => {
     expect(warnings).toEqual([expect.stringContaining('await event.get()')]);
   });
 });
+
+describe('An async filter, which lets everything pass,', () => {
+  it('gives a warning at a producer and at a consumer', async () => {
+    const filter = (async () => false) as never;
+    lab.producer({ filter });
+    await lab.consumer({ filter });
+    expect(warnings).toEqual([expect.stringContaining('StreamProducer'), expect.stringContaining('StreamConsumer')]);
+  });
+});

@@ -29,7 +29,7 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { warn } from '../warning.ts';
+import { warn, warnOfAsync } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { Decisions } from './decisions.ts';
 import { Intake } from './intake.ts';
@@ -50,8 +50,8 @@ export interface StreamConsumerOptions {
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
   /**
    * Most events that this consumer has at a time without having acknowledged them. It fetches ahead until it has so many. Default 256,
-   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work. `dispatch` with `key` may go
-   * beyond the default, but not beyond a window that is set.
+   * but a member of a group then fetches only what it handles in 100 ms, so that the members share the work. `dispatch` with `key` or a higher
+   * `concurrency` may go beyond the default, but not beyond a window that is set.
    */
   readonly window?: number | undefined;
   /** How often an event is tried before it goes to the dead letters. Default 5. */
@@ -108,8 +108,8 @@ const unfinished = 'its consumers have ended before they acknowledged it';
 export interface Controls<T> {
   /** Aborted when the consumer begins to close. */
   readonly closing: AbortSignal;
-  /** Says that a dispatch takes the events, and limits the window, until the returned function is called. */
-  enter(maxWindow: number): () => void;
+  /** Says that a dispatch takes the events, until the returned function is called. Limits the window; a default one grows to `jobs`. */
+  enter(jobs: number, maxWindow: number): () => void;
   /** Allows so many events beyond the window, unless the user has chosen its size. */
   widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
@@ -162,6 +162,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    */
   static async open<T = unknown>(options: StreamConsumerOptions): Promise<StreamConsumer<T>> {
     checkOptions(options, rules, { of: 'a StreamConsumer' });
+    warnOfAsync(options.filter, 'StreamConsumer');
     const consumer = new StreamConsumer<T>(options, await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
@@ -221,12 +222,13 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       tell: (call) => this.#decisions.tell(call),
       ended: () => removeConsumer(this),
     });
+    const isDefault = (): boolean => options.window === undefined && this.#ownWindow === defaultWindow;
     controls.set(this, {
       closing: this.#leaving.signal,
-      enter: (maxWindow) => {
+      enter: (jobs, maxWindow) => {
         if (this.#intake.dispatches === 0) this.#ownWindow = this.window;
         this.#intake.dispatches += 1;
-        this.window = Math.min(this.window, maxWindow);
+        this.window = Math.min(Math.max(this.window, isDefault() ? jobs : 0), maxWindow);
         return () => {
           this.#intake.dispatches -= 1;
           if (this.#intake.dispatches === 0) this.window = this.#ownWindow;
@@ -234,7 +236,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       },
       widen: (count) => {
         const before = this.#beyondWindow;
-        this.#beyondWindow = options.window === undefined && this.window === defaultWindow ? count : 0;
+        this.#beyondWindow = isDefault() && this.window >= defaultWindow ? count : 0;
         if (this.#beyondWindow > before) this.#intake.widened();
       },
       expect: (work) => this.#decisions.expect(work),

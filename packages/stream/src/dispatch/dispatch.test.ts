@@ -2,7 +2,7 @@ import { pause } from '@muster/base';
 import { ClusterError } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { isObjectRef, MemoryConnector, Store, type ObjectRef } from '@muster/store';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
 import type { Delivery, DispatchProgress, StreamEvent } from '../index.ts';
 import { Lab, never } from '../testing/lab.ts';
@@ -320,6 +320,47 @@ describe('A dispatch', () => {
     const over = dispatch(await at.consumer(), async (n) => n, { onResult, clock: at.clock });
     expect(await at.within(1_000, over)).toMatchObject({ done: 1, failed: 2, retried: 4 });
     expect(await at.letters()).toHaveLength(2);
+  });
+
+  it('runs no job for an event that args has retried or rejected', async () => {
+    const at = new Lab();
+    await at.fill(3);
+    const ran: unknown[] = [];
+    const args = async (event: StreamEvent<number>) => {
+      const n = await event.get();
+      await (n === 1 ? event.retry() : n === 2 ? event.reject('no') : event.acknowledge());
+      return n;
+    };
+    const over = dispatch(await at.consumer(), async (n) => ran.push(n), { args, clock: at.clock });
+    expect([await at.within(1_000, over), ran]).toMatchObject([{ done: 1, failed: 2, retried: 4 }, [3]]);
+  });
+
+  it.each([
+    [undefined, 1_000],
+    [300, 2_000],
+  ])('runs more than 256 jobs at a time, as far as a window of %s allows', async (window, ms) => {
+    const at = new Lab();
+    await at.fill(600);
+    const [consumer, began] = [await at.consumer({ window }), at.clock.now()];
+    let last = 0;
+    const job = () => pause(1_000, { clock: at.clock }).then(() => (last = at.clock.now()));
+    await at.within(5_000, dispatch(consumer, job, { concurrency: 600, clock: at.clock }));
+    expect([last - began, consumer.window]).toEqual([ms, window ?? 256]);
+  });
+
+  it.each([
+    ['bytes', () => Buffer.from('a')],
+    ['promises', async () => 'a'],
+  ])('warns once if keys are %s, of which no two are the same', async (_what, key) => {
+    const warned = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    onTestFinished(() => warned.mockRestore());
+    const at = new Lab();
+    await at.fill(3);
+    await at.within(
+      1_000,
+      dispatch(await at.consumer(), async () => {}, { key: key as never, clock: at.clock }),
+    );
+    expect(warned.mock.calls).toEqual([[expect.stringMatching(/"key".*string/), 'MusterStreamWarning']]);
   });
 
   it('leaves the window of its consumer as it was, also beside another one', async () => {

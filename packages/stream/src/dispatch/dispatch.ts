@@ -9,6 +9,7 @@ import {
   JobError,
   MusterError,
   pause,
+  shown,
   systemClock,
   type Clock,
   type Rules,
@@ -19,7 +20,7 @@ import PQueue from 'p-queue';
 import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
 import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
-import { messageOf } from '../warning.ts';
+import { messageOf, warn } from '../warning.ts';
 import { LookAhead } from './look-ahead.ts';
 
 /** A job of a cluster, such as `cluster.jobs.resize`, or any function like it. */
@@ -44,7 +45,10 @@ export interface DispatchProgress {
 export interface DispatchOptions<T, Args, Result> {
   /** Jobs at a time. Default 8. */
   readonly concurrency?: number | undefined;
-  /** Makes the job's arguments. Default: the reference of a large value, and a small value itself. */
+  /**
+   * Makes the job's arguments. If it retries or rejects the event, no job runs. Default: the reference of a large value, and a small
+   * value itself.
+   */
   readonly args?: ((event: StreamEvent<T>) => Args | Promise<Args>) | undefined;
   /** Events with the same key run one after another, in order. Default: in any order. */
   readonly key?: ((event: StreamEvent<T>) => string | undefined) | undefined;
@@ -127,6 +131,7 @@ class Dispatch<T, Args, Result> {
   #done = 0;
   #failed = 0;
   #retried = 0;
+  #hasWarned = false;
   /** For the next report. Undefined: there is none. */
   #timer: Timer | undefined;
   /** What ends it early. */
@@ -149,7 +154,7 @@ class Dispatch<T, Args, Result> {
     // Events that wait here are missed by other consumers of the group. Only where keys decide, later events may overtake.
     const maxWindow = key === undefined ? 4 * this.#queue.concurrency : Infinity;
     const undo = [
-      this.#controls.enter(maxWindow),
+      this.#controls.enter(this.#queue.concurrency, maxWindow),
       whenAborted(signal, () => this.#abort(signal?.reason)),
       whenAborted(this.#controls.closing, () => this.#controls.expect(this.#drain())),
     ];
@@ -240,7 +245,14 @@ class Dispatch<T, Args, Result> {
   /** @throws what `key` throws. The event has then used an attempt, so that it cannot stop every restart. */
   #keyOf(event: StreamEvent<T>): string | undefined {
     try {
-      return this.#options.key?.(event);
+      const key = this.#options.key?.(event);
+      if (typeof key === 'object' && key !== null && !this.#hasWarned) {
+        this.#hasWarned = true;
+        warn(
+          `"key" of dispatch has returned ${shown(key)}. Equal objects are different keys and keep no order: return a string.`,
+        );
+      }
+      return key;
     } catch (error) {
       this.#handling.add(event.retry({ error })).catch(() => {}); // The error of `key` says more.
       throw error;
@@ -299,7 +311,8 @@ class Dispatch<T, Args, Result> {
     const [number, isFirst] = [(this.#started += 1), this.#queue.pending === 1];
     try {
       const given = args ? await args(event) : ((event.ref ?? (await event.get())) as Args);
-      if (signal.aborted) return 'stopped';
+      const { state } = event;
+      if (signal.aborted || (state.is === 'settled' && state.as !== 'acknowledged')) return 'stopped';
       const result = await this.#job(given, { signal });
       // The job was deaf to the signal, and its event has been handed back.
       if (signal.aborted && (event.state.is === 'settled' || this.#controls.closing.aborted)) return 'stopped';

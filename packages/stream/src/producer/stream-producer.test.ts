@@ -198,3 +198,13 @@ describe('A producer', () => {
     expect(lab.connector.count).toBe(1);
   });
 });
+
+describe('A send', () => {
+  it.each([5, null, Buffer.from('a')])('is refused for the id %o, and the rest of its batch leaves', async (id) => {
+    const producer = lab.producer();
+    const [first, second] = [producer.send('t', 1), producer.send('t', 2, { id: id as never })];
+    await expect(second).rejects.toMatchObject({ code: 'bad_options', message: expect.stringContaining('a string') });
+    await lab.within(0, Promise.all([first, producer.close()]));
+    expect(await lab.rest()).toEqual(['1/1']);
+  });
+});

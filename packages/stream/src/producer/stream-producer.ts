@@ -33,7 +33,7 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { messageOf, warn } from '../warning.ts';
+import { messageOf, warn, warnOfAsync } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
 import { Drafts, withKey } from './drafts.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
@@ -188,6 +188,7 @@ export class StreamProducer implements AsyncDisposable {
     checkOptions(options.keep ?? {}, keepRules, { of: 'a StreamProducer', within: 'keep.' });
     if (options.keep && options.keep.ms === undefined && options.keep.bytes === undefined)
       throw new ClusterError('bad_options', 'keep of a StreamProducer needs ms, bytes or both; got neither.');
+    warnOfAsync(options.filter, 'StreamProducer');
     this.#options = options;
     this.#clock = clock;
     this.#id = idWithName(new IdSource(entropy).next(), isDurable(publisher) ? undefined : options.name);
@@ -222,6 +223,8 @@ export class StreamProducer implements AsyncDisposable {
       const { filter } = this.#options;
       if (filter && !filter(value, options?.metadata, topic)) return Promise.resolve();
       const id = options?.id;
+      if (id !== undefined && typeof id !== 'string')
+        throw new ClusterError('bad_options', `id must be a string; got ${shown(id)}.`);
       if (id !== undefined && !(id.length > 0 && Buffer.byteLength(id) <= 255))
         throw new ClusterError('bad_options', `id must have 1 to 255 bytes; got ${Buffer.byteLength(id)}.`);
       return (
