@@ -1,8 +1,10 @@
 import { onAbort, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
-import { isRetry, renew, type Claim } from './claim.ts';
+import { isRetry, renew, Suspects, withoutGone, type Claim } from './claim.ts';
 import { fitted, type Column } from './columns/column.ts';
 import { typeOf, withType } from './columns/source-type.ts';
+import { BatchError } from './errors.ts';
+import type { CallBounds } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { SeenRows, type Remaining } from './seen-rows.ts';
 
@@ -15,7 +17,7 @@ export interface StreamSource {
   readonly prefetch: number;
   readonly signal: AbortSignal | undefined;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
-  get(meta: BatchMeta): Promise<Record<string, Column>>;
+  get(meta: BatchMeta, bounds?: CallBounds): Promise<Record<string, Column>>;
   readonly remaining: Remaining;
 }
 
@@ -27,6 +29,8 @@ export interface BatchPart {
 
 interface Read {
   readonly claim: Claim;
+  /** Those of its rows that nobody has removed. */
+  readonly meta: BatchMeta;
   readonly columns: Record<string, Column>;
   /** Its lease is no longer extended. */
   end(): void;
@@ -72,15 +76,16 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         const read = await (ahead[0] as Promise<Read | undefined>);
         if (read === undefined) return;
         const { claim, columns } = read;
-        for (let at = 0; at < claim.count; at += size) {
-          const meta = BatchMeta.slice(claim.meta, at, at + size);
+        const count = BatchMeta.count(read.meta);
+        for (let at = 0; at < count; at += size) {
+          const meta = BatchMeta.slice(read.meta, at, at + size);
           const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
           inHand = { claim, meta };
           yield { meta, columns: Object.fromEntries(part) as BatchPart['columns'] };
           inHand = undefined;
           // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
-          if (at + size < claim.count) acks.push(claim.ack(meta).catch(() => undefined));
-          await this.#seen.add(claim.meta, Math.min(claim.count, at + size));
+          if (at + size < count) acks.push(claim.ack(meta).catch(() => undefined));
+          await this.#seen.add(read.meta, Math.min(count, at + size));
         }
         await Promise.all([...acks.splice(0), claim.ack()]);
         read.end();
@@ -92,7 +97,8 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       over.abort();
       await Promise.all(acks);
       // Nobody can tell an error in the loop from a `break`.
-      if (signal?.aborted !== true) await inHand?.claim.nack('the loop was left', inHand.meta).catch(() => undefined);
+      if (signal?.aborted !== true)
+        await inHand?.claim.nack('the loop was left', new Suspects(inHand.meta)).catch(() => undefined);
       await Promise.all(ahead.map((read) => read.then(release, () => undefined)));
     }
   }
@@ -111,10 +117,20 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const renewal = renew(claim, this.#source);
     const end = (): void => (renewal.end(), endOf(claim).resolve());
     try {
-      return { claim, columns: await claim.get({ signal }), end };
+      return { claim, ...(await this.#cells(claim, claim.meta, signal)), end };
     } catch (error) {
       await release({ claim, end });
       throw error;
+    }
+  }
+
+  /** Others may remove rows at any time, as a filter does. */
+  async #cells(claim: Claim, meta: BatchMeta, signal: AbortSignal): Promise<BatchPart> {
+    try {
+      return { meta, columns: await this.#source.get(meta, { signal }) };
+    } catch (error) {
+      if (!(error instanceof BatchError && error.code === 'gone')) throw error;
+      return this.#cells(claim, await withoutGone(claim, meta, this.#source.remaining, error), signal);
     }
   }
 }

@@ -7,12 +7,18 @@ import { BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { rowFigures } from './row-figures.ts';
+import type { Remaining } from './seen-rows.ts';
 import type { PutTarget, StorageManager } from './storage/storage-manager.ts';
 
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<BatchMeta, 'rows'>;
 
 export const runsFrom = (rows: SomeRows): Runs => (Symbol.iterator in rows ? BatchMeta.runs([...rows]) : rows.rows);
+
+/** The partition that some rows name, if they do. */
+export function partitionOf(rows: SomeRows | undefined): string | undefined {
+  return (rows instanceof Claim ? rows.meta : (rows as Partial<BatchMeta> | undefined))?.partition;
+}
 
 /** Only what has a `partition` says its rows as runs. In options, `rows` has row numbers, as for a put. */
 function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs | undefined {
@@ -22,6 +28,15 @@ function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs
 
 /** Characters of the reason for a failure that the catalog keeps. */
 const longestReason = 1_000;
+
+/** Rows for `nack` of which any may be the bad one. */
+export class Suspects {
+  readonly rows: Runs;
+
+  constructor({ rows }: BatchMeta) {
+    this.rows = rows;
+  }
+}
 
 const retries = new WeakSet<Claim>();
 
@@ -63,7 +78,7 @@ export class Claim {
 
   /** Reads the cells. @throws BatchError */
   get(bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return this.#parts.storage.getData(this.meta, bounds);
+    return this.#parts.storage.getCurrent(this.meta, bounds);
   }
 
   /**
@@ -78,12 +93,15 @@ export class Claim {
     const { timeout, signal, token } = some as PutTarget;
     const rows = rowsIn(some) ?? this.meta.rows;
     const own = rows === this.meta.rows ? undefined : new Set(this);
-    if (own !== undefined || this.#returned.size > 0)
+    const check = (): void => {
+      if (own === undefined && this.#returned.size === 0) return;
       for (const row of eachOf(rows)) {
         if (own?.has(row) === false) throw new BatchError('bad_request', `claim ${this.id} does not have row ${row}`);
         if (this.#returned.has(row)) throw new BatchError('expired', `claim ${this.id} has given row ${row} back`);
       }
-    return this.#parts.storage.putData(columns, { partition, rows, claim: this.id, token, timeout, signal });
+    };
+    check();
+    return this.#parts.storage.putData(columns, { partition, rows, claim: this.id, token, timeout, signal, check });
   }
 
   /** The rows are done: this task never gets them again. Default: all. @throws BatchError `expired` if the lease is over */
@@ -100,6 +118,7 @@ export class Claim {
       op: 'nack',
       claim: this.id,
       rows: failed,
+      ...(rows instanceof Suspects && { spares: true }),
       reason: reason && shortened(reasonOf(reason), longestReason),
     });
     rowFigures.failed(partition, task, countOf(failed ?? this.meta.rows));
@@ -129,6 +148,21 @@ export class Claim {
 
 /** Whether some of its rows have failed before. */
 export const isRetry = (claim: Claim): boolean => retries.has(claim);
+
+/** Gives those of these rows back that others have removed, or whose cells. Returns the rest. @throws `error` if there are none */
+export async function withoutGone(
+  claim: Claim,
+  meta: BatchMeta,
+  remaining: Remaining,
+  error: unknown,
+): Promise<BatchMeta> {
+  const rest = await remaining(meta);
+  const left = new Set(BatchMeta.rows(rest));
+  const gone = BatchMeta.rows(meta).filter((row) => !left.has(row));
+  if (gone.length === 0) throw error;
+  await claim.release(gone);
+  return rest;
+}
 
 /** Extends the lease of a claim again and again, until `end`. */
 export function renew(

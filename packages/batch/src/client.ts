@@ -1,7 +1,7 @@
 import { shown, systemClock } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
-import { Claim, runsFrom, type SomeRows } from './claim.ts';
+import { Claim, partitionOf, runsFrom, type SomeRows } from './claim.ts';
 import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
 import { BatchError, reasonOf } from './errors.ts';
@@ -90,7 +90,9 @@ export class BatchClient {
   /** Sets the limits of a partition, and the types of its columns. Partitions exist from their first use on. */
   async open(given: OpenOptions, partition: string = this.#partition): Promise<void> {
     this.#check('open', given, { rules: partitionRules });
-    const { schema = {}, ...options } = given;
+    const { schema = {}, removeAfter = [], ...limits } = given;
+    // The catalog would take an empty list for tasks that are all done.
+    const options = { ...limits, ...(removeAfter.length > 0 && { removeAfter: [...removeAfter] }) };
     const columns = Object.entries(schema).map(([name, type]) => formFor(name, type));
     if (columns.length > 0) await this.#link.ask({ op: 'declare', partition, columns });
     await this.#link.ask({ op: 'open', partition, options });
@@ -102,7 +104,7 @@ export class BatchClient {
    */
   async put(columns: Columns, options: BatchPutOptions = {}): Promise<BatchMeta> {
     this.#check('put', options, { rules: putRules });
-    const { rows, room, partition = room?.partition ?? this.#partition, ...rest } = options;
+    const { rows, room, partition = partitionOf(rows) ?? room?.partition ?? this.#partition, ...rest } = options;
     const target = { partition, rows: rows && runsFrom(rows), room: room?.id, ...rest };
     return await this.#storage.putData(columns, target);
   }
@@ -124,7 +126,7 @@ export class BatchClient {
 
   /** Reads the cells of rows. @throws BatchError `gone`, `storage` */
   get(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return this.#storage.getData(meta, bounds);
+    return this.#storage.getCurrent(meta, bounds);
   }
 
   /** The rows that have these columns, without consuming them. Default: all rows that have all columns. */
@@ -134,9 +136,14 @@ export class BatchClient {
     return { partition, ...(await this.#link.ask({ op: 'locate', partition, columns }, bounds)) };
   }
 
-  /** Removes rows, or only some columns of them. Without `meta`, all rows of the partition. Their tokens can be used again. */
-  async clear(meta?: Pick<BatchMeta, 'partition' | 'rows'>, columns?: readonly string[]): Promise<void> {
-    const { partition, rows } = meta ?? { partition: this.#partition, rows: undefined };
+  /** Removes rows, or only some columns of them. Default: all rows of the partition. Their tokens can be used again. */
+  async clear(
+    some?: Pick<BatchMeta, 'partition' | 'rows'> | Iterable<number>,
+    columns?: readonly string[],
+  ): Promise<void> {
+    const meta = some ?? { partition: this.#partition, rows: undefined };
+    const { partition, rows } =
+      Symbol.iterator in meta ? { partition: partitionOf(meta) ?? this.#partition, rows: runsFrom(meta) } : meta;
     await this.#storage.clearData({ partition, rows, columns, freesTokens: true, forgetsSteps: true });
   }
 
@@ -186,7 +193,7 @@ export class BatchClient {
     const drawn = { ...wanted, sampler: sampler ?? inOrder, step: step?.toString(), ranks, rank, ...bounds };
     const claimed = isDrawn
       ? await draw(link, storage, drawn)
-      : await link.wait({ op: 'claim', ...wanted, least, key: link.newKey() }, bounds);
+      : await link.wait({ op: 'claim', ...wanted, least, key: link.newKey(), spares: true }, bounds);
     if (claimed === 'over') return undefined;
     const claim = new Claim({ partition, task, claimed, rank, link, storage });
     rowFigures.claimed(partition, task, claim.count);
@@ -211,7 +218,7 @@ export class BatchClient {
       prefetch,
       signal,
       claim: (own) => this.claim(columns, claimed, { ...rest, lease, signal: own }),
-      get: (meta) => this.get(meta),
+      get: (meta, bounds) => this.#storage.getData(meta, bounds),
       remaining: (meta) => this.#storage.remaining(meta),
     });
   }
@@ -224,7 +231,10 @@ export class BatchClient {
   /** Lets a task see rows again that it has done or set aside. Default: all. */
   async reset(
     task: string,
-    { partition = this.#partition, rows }: { readonly partition?: string; readonly rows?: SomeRows } = {},
+    {
+      rows,
+      partition = partitionOf(rows) ?? this.#partition,
+    }: { readonly partition?: string; readonly rows?: SomeRows } = {},
   ): Promise<void> {
     await this.#link.ask({ op: 'reset', partition, task, rows: rows && runsFrom(rows), forgetsSteps: true });
   }

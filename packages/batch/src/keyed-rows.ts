@@ -1,5 +1,5 @@
 import type { Keyed } from './catalog/ops.ts';
-import type { TypedArray } from './columns/column.ts';
+import { copyOf, type TypedArray } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import type { CatalogLink } from './link.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
@@ -34,14 +34,14 @@ export class KeyedRows {
   async set(key: string, cells: Cells, tags?: unknown): Promise<void> {
     const { link, storage, partition } = this.#parts;
     const columns = Object.fromEntries(Object.entries(cells).map(([name, cell]) => [name, [cell]]));
-    const token = prefix + key;
+    const [token, own] = [prefix + key, copyOf(tags)];
     for (;;) {
       const [known] = await this.#find([key]);
       if (known === undefined) {
         const { isRepeated } = await storage.putOnce(columns, { partition, token });
         if (!isRepeated) break;
         // Somebody else was faster, or the row was removed and its key is still known.
-        if ((await this.#find([key])).length === 0) await link.ask({ op: 'forget', partition, token });
+        if ((await this.#find([key])).length === 0) await link.ask({ op: 'forget', partition, token, ifGone: true });
         continue;
       }
       try {
@@ -51,7 +51,7 @@ export class KeyedRows {
         if (!(error instanceof BatchError && error.code === 'gone')) throw error;
       }
     }
-    if (tags !== undefined) await link.ask({ op: 'tag', partition, key: token, tags });
+    if (tags !== undefined) await link.ask({ op: 'tag', partition, key: token, tags: own });
   }
 
   /** Reads cells of a row. Default: all that it has. Undefined: there is no such key. @throws BatchError */
@@ -67,7 +67,7 @@ export class KeyedRows {
 
   /** All keys with their tags. */
   async list(): Promise<Map<string, unknown>> {
-    return new Map((await this.#find()).map(({ token, tags }) => [token.slice(prefix.length), tags]));
+    return new Map((await this.#find()).map(({ token, tags }) => [token.slice(prefix.length), copyOf(tags)]));
   }
 
   /** Removes a row. A missing key is no error. */
@@ -75,7 +75,7 @@ export class KeyedRows {
     const { link, storage, partition } = this.#parts;
     const [known] = await this.#find([key]);
     if (known !== undefined) await storage.clearData({ partition, rows: [known.row, 1] });
-    await link.ask({ op: 'forget', partition, token: prefix + key });
+    await link.ask({ op: 'forget', partition, token: prefix + key, ifGone: true });
   }
 
   #find(keys?: readonly string[]): Promise<readonly Keyed[]> {

@@ -52,7 +52,7 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
 
 export interface BatchPutOptions extends CallBounds {
   readonly partition?: string | undefined;
-  /** Existing rows that get these columns. Default: the put makes new rows. */
+  /** Existing rows that get these columns. A `meta` or a claim also says their partition. Default: the put makes new rows. */
   readonly rows?: SomeRows | undefined;
   /** A name for this put. However often it is repeated, and by whom, the rows exist once. */
   readonly token?: string | undefined;

@@ -67,3 +67,38 @@ it('Arrow keeps a byte order mark, a null in a later list, and dictionaries of b
   );
   expect(String(((await toArrow({ bytes })) as arrow.Table).schema.fields[0]?.type)).toBe(String(type));
 });
+
+it('Arrow keeps a byte order mark in a view, and the order of categories in lists and structs', async () => {
+  const batches = await open();
+  const texts = ['\ufeffid', null, `\ufeff${'long '.repeat(9)}`];
+  const type = new arrow.Dictionary(new arrow.Utf8(), new arrow.Int8(), null, true);
+  const dictionary = arrow.vectorFromArray(['low', 'middle', 'high'], new arrow.Utf8());
+  const child = arrow.makeData({ type, length: 3, data: Int8Array.of(2, 0, 2), dictionary });
+  const field = new arrow.Field('level', type);
+  const valueOffsets = Int32Array.of(0, 1, 1, 3);
+  const table = new arrow.Table({
+    text: arrow.vectorFromArray(texts, new arrow.Utf8View()),
+    record: arrow.makeVector(arrow.makeData({ type: new arrow.Struct([field]), length: 3, children: [child] })),
+    list: arrow.makeVector(arrow.makeData({ type: new arrow.List(field), length: 3, valueOffsets, child })),
+  });
+  const cells = await batches.get(await batches.put(fromArrow(table)));
+  expect([cells['text'], cells['list']]).toEqual([texts, [['high'], [], ['low', 'high']]]);
+  expect(fromArrow(table.slice(2))['text']).toEqual(texts.slice(2));
+  const back = (await toArrow(cells)) as arrow.Table;
+  for (const name of ['record', 'list'])
+    expect([...(back.getChild(name)?.data[0]?.children[0]?.dictionary ?? [])]).toEqual(['low', 'middle', 'high']);
+});
+
+it('A union is refused with the name of its column and its type', () => {
+  const children: arrow.Vector[] = [arrow.vectorFromArray([1]), arrow.vectorFromArray(['a'], new arrow.Utf8())];
+  const fields = children.map(({ type }, at) => new arrow.Field(`kind${at}`, type));
+  const data = arrow.makeData({
+    type: new arrow.SparseUnion([0, 1], fields),
+    length: 1,
+    typeIds: Int8Array.of(1),
+    children: children.flatMap((child) => child.data),
+  });
+  expect(() => fromArrow(new arrow.Table({ either: arrow.makeVector(data) }))).toThrow(
+    /"either" has the type \w*Union/,
+  );
+});

@@ -1,5 +1,5 @@
 import { onAbort, shown, Slots, type Clock } from '@muster/base';
-import { isRetry, renew, type Claim } from './claim.ts';
+import { isRetry, renew, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import { BatchMeta } from './meta.ts';
@@ -114,7 +114,8 @@ export class Stage {
       if (count > 0) await this.#save(claim, await this.#make(meta));
     } catch (error) {
       this.#over.signal.throwIfAborted();
-      if (hasCode(error, 'gone')) return this.#settleRest(claim, meta, error);
+      const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
+      if (hasCode(error, 'gone')) return this.#settle(claim, await withoutGone(claim, meta, remaining, error));
       if (!(error instanceof RowsFailed)) throw error;
       if (count > 1) for (const half of BatchMeta.chunk(meta, 2)) await this.#settle(claim, half);
       else {
@@ -122,16 +123,6 @@ export class Stage {
         this.#failed(error.cause, BatchMeta.rows(meta));
       }
     }
-  }
-
-  /** Others have removed some of the rows, or their cells. */
-  async #settleRest(claim: Claim, meta: BatchMeta, error: unknown): Promise<void> {
-    const rest = await this.#parts.storage.remaining(meta);
-    const left = new Set(BatchMeta.rows(rest));
-    const gone = BatchMeta.rows(meta).filter((row) => !left.has(row));
-    if (gone.length === 0) throw error;
-    await claim.release(gone);
-    await this.#settle(claim, rest);
   }
 
   async #make(meta: BatchMeta): Promise<Made> {

@@ -1,6 +1,7 @@
 import type * as ArrowModule from 'apache-arrow';
-import type { DataType, Dictionary, Field } from 'apache-arrow';
+import type { Data, DataType, Dictionary, Field } from 'apache-arrow';
 import { values } from '../columns/column.ts';
+import { categoriesOf } from './read-vector.ts';
 
 export type Arrow = typeof ArrowModule;
 
@@ -22,25 +23,41 @@ interface PlainType {
   readonly isOrdered?: boolean;
 }
 
-function plainField({ name, type, nullable, metadata }: Field): PlainField {
-  return { name, type: plainType(type as DataType), nullable, metadata: [...metadata] };
+const categories = new WeakMap<DataType, readonly unknown[]>();
+
+/** The values of an ordered dictionary whose type `readField` has made. */
+export const categoriesFor = (type: DataType): readonly unknown[] => categories.get(type) ?? [];
+
+function plainField({ name, type, nullable, metadata }: Field, data: Data | undefined): PlainField {
+  return {
+    name,
+    type: plainType(type as DataType, data),
+    nullable,
+    metadata: [...metadata],
+    categories: categoriesOf(data),
+  };
 }
 
-function plainType(type: DataType): PlainType {
+function plainType(type: DataType, data?: Data): PlainType {
   const { typeId, children, dictionary, indices, isOrdered } = type as Dictionary;
   if (dictionary !== undefined)
     return { typeId, dictionary: plainType(dictionary), indices: plainType(indices), isOrdered };
-  return Object.assign({}, type, { typeId, children: (children as Field[] | undefined)?.map(plainField) });
+  const fields = (children as Field[] | undefined)?.map((child, at) => plainField(child, data?.children[at]));
+  return Object.assign({}, type, { typeId, children: fields });
 }
 
-/** The type, nullability and metadata of a column, as JSON. */
-export function fieldText(field: Field, categories: string | undefined): string {
-  return JSON.stringify({ ...plainField(field), name: undefined, categories });
+/** The type, nullability and metadata of a column, as JSON. `data`: its last chunk. */
+export function fieldText(field: Field, data: Data | undefined): string {
+  return JSON.stringify({ ...plainField(field, data), name: undefined });
 }
 
-export function readField(arrow: Arrow, name: string, text: string): { field: Field; categories: readonly unknown[] } {
-  const fieldOf = (plain: PlainField): Field =>
-    new arrow.Field(plain.name ?? name, typeOf(plain.type), plain.nullable, new Map(plain.metadata));
+export function readField(arrow: Arrow, name: string, text: string): Field {
+  const fieldOf = (plain: PlainField): Field => {
+    const type = typeOf(plain.type);
+    if (plain.categories !== undefined)
+      categories.set(type, values.unpack(Buffer.from(plain.categories, 'base64')) as unknown[]);
+    return new arrow.Field(plain.name ?? name, type, plain.nullable, new Map(plain.metadata));
+  };
   const typeOf = ({ children, dictionary, indices, ...rest }: PlainType): DataType => {
     if (dictionary && indices)
       return new arrow.Dictionary(typeOf(dictionary), typeOf(indices) as never, null, rest.isOrdered);
@@ -49,10 +66,5 @@ export function readField(arrow: Arrow, name: string, text: string): { field: Fi
     const { prototype } = classes[`${kind}_`] ?? classes[kind] ?? arrow.DataType;
     return Object.assign(Object.create(prototype) as DataType, rest, children && { children: children.map(fieldOf) });
   };
-  const plain = JSON.parse(text) as PlainField;
-  return {
-    field: fieldOf(plain),
-    categories:
-      plain.categories === undefined ? [] : (values.unpack(Buffer.from(plain.categories, 'base64')) as unknown[]),
-  };
+  return fieldOf(JSON.parse(text) as PlainField);
 }

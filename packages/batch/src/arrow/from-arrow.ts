@@ -2,7 +2,7 @@ import type { Field, Vector } from 'apache-arrow';
 import { isArray, type Column } from '../columns/column.ts';
 import { withType } from '../columns/source-type.ts';
 import { fieldText } from './field-text.ts';
-import { categoriesOf, columnOf, namesOf } from './read-vector.ts';
+import { columnOf, namesOf } from './read-vector.ts';
 
 /** What an Arrow table has, without the types of its package, which may not be installed. */
 export interface ArrowTable {
@@ -24,7 +24,7 @@ export function fromArrow(table: ArrowTable): Record<string, Column> {
     const column = columnOf(vector, name);
     // An array of its own, since the table's may be in other columns too.
     const own = isArray(column) ? column.subarray() : column;
-    return [name, withType(own, fieldText(table.schema.fields[at] as Field, categoriesOf(vector)))] as const;
+    return [name, withType(own, fieldText(table.schema.fields[at] as Field, vector.data.at(-1)))] as const;
   });
   return Object.fromEntries(columns);
 }

@@ -1,4 +1,4 @@
-import type { Data, DataType, Decimal, Dictionary, Field, Timestamp, Vector } from 'apache-arrow';
+import type { Data, DataType, Decimal, Dictionary, Timestamp, Vector } from 'apache-arrow';
 import { values, type Column, type TypedArray } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import { decimalText, timeCell } from './exact-numbers.ts';
@@ -34,11 +34,13 @@ export function columnOf(vector: Vector, path: string): Column {
   }
   if (name.startsWith('Map')) return vector.data.flatMap((data) => mapsOf(vector, data, path));
   if (name === 'Utf8' || name === 'LargeUtf8') return vector.data.flatMap(textsOf);
+  if (name === 'Utf8View') return vector.data.flatMap(viewsOf);
   if (name.startsWith('Dictionary')) return vector.data.flatMap((data) => entriesOf(data, path));
-  if (isPlain(type)) return each((cell) => cell);
+  // A cell does not say which member of a union it is.
+  if (!/^(?:Dense|Sparse)?Union/.test(name)) return each((cell) => cell);
   throw new BatchError(
     'bad_request',
-    `the column "${path}" has the type ${name}, which cannot be read; cast it to another type`,
+    `the column "${path}" has the type ${name}, which is not supported; cast it to another type`,
   );
 }
 
@@ -68,23 +70,36 @@ function textsOf(data: Data): unknown[] {
   return Array.from({ length: data.length }, (_, at) => (data.getValid(at) ? textAt(at) : null));
 }
 
+/** The same for views: 16 bytes with the length, and then a short text itself, or where a long one is. */
+function viewsOf(data: Data): unknown[] {
+  const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array): Buffer =>
+    Buffer.from(buffer, byteOffset, byteLength);
+  const views = bufferOf(data.values as Uint8Array);
+  const textAt = (at: number): string => {
+    const length = views.readInt32LE(at);
+    if (length <= 12) return views.toString('utf8', at + 4, at + 4 + length);
+    const start = views.readInt32LE(at + 12);
+    return bufferOf(data.variadicBuffers[views.readInt32LE(at + 8)] as Uint8Array).toString(
+      'utf8',
+      start,
+      start + length,
+    );
+  };
+  return Array.from({ length: data.length }, (_, at) => (data.getValid(at) ? textAt(16 * at) : null));
+}
+
 function entriesOf(data: Data, path: string): unknown[] {
-  const all = data.length === 0 ? [] : columnOf(data.dictionary as Vector, path);
+  const dictionary = data.dictionary as Vector;
+  // Each list of a column comes here by itself, with the whole dictionary.
+  const all = data.length === 0 || dictionary.length > 16 * data.length ? undefined : columnOf(dictionary, path);
+  const entryAt = (at: number): unknown => (all ? all[at] : columnOf(dictionary.slice(at, at + 1), path)[0]);
   return Array.from({ length: data.length }, (_, at) =>
-    data.getValid(at) ? all[Number((data.values as Int32Array)[at])] : null,
+    data.getValid(at) ? entryAt(Number((data.values as Int32Array)[at])) : null,
   );
 }
 
-/** Whether what Arrow returns for a cell is its value, and can travel. */
-function isPlain(type: DataType): boolean {
-  const name = String(type);
-  if (name.startsWith('Dictionary')) return isPlain((type as Dictionary).dictionary);
-  if (/^(?:Dense|Sparse)?Union/.test(name)) return type.children.every((child: Field<DataType>) => isPlain(child.type));
-  return !isList.test(name) && !/^(?:Decimal|Struct|Map|Timestamp)/.test(name);
-}
-
 /** The values of an ordered dictionary, packed. */
-export function categoriesOf({ type, data }: Vector): string | undefined {
-  const all = (type as Dictionary).isOrdered ? data.at(-1)?.dictionary : undefined;
+export function categoriesOf(data: Data | undefined): string | undefined {
+  const all = (data?.type as Dictionary | undefined)?.isOrdered === true ? data?.dictionary : undefined;
   return all && Buffer.from(values.pack(Array.from<unknown>(columnOf(all, 'a dictionary')))).toString('base64');
 }

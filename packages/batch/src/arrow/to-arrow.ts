@@ -37,8 +37,8 @@ function asBefore(arrow: Arrow, name: string, column: Column): { field: Field; d
   const text = typeOf(column);
   if (text === undefined) return undefined;
   try {
-    const { field, categories } = readField(arrow, name, text);
-    const data = typedData(arrow, column, field.type as DataType, categories);
+    const field = readField(arrow, name, text);
+    const data = typedData(arrow, column, field.type as DataType);
     if (!isSame(columnOf(arrow.makeVector(data), name), column)) return undefined;
     return { field: field.clone({ nullable: field.nullable || data.nullCount > 0 }), data };
   } catch {

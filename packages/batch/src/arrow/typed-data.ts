@@ -1,7 +1,7 @@
 import type { Data, DataType, Decimal, Dictionary, Field, FixedSizeList, Timestamp } from 'apache-arrow';
 import { interner, isArray, type Column } from '../columns/column.ts';
 import { decimalWords, timeTicks } from './exact-numbers.ts';
-import type { Arrow } from './field-text.ts';
+import { categoriesFor, type Arrow } from './field-text.ts';
 
 /** The length, and a bit for each cell that is not null. */
 function validity(cells: readonly unknown[]): { length: number; nullCount: number; nullBitmap: Uint8Array } {
@@ -34,8 +34,8 @@ export const fieldOf = (records: readonly unknown[], name: string): unknown[] =>
     record !== null && Object.hasOwn(record as object, name) ? (record as Record<string, unknown>)[name] : null,
   );
 
-/** Cells as data of a type. Cells that do not fit may change, or throw. `categories`: the first values of a dictionary. */
-export function typedData(arrow: Arrow, column: Column, type: DataType, categories: readonly unknown[] = []): Data {
+/** Cells as data of a type. Cells that do not fit may change, or throw. */
+export function typedData(arrow: Arrow, column: Column, type: DataType): Data {
   const name = String(type);
   const make = (parts: object): Data => arrow.makeData({ type, ...parts } as never) as Data;
   if (isArray(column) && /^(?:Int|Uint|Float)\d+$/.test(name) && name !== 'Float16') {
@@ -60,7 +60,10 @@ export function typedData(arrow: Arrow, column: Column, type: DataType, categori
     const { dictionary, indices } = type as Dictionary;
     const same = interner();
     const places = new Map(
-      [...new Set([...categories, ...cells.filter((cell) => cell !== null)].map(same))].map((cell, at) => [cell, at]),
+      [...new Set([...categoriesFor(type), ...cells.filter((cell) => cell !== null)].map(same))].map((cell, at) => [
+        cell,
+        at,
+      ]),
     );
     const wide = indices.bitWidth > 32 ? BigInt : Number;
     const { values } = typedData(

@@ -26,7 +26,7 @@ import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from
 import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import { forgetSteps, shareOf, takeDrawn } from './steps.ts';
+import { forgetSteps, halfDone, shareOf, takeDrawn } from './steps.ts';
 import type { Task } from './task.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
@@ -187,9 +187,7 @@ export class Catalog implements CatalogState {
         if (this.partition(op.partition).tokens.has(op.key)) this.partition(op.partition).tags.set(op.key, op.tags);
         return null;
       case 'forget':
-        this.partition(op.partition).tokens.delete(op.token);
-        this.partition(op.partition).tags.delete(op.token);
-        return null;
+        return this.partition(op.partition).forget(op);
       case 'sweep':
         return this.#sweep(op.count, op.lease);
       case 'swept':
@@ -267,7 +265,7 @@ export class Catalog implements CatalogState {
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */
-  #publish({ put: id, blocks: facts, claim = 0, acks }: Extract<Change, { op: 'publish' }>): Runs | null {
+  #publish({ put: id, blocks: facts, claim = 0, acks, offersAll }: Extract<Change, { op: 'publish' }>): Runs | null {
     const put = this.puts.get(id);
     if (put === undefined) {
       if (id < this.nextId && !this.failed.has(id)) return null; // The answer to the first publication was lost.
@@ -283,7 +281,7 @@ export class Catalog implements CatalogState {
     facts.forEach((block, at) => this.#place(partition, put, block, put.block + at));
     const written = new Set(put.columns.map(({ name }) => partition.column(name)));
     for (const task of partition.tasks.values())
-      if (task.columns.some((column) => written.has(column)))
+      if (task.columns.length === 0 ? offersAll === true : task.columns.some((column) => written.has(column)))
         for (const row of eachOf(put.rows)) if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
     const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
@@ -334,7 +332,7 @@ export class Catalog implements CatalogState {
   }
 
   #claim(op: Extract<Change, { op: 'claim' }>): Claimed | 'empty' | 'over' {
-    const { partition: name, task: taskName, columns, count, lease, key } = op;
+    const { partition: name, task: taskName, columns, count, lease, key, spares } = op;
     const partition = this.partition(name);
     const task = partition.task(taskName, columns, this.now);
     const earlier = this.#again(op, columns);
@@ -347,7 +345,7 @@ export class Catalog implements CatalogState {
     task.take(rows);
     const claim = this.nextId++;
     const until = this.now + lease;
-    this.claims.set(claim, { partition: name, task: taskName, rows, until, key });
+    this.claims.set(claim, { partition: name, task: taskName, rows, until, key, ...(spares && { spares }) });
     this.#deadlines.add(claim, until);
     return this.#handOver(claim, columns);
   }
@@ -386,7 +384,8 @@ export class Catalog implements CatalogState {
     if (this.mustWait(op)) return 'empty';
     const { version, offers: seen, state } = task;
     const rows = partition.locate(task.peek(op.count), task.columns, this.blocks.notes);
-    return { ...rows, version, seen, isOver: this.hasNoMore(op), ...(state !== undefined && { state }) };
+    const last = [...task.failures.keys()].filter((row) => task.isReady(row) && partition.isLast(task, row));
+    return { ...rows, version, seen, last, isOver: this.hasNoMore(op), ...(state !== undefined && { state }) };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
@@ -425,27 +424,25 @@ export class Catalog implements CatalogState {
     return this.#remove(partition, over);
   }
 
-  #nack({ claim: id, rows: some, reason, isUntried = false }: Omit<Extract<Change, { op: 'nack' }>, 'op'>): null {
+  #nack({
+    claim: id,
+    rows: some,
+    reason,
+    isUntried = false,
+    spares,
+  }: Omit<Extract<Change, { op: 'nack' }>, 'op'>): null {
     const claim = this.#claimOf(id);
     if (claim === undefined) return null;
     const { partition, task, rows } = this.#take(id, claim, some);
     if (claim.step !== undefined) task.steps.delete(claim.step); // It can be drawn again.
+    const most = Math.max(partition.attempts, spares === true && rows.length > 1 ? 2 : 1);
     for (const row of rows)
-      if (!isUntried) this.#failed(partition, task, row, reason);
+      if (!isUntried) partition.fail(task, row, { reason, most, now: this.now });
       else {
         task.settle(row, 'back');
         if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
       }
     return null;
-  }
-
-  #failed(partition: Partition, task: Task, row: number, reason: string | undefined): void {
-    const attempts = (task.failures.get(row) ?? 0) + 1;
-    task.failures.set(row, attempts);
-    const isPoison = attempts >= partition.attempts;
-    task.settle(row, isPoison ? 'aside' : 'back');
-    if (isPoison) task.setAside.set(row, { attempts, reason });
-    else if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
   }
 
   #extend(id: number, lease: number): null {
@@ -463,7 +460,8 @@ export class Catalog implements CatalogState {
     const all = rows === undefined ? [...partition.all()] : [...eachOf(rows)].filter((row) => partition.has(row));
     if (columns === undefined) {
       const garbage = this.#remove(partition, all);
-      if (forgetsSteps === true) for (const task of partition.tasks.values()) forgetSteps(this, task);
+      if (forgetsSteps === true)
+        for (const task of partition.tasks.values()) forgetSteps(this, task, rows !== undefined);
       return garbage;
     }
     const dead: number[] = [];
@@ -535,6 +533,8 @@ export class Catalog implements CatalogState {
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName);
     if (task === undefined) throw new BatchError('bad_request', `"${name}" has no task "${taskName}"`);
+    if (forgetsSteps === true && onlyAside !== true)
+      for (const claim of halfDone(this, task, rows)) this.#nack({ claim, isUntried: true });
     for (const row of rows === undefined ? partition.all() : eachOf(rows)) {
       if ((onlyAside === true || !task.isDone(row)) && !task.setAside.has(row)) continue;
       task.forget(row);
@@ -553,7 +553,7 @@ export class Catalog implements CatalogState {
       else if (this.puts.has(id)) this.#abandon(id);
       else if (this.rooms.has(id)) leave(this, id);
       else {
-        this.#nack({ claim: id, reason: 'its lease ended' });
+        this.#nack({ claim: id, reason: 'its lease ended', spares: this.claims.get(id)?.spares });
         this.#remember(id);
       }
     }

@@ -21,7 +21,6 @@ export function narrowed(catalog: CatalogState, claim: Extract<Change, { op: 'cl
   const partition = catalog.partitions.get(claim.partition);
   const task = partition?.tasks.get(claim.task);
   if (partition === undefined || task === undefined || task.failures.size === task.setAside.size) return claim;
-  const isLast = (row: number): boolean => (task.failures.get(row) ?? 0) >= Math.max(1, partition.attempts - 1);
-  const before = [...eachOf(task.peek(claim.count))].findIndex(isLast);
+  const before = [...eachOf(task.peek(claim.count))].findIndex((row) => partition.isLast(task, row));
   return before === -1 ? claim : { ...claim, count: Math.max(1, before) };
 }

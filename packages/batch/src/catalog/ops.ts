@@ -104,6 +104,8 @@ export type Change =
       readonly claim?: number | undefined;
       /** The same entry of the log acknowledges the rows of that claim. */
       readonly acks?: boolean | undefined;
+      /** Tasks that need no column get its rows too. */
+      readonly offersAll?: boolean | undefined;
     }
   | { readonly op: 'abandon'; readonly put: number }
   | {
@@ -119,6 +121,8 @@ export type Change =
       readonly key?: number | undefined;
       /** Its answer was lost. If it has claimed rows, it gets the same ones. */
       readonly isAgain?: boolean | undefined;
+      /** The end of its lease is like a `nack` that spares. */
+      readonly spares?: boolean | undefined;
     }
   | {
       /** Claims rows that a sampler has chosen. */
@@ -139,6 +143,9 @@ export type Change =
       /** As for `claim`. Ranks need neither, since they find their shares by the step. */
       readonly key?: number | undefined;
       readonly isAgain?: boolean | undefined;
+      readonly spares?: boolean | undefined;
+      /** Old steps are forgotten only when their claims have ended. */
+      readonly keepsOpenSteps?: boolean | undefined;
     }
   /** Makes a task known, so that it can draw. */
   | { readonly op: 'task'; readonly partition: string; readonly task: string; readonly columns: readonly string[] }
@@ -156,6 +163,8 @@ export type Change =
       readonly reason?: string | undefined;
       /** No attempt is counted. */
       readonly isUntried?: boolean | undefined;
+      /** Nobody knows which row is the bad one. If there are several, none is set aside at its first failure. */
+      readonly spares?: boolean | undefined;
     }
   | { readonly op: 'extend'; readonly claim: number; readonly lease: number }
   | {
@@ -213,7 +222,13 @@ export type Change =
   /** Sets what `keys` says of rows that were put with a key. */
   | { readonly op: 'tag'; readonly partition: string; readonly key: string; readonly tags: unknown }
   /** Lets a token be used again. */
-  | { readonly op: 'forget'; readonly partition: string; readonly token: string };
+  | {
+      readonly op: 'forget';
+      readonly partition: string;
+      readonly token: string;
+      /** Only if its first row is gone. */
+      readonly ifGone?: boolean | undefined;
+    };
 
 /** Calls that only read. */
 export type Question =
@@ -223,6 +238,8 @@ export type Question =
       /** Undefined: all that have the columns. */
       readonly rows?: Runs | undefined;
       readonly columns?: readonly string[] | undefined;
+      /** Rows that were removed are left out. */
+      readonly skipsGone?: boolean | undefined;
     }
   | { readonly op: 'peek'; readonly partition: string; readonly task: string; readonly count: number }
   | {
@@ -333,6 +350,8 @@ export interface Drawn extends Located {
   readonly seen: number;
   readonly state?: unknown;
   readonly isOver: boolean;
+  /** Rows that have failed, and whose next attempt is their last. */
+  readonly last?: readonly number[] | undefined;
 }
 
 export interface TaskStatus {

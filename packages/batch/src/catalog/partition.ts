@@ -1,7 +1,16 @@
 import { BatchError } from '../errors.ts';
 import { bitsOf, clearBit, hasBit, lowestBit, pageOf, pageRows, pageWords, setBit } from './bits.ts';
-import type { ColumnForm, ColumnPlaces, Keyed, Located, PartitionOptions, PartitionStatus } from './ops.ts';
-import { append, eachOf, type Runs } from './runs.ts';
+import type {
+  Change,
+  ColumnForm,
+  ColumnPlaces,
+  Keyed,
+  Located,
+  PartitionOptions,
+  PartitionStatus,
+  Question,
+} from './ops.ts';
+import { append, eachOf, runsOf, type Runs } from './runs.ts';
 import { Task } from './task.ts';
 
 /** The rows of one page. */
@@ -18,6 +27,13 @@ interface Column {
   form: ColumnForm | undefined;
   /** The last Arrow type that a put had. */
   arrow?: string | undefined;
+}
+
+interface Failure {
+  readonly reason: string | undefined;
+  /** Attempts after which the row is set aside. */
+  readonly most: number;
+  readonly now: number;
 }
 
 /** Rows, the places of their cells, and what each task has seen of them. */
@@ -48,6 +64,29 @@ export class Partition {
   /** Failures after which a task sets a row aside. */
   get attempts(): number {
     return this.options.attempts ?? 5;
+  }
+
+  /** Ends the claim on a row with a failed attempt. */
+  fail(task: Task, row: number, { reason, most, now }: Failure): void {
+    const attempts = (task.failures.get(row) ?? 0) + 1;
+    task.failures.set(row, attempts);
+    const isPoison = attempts >= most;
+    task.settle(row, isPoison ? 'aside' : 'back');
+    if (isPoison) task.setAside.set(row, { attempts, reason });
+    else if (this.isComplete(row, task.columns)) task.offer(row, now);
+  }
+
+  /** Whether a row has failed, and its next attempt is its last. */
+  isLast(task: Task, row: number): boolean {
+    return (task.failures.get(row) ?? 0) >= Math.max(1, this.attempts - 1);
+  }
+
+  /** Lets a token be used again. */
+  forget({ token, ifGone }: Extract<Change, { op: 'forget' }>): null {
+    if (ifGone === true && this.keys('', [token]).length > 0) return null;
+    this.tokens.delete(token);
+    this.tags.delete(token);
+    return null;
   }
 
   /** The number of a column. Tasks may wait for one that nobody has written. */
@@ -237,9 +276,10 @@ export class Partition {
 
   /** Where cells are. Default: those of all rows that have the columns, and all columns that somebody has written. */
   list(
-    { rows, columns }: { readonly rows?: Runs | undefined; readonly columns?: readonly string[] | undefined },
+    { rows: asked, columns, skipsGone }: Extract<Question, { op: 'locate' }>,
     notes: ReadonlyMap<number, string>,
   ): Located {
+    const rows = asked && skipsGone === true ? runsOf([...eachOf(asked)].filter((row) => this.has(row))) : asked;
     const names = columns ?? this.columns.flatMap(({ form }) => form?.name ?? []);
     const numbers = names.map((name) => this.find(name));
     const located = this.locate(rows ?? this.#complete(numbers), numbers, notes);

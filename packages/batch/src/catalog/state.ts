@@ -30,6 +30,8 @@ export interface Claim {
   /** How many consumers share the rows, and which of them are done. */
   readonly ranks?: number | undefined;
   doneBy?: readonly number[] | undefined;
+  /** The end of its lease is like a `nack` that spares. */
+  readonly spares?: boolean | undefined;
 }
 
 /** Rows and bytes that a producer has reserved before it makes them. */

@@ -56,6 +56,16 @@ export type Columns = Readonly<Record<string, Column>>;
 /** Blocks are sent in pieces and can be larger than messages. */
 export const values: ValueCodec = new ValueCodec({ limits: { bytes: 2 ** 30, items: 2 ** 26 } });
 
+/** A copy of plain data, for what a catalog in this process would share with its caller. */
+export function copyOf<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value;
+  try {
+    return values.unpack(Buffer.from(values.pack(value))) as T;
+  } catch {
+    return value; // Any other catalog refuses it.
+  }
+}
+
 export function isArray(value: unknown): value is TypedArray {
   return types.isTypedArray(value);
 }

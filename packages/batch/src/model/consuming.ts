@@ -81,8 +81,11 @@ export const sample: Step = (scene) => {
     if (typeof got !== 'object') return;
     const rows = [...got];
     ok(rows.length > 0 && rows.every((row) => ready.includes(row)), 'the rows were ready');
-    if (whole >= count) same(rows.length, count);
-    if (size === 1) same(rows, ready.slice(-count));
+    // A draw that would have a row with its last attempt is as small as it can be.
+    const isLast = (row: number): boolean => model.isLast(table, task, row);
+    if (rows.some(isLast)) same(rows.length, size);
+    else if (whole >= count && !(ready.some(isLast) && rows.length === size)) same(rows.length, count);
+    if (size === 1) same(rows, ready.slice(ready.slice(-count).some(isLast) ? -1 : -count));
     else
       ok(
         groups(rows).every((each) => each % size === 0),
@@ -177,6 +180,7 @@ export const reset: Step = ({ world, batches, partition, table }) => {
     world.say('reset', task, rows);
     const codes = model.codes({ bad_request: !table.tasks.has(task) });
     if (!(await world.expect(codes, batches.reset(task, { partition, ...(rows && { rows }) })))) return;
+    model.endHalfDone(table, task, rows);
     model.reset(table, task, rows);
     model.forgetSteps(table, task);
   };
@@ -240,7 +244,7 @@ export const stream: Step = (scene) => {
           same(rows, model.ready(table, task).slice(0, rows.length));
           if (at === leavesAt && aborts) stop.abort();
           for (const row of stop.signal.aborted ? [] : rows)
-            if (at === leavesAt) model.fail(table, task, row, 'other');
+            if (at === leavesAt) model.fail(table, task, row, { suspects: rows.length });
             else model.done(table, task, row);
           if (at++ === leavesAt) return 'left';
           seen.push(...rows);
@@ -285,7 +289,7 @@ export const stage: Step = (scene) => {
     const counts = { done: 0, dropped: 0, failed: 0 };
     for (let [row] = model.ready(table, task); row !== undefined; [row] = model.ready(table, task))
       if (bad.includes(row) || (!drops.includes(row) && !model.fits(table, made([row])))) {
-        model.fail(table, task, row, bad.includes(row) ? 'bad' : 'other');
+        model.fail(table, task, row, { reason: bad.includes(row) ? 'bad' : 'other' });
         counts.failed += 1;
       } else if (drops.includes(row)) {
         table.rows.delete(row);

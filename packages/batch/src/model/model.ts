@@ -17,6 +17,7 @@ export interface Lease {
   readonly task: string;
   readonly given: readonly number[];
   readonly step: string | undefined;
+  readonly sharers: number;
   /** Ranks that still have to acknowledge. */
   ranks: number[];
   rows: readonly number[];
@@ -117,12 +118,11 @@ export const againstCells = (table: Table, rows: readonly number[], columns: Rec
 /** A repeated put stores the cells that its rows lack, column by column. Returns why it fails, if it does. */
 export function refill(table: Table, rows: readonly number[], columns: Record<string, Cells>): string[] {
   for (const [name, all] of Object.entries(columns)) {
-    const lacks = (at: number): boolean => table.rows.get(rows[at] as number)?.cells.has(name) !== true;
+    const lacks = (at: number): boolean => table.rows.get(rows[at] as number)?.cells.has(name) === false;
     const lacking = rows.filter((_, at) => lacks(at));
     if (all.length !== rows.length || lacking.length === 0) continue;
     const cells = { [name]: all.filter((_: unknown, at: number) => lacks(at)) };
     if (!fits(table, cells)) return ['schema'];
-    if (lacking.some((row) => !table.rows.has(row))) break;
     write(table, lacking, cells);
   }
   return [];
@@ -151,10 +151,13 @@ export function isOver(table: Table, task: string): boolean[] {
 export const attemptOf = (table: Table, task: string, row: number): number =>
   (table.rows.get(row)?.failures.get(task)?.attempts ?? 0) + 1;
 
+export const isLast = (table: Table, task: string, row: number): boolean =>
+  attemptOf(table, task, row) >= Math.max(2, table.options.attempts ?? 5);
+
 /** The oldest rows. One that has failed has its last attempt alone. */
 export function oldest(table: Table, task: string, count: number): number[] {
   const rows = ready(table, task).slice(0, count);
-  const last = rows.findIndex((row) => attemptOf(table, task, row) >= Math.max(2, table.options.attempts ?? 5));
+  const last = rows.findIndex((row) => isLast(table, task, row));
   return last === -1 ? rows : rows.slice(0, Math.max(1, last));
 }
 
@@ -165,7 +168,7 @@ export function take(
   { step, ranks = [0] }: { readonly step?: string | undefined; readonly ranks?: number[] } = {},
 ): Lease {
   for (const row of rows) table.rows.get(row)?.seen.set(task, 'claimed');
-  const lease: Lease = { task, given: rows, rows, step, ranks, state: 'open' };
+  const lease: Lease = { task, given: rows, rows, step, ranks, sharers: ranks.length, state: 'open' };
   table.leases.push(lease);
   return lease;
 }
@@ -177,10 +180,11 @@ export function done(table: Table, task: string, number: number): void {
   if (table.options.removeAfter?.every((each) => row?.seen.get(each) === 'done')) table.rows.delete(number);
 }
 
-export function fail(table: Table, task: string, number: number, reason: string): void {
+/** `suspects`: the rows of which any may be the bad one. */
+export function fail(table: Table, task: string, number: number, { reason = 'other', suspects = 1 } = {}): void {
   const [row, attempts] = [table.rows.get(number), attemptOf(table, task, number)];
   row?.failures.set(task, { attempts, reason });
-  if (attempts >= (table.options.attempts ?? 5)) row?.seen.set(task, 'aside');
+  if (attempts >= (table.options.attempts ?? 5) && (attempts > 1 || suspects === 1)) row?.seen.set(task, 'aside');
   else row?.seen.delete(task);
 }
 
@@ -188,10 +192,11 @@ export type Ending = 'ack' | 'nack' | 'release' | 'expire';
 
 export function end(table: Table, lease: Lease, how: Ending, some: readonly number[] = lease.rows): void {
   if (lease.state !== 'open') return;
+  const suspects = lease.rows.filter((row) => table.rows.has(row)).length;
   for (const row of lease.rows.filter((each) => some.includes(each)))
     if (how === 'ack') done(table, lease.task, row);
     else if (how === 'release') table.rows.get(row)?.seen.delete(lease.task);
-    else fail(table, lease.task, row, how === 'nack' ? 'bad' : 'other');
+    else fail(table, lease.task, row, how === 'nack' ? { reason: 'bad' } : { suspects });
   lease.rows = lease.rows.filter((row) => !some.includes(row));
   if (lease.rows.length === 0) lease.state = how === 'expire' ? 'expired' : 'ended';
   if (how !== 'ack' && lease.step !== undefined) table.steps.delete(lease.step);
@@ -210,11 +215,26 @@ export function reset(table: Table, task: string, rows: readonly number[] = [...
   }
 }
 
+/** Before a `reset`, the steps with these rows that are half done are given back. */
+export function endHalfDone(table: Table, task: string, rows: readonly number[] | undefined): void {
+  for (const leases of [...table.steps.values()].filter(([first]) => first?.task === task)) {
+    const given = leases.flatMap((lease) => lease.given);
+    const isBegun =
+      leases.some(({ ranks, sharers }) => sharers > 1 && ranks.length < sharers) ||
+      given.some((row) => table.rows.get(row)?.seen.get(task) === 'done');
+    if (isBegun && given.some((row) => rows?.includes(row) ?? true))
+      for (const lease of leases) end(table, lease, 'release');
+  }
+}
+
 /** After `clear` or `reset`, the steps that have ended and had those rows are drawn anew. */
-export function forgetSteps(table: Table, only?: string): void {
+export function forgetSteps(table: Table, only?: string, awaitsEmpty = false): void {
   for (const [step, leases] of table.steps) {
     const statesOf = ({ task, given }: Lease): unknown[] => given.map((row) => table.rows.get(row)?.seen.get(task));
-    const isOpen = leases.some((lease) => lease.state === 'open' && statesOf(lease).includes('claimed'));
+    const isOpen = leases.some(
+      (lease) =>
+        lease.state === 'open' && (lease.given.length === 0 ? awaitsEmpty : statesOf(lease).includes('claimed')),
+    );
     const isOwn = only === undefined || leases[0]?.task === only;
     if (isOwn && !isOpen && leases.flatMap(statesOf).includes(undefined)) table.steps.delete(step);
   }

@@ -118,7 +118,7 @@ export const clear: Step = ({ world, batches, partition, table }) => {
     world.say('clear', rows, column);
     await batches.clear(rows && { partition, rows: BatchMeta.runs(rows) }, column && [column]);
     model.clear(table, rows, column);
-    if (column === undefined) model.forgetSteps(table);
+    if (column === undefined) model.forgetSteps(table, undefined, rows !== undefined);
   };
 };
 

@@ -1,11 +1,11 @@
 import type { Claimed } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf } from '../catalog/runs.ts';
-import { formFor, type Column } from '../columns/column.ts';
+import { copyOf, formFor, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import type { CatalogLink, WaitBounds } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
-import { choose, chooseFewer, type Sampler } from './sampler.ts';
+import { choose, chooseFewer, chooseFewest, type Sampler } from './sampler.ts';
 
 export interface DrawOptions extends WaitBounds {
   readonly partition: string;
@@ -55,10 +55,12 @@ export async function draw(
         ...meta,
         columns: columns.map((name) => ({ ...formFor(name, 'value'), blocks: [] })),
       });
-      if (countOf(own.rows) === countOf(meta.rows)) throw error;
-      return undefined;
+      if (countOf(own.rows) < countOf(meta.rows)) return undefined;
+      const names = meta.columns.map(({ name }) => name).join(', ');
+      const why = `the sampler reads ${names}, which some rows lack; name such columns in the claim too`;
+      throw new BatchError('bad_request', why, { cause: error });
     });
-  let most = usualReady;
+  let most = sampler.needsAll === true ? Number.MAX_SAFE_INTEGER : usualReady;
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
     const call = { op: 'draw', partition, task, count: most, step, rank, seen } as const;
@@ -89,6 +91,10 @@ export async function draw(
       seen = drawn.seen;
       continue;
     }
+    // Ranks in step need their whole count.
+    const last = new Set(step === undefined ? drawn.last : []);
+    if (last.size > 0 && choice.shares.flat().some((at) => last.has(rowAt(rows, at))))
+      choice = chooseFewest(sampler, ready, wanted) ?? choice;
     const shares = choice.shares.map((share) => runsOf(share.map((at) => rowAt(rows, at))));
     const { version } = drawn;
     const taken = await link.ask({
@@ -100,8 +106,10 @@ export async function draw(
       ranks,
       rank,
       step,
-      state: choice.state,
+      state: copyOf(choice.state),
       lease,
+      spares: true,
+      keepsOpenSteps: true,
       key: step === undefined ? link.newKey() : undefined,
     });
     if (taken !== 'changed') return taken;

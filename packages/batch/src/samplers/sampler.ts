@@ -1,5 +1,5 @@
 import { createContext, Script } from 'node:vm';
-import type { Column } from '../columns/column.ts';
+import { copyOf, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 
 /** Rows from which a sampler chooses, the oldest first. */
@@ -30,6 +30,8 @@ export interface Sampler<State = unknown> {
   readonly columns?: readonly string[];
   /** The smallest `count` for which it can choose anything. @internal */
   readonly least?: number;
+  /** It must see all ready rows, however many there are. @internal */
+  readonly needsAll?: boolean;
   /** Must depend only on its arguments. Undefined: there are not enough rows yet. At the end, `count` gets smaller. */
   choose(ready: ReadyRows, wanted: Wanted<State>): Choice<State> | undefined;
 }
@@ -44,7 +46,7 @@ export function choose<State>(
   ready: ReadyRows,
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
-  const context = createContext({ choose: () => sampler.choose(ready, wanted) });
+  const context = createContext({ choose: () => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) }) });
   for (let isLast = false; ; isLast = true)
     try {
       return script.runInContext(context, { timeout: mostTime }) as Choice<State> | undefined;
@@ -53,6 +55,22 @@ export function choose<State>(
       // The first time, the process may only have stood still.
       if (isLast) throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
     }
+}
+
+/** For a row that has its last attempt, so that it takes few good ones with it: asks for more and more. */
+export function chooseFewest<State>(
+  sampler: Sampler<State>,
+  ready: ReadyRows,
+  wanted: Wanted<State>,
+): Choice<State> | undefined {
+  for (let count = sampler.least ?? 1; count < wanted.count; count *= 2)
+    try {
+      const choice = choose(sampler, ready, { ...wanted, count });
+      if (choice?.shares.some(({ length }) => length > 0) === true) return choice;
+    } catch {
+      // It has chosen for the whole count, so this one is too small for it.
+    }
+  return undefined;
 }
 
 /** For the last rows of a task, which are too few for a whole claim: asks for fewer and fewer. */

@@ -46,6 +46,7 @@ export interface BalancedOptions {
 export function balanced({ by, group }: BalancedOptions): Sampler<never> {
   return {
     columns: group === undefined ? [by] : [by, group],
+    needsAll: group !== undefined, // No size tells it that a group has further rows.
     choose({ rows, columns }, { count, ranks }) {
       if (rows.length < count) return undefined;
       const lengths = columns[by] as ArrayLike<number>;

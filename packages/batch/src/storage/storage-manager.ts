@@ -12,6 +12,7 @@ import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { shakeHands } from './handshake.ts';
 import { BlockCache } from './block-cache.ts';
+import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
 
 export interface PutTarget extends CallBounds {
@@ -26,6 +27,8 @@ export interface PutTarget extends CallBounds {
   readonly claim?: number | undefined;
   /** The rows of the claim are acknowledged in the same step. */
   readonly acks?: boolean | undefined;
+  /** Is called just before the cells become visible. If it throws, they do not. */
+  readonly check?: (() => void) | undefined;
 }
 
 interface PutResult {
@@ -60,6 +63,7 @@ const mostSettled = 64;
 export class StorageManager {
   readonly #options: StorageManagerOptions;
   readonly #cache: BlockCache;
+  readonly #changed: ChangedRows = new ChangedRows();
   /** What the names of blocks begin with. */
   #born: string;
   /** The version of the units that it uses. Undefined: they cannot change. */
@@ -108,7 +112,7 @@ export class StorageManager {
   /** `known`: the forms that columns have in the catalog. */
   async #put(
     given: Columns,
-    { partition, rows: existing, token, room, claim, acks, ...bounds }: PutTarget,
+    { partition, rows: existing, token, room, claim, acks, check, ...bounds }: PutTarget,
     known: readonly ColumnForm[],
   ): Promise<PutResult> {
     const { link, blockBytes } = this.#options;
@@ -128,9 +132,12 @@ export class StorageManager {
     const target = { partition, rows: existing, count, token, room };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
     const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
-    if (begun.put === 0)
+    if (begun.put === 0) {
+      mustBeSame(token, existing, begun.rows);
       return { meta: await this.#refilled(given, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
-    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, acks }, bounds);
+    }
+    if (existing !== undefined) this.#changed.add(partition, existing, Object.keys(given));
+    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, acks, check }, bounds);
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
@@ -138,6 +145,7 @@ export class StorageManager {
       return { meta, isRepeated: false };
     }
     await this.#undo(begun.put, notes);
+    mustBeSame(token, existing, earlier);
     return { meta: await this.#locate(partition, earlier, forms), isRepeated: true };
   }
 
@@ -147,14 +155,18 @@ export class StorageManager {
     const lacking = meta.columns.filter(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block === 0));
     if (lacking.length === 0 || countOf(meta.rows) !== lengthOf(given)) return meta;
     const rows = [...eachOf(meta.rows)];
+    const call = { op: 'locate', partition, rows: meta.rows, columns: [], skipsGone: true } as const;
+    // Rows that were removed stay so.
+    const left = new Set(eachOf((await this.#options.link.ask(call)).rows));
     for (const { name, blocks } of lacking) {
-      const places = placesWithout(blocks);
+      const places = placesWithout(blocks).filter((at) => left.has(rows[at] as number));
       const target = { partition, rows: runsOf(places.map((at) => rows[at] as number)) };
       try {
         await this.putData({ [name]: pick(given[name] as Column, places) }, target);
       } catch (error) {
-        if (error instanceof BatchError && error.code === 'gone') return meta; // Rows that were removed stay so.
-        throw error;
+        if (!(error instanceof BatchError && error.code === 'gone')) throw error;
+        const isFewer = countOf((await this.#options.link.ask(call)).rows) < left.size;
+        return isFewer ? this.#refilled(given, meta) : meta;
       }
     }
     return this.#locate(partition, meta.rows, meta.columns);
@@ -163,7 +175,7 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    { claim, acks, ...begun }: Begun & Pick<PutTarget, 'claim' | 'acks'>,
+    { claim, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'acks' | 'check'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
@@ -171,9 +183,10 @@ export class StorageManager {
       const notes = await this.#write(blocks, begun, bounds);
       const facts = blocks.map(({ bytes, ...block }, at) => ({ ...block, bytes: bytes.length, note: notes[at] }));
       try {
+        check?.();
         // The put may be visible although its caller has left, so nobody can cancel this.
         const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version, born, claim, acks } as const;
-        const earlier = await this.#options.link.ask(call);
+        const earlier = await this.#options.link.ask({ ...call, offersAll: true });
         if (!isUnitList(earlier)) return { earlier, notes };
         this.#learn(earlier); // Readers look there.
       } catch (error) {
@@ -204,6 +217,12 @@ export class StorageManager {
     throw new BatchError('storage', `blocks of "${meta.partition}" are missing`);
   }
 
+  /** The same for a `meta` that may be older than what this client has removed or replaced. */
+  async getCurrent(meta: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
+    const isDoubtful = this.#changed.touches(meta);
+    return this.getData(isDoubtful ? await this.#locate(meta.partition, meta.rows, meta.columns) : meta, bounds);
+  }
+
   /** Those of these rows that still have these columns, and where their cells are now. */
   async remaining({ partition, rows, columns }: BatchMeta): Promise<BatchMeta> {
     const current = await this.#locate(partition, rows, columns);
@@ -214,7 +233,11 @@ export class StorageManager {
 
   /** Removes rows, or only these columns of them, everywhere. */
   async clearData(clear: Omit<Extract<Change, { op: 'clear' }>, 'op'>): Promise<void> {
-    await this.remove(await this.#options.link.ask({ op: 'clear', ...clear }));
+    const { partition, rows, columns } = clear;
+    const garbage = await this.#options.link.ask({ op: 'clear', ...clear });
+    // All blocks of a whole partition go now, unless a checkpoint holds them.
+    if ((rows ?? columns) !== undefined || garbage.blocks.length === 0) this.#changed.add(partition, rows, columns);
+    await this.remove(garbage);
   }
 
   /** Deletes blocks that nobody needs. What fails is deleted by a later `sweep`. */
@@ -366,6 +389,13 @@ export class StorageManager {
 }
 
 const isUnitList = (answer: Runs | UnitList | null): answer is UnitList => answer !== null && 'version' in answer;
+
+/** @throws BatchError `bad_request` if the token of a put for existing rows is that of other rows */
+function mustBeSame(token: string | undefined, wanted: Runs | undefined, known: Runs): void {
+  const rows = new Set(wanted && eachOf(known));
+  if ([...eachOf(wanted ?? [])].some((row) => !rows.has(row)))
+    throw new BatchError('bad_request', `the token ${shown(token)} was used for other rows; give each put its own`);
+}
 
 /** `form`: what the catalog is told of a column. `stored`: how its blocks have it. */
 function layoutOf(
