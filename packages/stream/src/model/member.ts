@@ -1,15 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { StoreError } from '@muster/store';
 import { dispatch, type StreamConsumer, type StreamEvent } from '../index.ts';
+import type { Aggregates, Label } from './aggregates.ts';
 import type { Decision, Model } from './model.ts';
 import { Dice, type Program, type Reading } from './program.ts';
 import { numberIn, valueOf, type Process } from './world.ts';
-
-/** The metadata of each event. */
-export interface Label {
-  readonly n: number;
-  readonly size: number;
-}
 
 export interface MemberOptions {
   readonly name: string;
@@ -18,6 +13,7 @@ export interface MemberOptions {
   readonly reading: Reading;
   readonly program: Program;
   readonly model: Model;
+  readonly aggregates: Aggregates;
   readonly process: Process;
   readonly consumer: StreamConsumer<Buffer>;
   /** Aborted when it is told to stop, or dies. */
@@ -156,11 +152,11 @@ export class Member {
   }
 
   #take(event: StreamEvent<Buffer>): Taken {
-    const { model, group, name, process, log, saw } = this.#options;
+    const { model, aggregates, group, name, process, log, saw } = this.#options;
     const [{ n }, { attempt, id, position }] = [event.metadata as Label, event];
     if (process.isDead) return { n, attempt };
     log(`${name} gets ${n}, attempt ${attempt}`);
-    model.expect(id === `id-${n}`, `Ids: ${n} has the id ${id}.`);
+    aggregates.arrived(event.metadata as Label, id);
     model.delivered(group, name, n, attempt);
     saw(n, position);
     return { n, attempt };

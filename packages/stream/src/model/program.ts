@@ -50,7 +50,9 @@ type Also = 'nothing' | 'flush' | 'abort' | 'abort before' | 'filter out';
 
 export interface Program extends Settings {
   readonly seed: number;
-  readonly batch: { readonly count?: number; readonly ms?: number };
+  readonly batch: { readonly count?: number; readonly ms?: number; readonly bytes?: number };
+  /** The places whose producers make one event of several values. */
+  readonly aggregating: readonly number[];
   readonly steps: readonly Step[];
 }
 
@@ -109,7 +111,8 @@ export function programOf(seed: number): Program {
     attempts: dice.pick(1, 2, 3, 5),
     behind: dice.pick(8, 10_000, 10_000),
     keeps: dice.below(5) === 0,
-    batch: dice.pick({}, {}, { count: 3 }, { ms: 10 }),
+    batch: dice.pick({}, {}, { count: 3 }, { ms: 10 }, { bytes: 20_000, ms: 10 }),
     steps: [send(), ...steps.flat()],
+    aggregating: dice.pick([], [], [0], [1], [0, 1]),
   };
 }

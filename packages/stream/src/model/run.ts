@@ -3,10 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { StoreError } from '@muster/store';
 import { deadLetterGroup, deadLetterTopic, StreamConsumer, StreamProducer } from '../index.ts';
 import type { DeadLetter, From } from '../index.ts';
-import { codeOf, Member, type Label } from './member.ts';
+import { Aggregates, labelOf, type Label } from './aggregates.ts';
+import { codeOf, Member } from './member.ts';
 import { Model, type Start } from './model.ts';
 import type { Program, Reading, Step, Stop } from './program.ts';
-import { insist, isRetryable, valueOf, World, type Kind, type Process } from './world.ts';
+import { insist, isRetryable, numberIn, valueOf, World, type Kind, type Process } from './world.ts';
 
 const topic = 't';
 /** Milliseconds. Only for what hangs: a broker may need a minute to forget a reader. */
@@ -40,6 +41,7 @@ interface Sender {
   readonly process: Process;
   readonly producer: StreamProducer;
   readonly sent: number[];
+  readonly isAggregating: boolean;
 }
 
 interface Reader {
@@ -57,6 +59,7 @@ interface Reader {
 class Run {
   readonly #program: Program;
   readonly #model: Model;
+  readonly #aggregates: Aggregates;
   readonly #world: World;
   readonly #history: string[] = [];
   readonly #began = performance.now();
@@ -81,6 +84,7 @@ class Run {
   constructor(program: Program, model: Model, world: World) {
     this.#program = program;
     this.#model = model;
+    this.#aggregates = new Aggregates(model, program.batch);
     this.#world = world;
     for (const group of program.groups) this.#groups.set(group, group);
   }
@@ -160,7 +164,8 @@ class Run {
 
   /** The first place has a name, and the second has none. */
   async #sender(place: number): Promise<Sender> {
-    const { groups, behind, keeps, batch } = this.#program;
+    const { groups, behind, keeps, batch, aggregating } = this.#program;
+    const [name, isAggregating] = [this.#name('p'), aggregating.includes(place)];
     const process = await this.#world.spawn('producer');
     const { events: publisher, store, clock } = process;
     const producer = new StreamProducer({
@@ -174,29 +179,40 @@ class Run {
       keep: keeps ? { ms: 3_600_000 } : undefined,
       patience: patience.producer,
       filter: (_, metadata) => metadata !== undefined,
+      aggregate: isAggregating ? (values) => this.#aggregate(name, values as Buffer[]) : undefined,
     });
     await producer.open(topic);
-    return { name: this.#name('p'), process, producer, sent: [] };
+    return { name, process, producer, sent: [], isAggregating };
   }
 
-  #send({ name, producer, process, sent }: Sender, { sizes, also }: Step & { do: 'send' }): void {
-    const model = this.#model;
+  #aggregate(name: string, values: readonly Buffer[]): Buffer | undefined {
+    this.#log(`${name} aggregates ${values.map(numberIn).join()}`);
+    return this.#aggregates.aggregate(name, values);
+  }
+
+  #send({ name, producer, process, sent, isAggregating }: Sender, { sizes, also }: Step & { do: 'send' }): void {
+    const [model, aggregates] = [this.#model, this.#aggregates];
     const stop = new AbortController();
     if (also === 'abort before') stop.abort();
     for (const size of sizes) {
       const n = model.sending(name);
       sent.push(n);
       this.#log(`${name} sends ${n}`);
-      const metadata = also === 'filter out' ? undefined : ({ n, size } satisfies Label);
+      const metadata = also === 'filter out' ? undefined : labelOf(n, size);
+      if (isAggregating && metadata) aggregates.giving(name, n, size);
       const sending = producer.send(topic, valueOf(n, size), { metadata, id: `id-${n}`, signal: stop.signal });
       const failed = (error: unknown): void => {
         this.#log(`the send of ${n} fails: ${String(error)}`);
         const isCancelled = stop.signal.aborted && codeOf(error) === 'cancelled';
-        if (process.isDead || (isCancelled && /may still arrive/.test(String(error)))) model.abandoned(n);
-        else if (isCancelled || (error instanceof StoreError && this.#changes > 0)) model.refused(n);
+        const event = aggregates.settled(n, false);
+        if (process.isDead || (isCancelled && /may still arrive/.test(String(error)))) model.abandoned(event);
+        else if (isCancelled || (error instanceof StoreError && this.#changes > 0)) model.refused(event);
         else throw error;
       };
-      const settled = sending.then(() => (metadata ? model.accepted(n) : model.refused(n)), failed);
+      const settled = sending.then(
+        () => (metadata ? model.accepted(aggregates.settled(n, true)) : model.refused(n)),
+        failed,
+      );
       void this.#watch(process.isDead ? undefined : settled);
     }
     if (also === 'flush') void this.#watch(producer.flush(topic));
@@ -268,6 +284,7 @@ class Run {
       reading,
       program,
       model,
+      aggregates: this.#aggregates,
       process,
       consumer,
       stopping: stopping.signal,
@@ -367,7 +384,8 @@ class Run {
         const { n, size } = metadata as Label;
         const value = await event.get();
         this.#log(`letter of ${n} for ${group} after ${attempts} attempts: ${error}`);
-        const isWhole = id === `id-${n}` && (value?.equals(valueOf(n, size)) ?? true);
+        this.#aggregates.arrived(metadata as Label, id);
+        const isWhole = value?.equals(valueOf(n, size)) ?? true;
         this.#model.expect(isWhole, `Dead letters: that of ${n} has changed.`);
         this.#model.expect(group !== '', `Dead letters: a reader without a group has made that of ${n}.`);
         if (group !== '') this.#model.lettered({ n, group, attempts, error, hasValue: value !== undefined });
