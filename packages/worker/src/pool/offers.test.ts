@@ -76,3 +76,62 @@ it("Muster's own actors share one executor, which leaves the last one to jobs an
   await b.clock.pass(1_000);
   expect(b.pool.size).toBe(1);
 });
+
+describe("With more of Muster's own actors than there are places beside the maximum,", () => {
+  /** Eight busy ones on a node with one executor. An idle one ends 10 ms after a request. */
+  async function eight() {
+    const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
+    const asked: number[] = [];
+    const start = async (n: number) => {
+      const acquired = b.pool.acquire('shared', `actor ${n}`, { aside: true });
+      await b.clock.pass(1_000);
+      const executor = await acquired;
+      const rest = (): (() => void) => {
+        const withdraw = b.pool.offer(executor, () => {
+          asked.push(n);
+          withdraw();
+          b.clock.after(10, () => b.pool.release(executor));
+        });
+        return withdraw;
+      };
+      return { rest, end: () => b.pool.release(executor) };
+    };
+    const first = await start(1);
+    for (let n = 2; n <= 8; n += 1) await start(n);
+    return { b, asked, start, first };
+  }
+
+  it('one that starts gets the place of an idle one, which ends for a job', async () => {
+    const { b, asked, start, first } = await eight();
+    first.rest();
+    await start(9);
+    await b.run('exclusive', 1, 'a');
+    expect([asked, b.pool.size]).toEqual([[1], 9]);
+  });
+
+  it('one that becomes idle leaves its place to a busy one', async () => {
+    const { b, asked, start, first } = await eight();
+    await start(9);
+    first.rest();
+    await b.run('exclusive', 1, 'a');
+    expect(asked).toEqual([1]);
+  });
+
+  it('one that is busy again gets the place of an idle one', async () => {
+    const { b, asked, start, first } = await eight();
+    const wake = (await start(9)).rest();
+    first.rest();
+    wake();
+    await b.run('exclusive', 1, 'a');
+    expect(asked).toEqual([1]);
+  });
+
+  it('one that ends leaves its place to another', async () => {
+    const { b, asked, start, first } = await eight();
+    await start(9);
+    first.end();
+    await b.clock.pass(1_000);
+    await b.run('exclusive', 1, 'a');
+    expect([asked, b.pool.size]).toEqual([[], 9]);
+  });
+});

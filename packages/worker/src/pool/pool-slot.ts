@@ -82,9 +82,14 @@ export class PoolSlot implements Slot {
     this.anew = anew;
   }
 
+  /** Whether all of its users are idle, and would give it back. */
+  get rests(): boolean {
+    return this.state.is === 'shared' && this.offers.size > 0 && this.offers.size >= this.state.tasks;
+  }
+
   get offered(): boolean {
     // To end one that does not count would make no room.
-    return !this.isAside && this.state.is === 'shared' && this.offers.size > 0 && this.offers.size >= this.state.tasks;
+    return !this.isAside && this.rests;
   }
 
   get aborted(): number {

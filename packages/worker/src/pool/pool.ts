@@ -2,6 +2,7 @@ import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
 import { Launcher } from './launcher.ts';
+import { OwnPlaces } from './own-places.ts';
 import { processOf, isUp, isUsedSpare } from './pool-slot.ts';
 import { keyOf, Starts, Trial } from './starts.ts';
 import { oneLine } from '../log/log.ts';
@@ -18,9 +19,6 @@ import type { Verdict } from '../wire/messages.ts';
 
 /** How long an executor may take after its job until it is idle, in ms. Then it is replaced. */
 const settleTimeoutMs = 1_000;
-
-/** Number of executors of Muster's own actors that do not count. Further ones do, so that memory stays bounded. */
-const maxAside = 8;
 
 /** Warn if the jobs module takes longer than this to load, in ms. */
 const slowLoadMs = 5_000;
@@ -60,6 +58,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   readonly #settings: PoolSettings;
   readonly #launcher: ExecutorSource<E>;
   readonly #starts: Starts<E>;
+  readonly #own: OwnPlaces = new OwnPlaces();
   readonly #slots: Set<PoolSlot> = new Set();
   readonly #bySlot: Map<Executor, PoolSlot> = new Map();
   readonly #waiters: Waiters = new Waiters();
@@ -218,15 +217,18 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   offer(executor: Executor, give: () => void): () => void {
     const slot = this.#bySlot.get(executor);
-    slot?.offers.add(give);
+    if (slot === undefined) return () => undefined;
+    slot.offers.add(give);
+    this.#own.changed(slot);
     if (this.#waiters.size > 0) this.#fill();
-    return () => void slot?.offers.delete(give);
+    return () => void (slot.offers.delete(give) && this.#own.changed(slot));
   }
 
   keep(executor: Executor): void {
     const slot = this.#bySlot.get(executor);
     if (slot?.returning !== true) return;
     slot.returning = false;
+    this.#own.changed(slot);
     this.#serve();
   }
 
@@ -270,11 +272,11 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
     if (state.is === 'spare') executor.lend(isolation);
-    if (aside === true) slot.isAside ||= [...this.#slots].filter(({ isAside }) => isAside).length < maxAside;
     slot.verdict = undefined;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
     else if (state.is === 'shared') state.tasks += 1;
     else slot.state = { is: 'shared', incarnation, tasks: 1, retired: false };
+    if (aside === true) this.#own.add(slot);
     return executor;
   }
 
@@ -505,7 +507,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #makeSpare(slot: PoolSlot): void {
     slot.state = { is: 'spare' };
     this.#mayExceed ||= slot.isAside;
-    slot.isAside = false;
+    this.#own.remove(slot);
     this.#trim.idle(slot);
     this.#endIfDone(slot);
     this.#endUnused();
@@ -552,6 +554,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
 
   #gone(slot: PoolSlot): void {
     this.#slots.delete(slot);
+    this.#own.remove(slot);
     this.#metrics.gone(slot);
     const executor = slot.executor as E;
     this.#bySlot.delete(executor);
