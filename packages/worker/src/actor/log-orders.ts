@@ -5,6 +5,7 @@ import type { Job } from '../node/jobs/job.ts';
 import type { Session } from '../node/sessions.ts';
 import type { ActorLogs } from './actor-logs.ts';
 import type { LogOrder } from './actor-order.ts';
+import { Carriers } from './carriers.ts';
 import type { GivenLogs, LogPart } from './given-logs.ts';
 import { Introductions } from './introductions.ts';
 import { Recent } from './recent.ts';
@@ -46,6 +47,8 @@ interface Answer {
 const codec = new ValueCodec();
 /** Milliseconds without a question after which a draining node ends, unless it waits for a coordinator that will say when it is done. */
 const quietMs = 1_000;
+/** The same while an earlier coordinator carries a log: longer than that waits for the other node. */
+const carryingMs = 15_000;
 /** Milliseconds for which a node says that a log has just left it: longer than a coordinator waits for all answers. */
 const recentMs = 10_000;
 /** Names in one answer. */
@@ -59,6 +62,7 @@ export class LogOrders {
   readonly #tickets: Recent<number> = new Recent();
   #lastTicket = 0;
   readonly #goneAt: Recent<number> = new Recent();
+  readonly #carriers: Carriers;
   /** When somebody has asked for one last. */
   #askedAt = -Infinity;
   /** Orders that are finding out whether the node has no logs. It takes none meanwhile. */
@@ -67,7 +71,8 @@ export class LogOrders {
   readonly #finished: WeakSet<Session> = new WeakSet();
 
   constructor(options: LogOrdersOptions) {
-    const { clock, logs, kinds } = (this.#options = options);
+    const { clock, logs, kinds, sessions } = (this.#options = options);
+    this.#carriers = new Carriers(clock, sessions);
     this.introductions = new Introductions(clock, () => logs.lasts && !logs.isUnused && kinds().size > 0);
   }
 
@@ -78,13 +83,13 @@ export class LogOrders {
       if (order === 'held') this.#finished.delete(session);
       if (order === 'roster' && args.leave === true) this.#finish(session);
       if (order === 'roster') return await this.#roster(session, args);
-      return await this.#perform(order, kind, `${kind}/${key}`, args);
+      return await this.#perform(order, kind, `${kind}/${key}`, args, session);
     } catch (error) {
       return { reason: 'unknown', cause: error instanceof ClusterError ? error.text : String(error) };
     }
   }
 
-  async #perform(order: LogOrder, kind: string, actor: string, args: Args): Promise<Answer> {
+  async #perform(order: LogOrder, kind: string, actor: string, args: Args, session: Session): Promise<Answer> {
     const { logs, end, clock, kinds } = this.#options;
     // It opens no store for the sake of a kind that it never had.
     if ((logs.isUnused || logs.isShared) && !kinds().has(kind)) return { reason: 'none', ...this.#facts(args) };
@@ -100,11 +105,12 @@ export class LogOrders {
     if (order === 'held') return { reason: 'keys', ...pageOf(logs.isGivenUp ? [] : given.actors(), args.after) };
     // A handler may take long, and questions about the log should not wait for it.
     if (order === 'give') await end(actor);
+    if (order === 'give' && !args.after) await this.#carriers.waitFor(actor, session);
     return logs.turns.take(actor, async () => {
       if (order === 'where') return this.#where(actor, args);
       if (logs.isGivenUp) throw givenUp(logs.node);
       return order === 'give' || order === 'gone'
-        ? this.#part(order, actor, given, args)
+        ? this.#part(order, actor, given, args, session)
         : this.#receive(order, kind, actor, args);
     });
   }
@@ -112,7 +118,9 @@ export class LogOrders {
   async #where(actor: string, args: Args): Promise<Answer> {
     const { logs, clock } = this.#options;
     const reason = await logs.holding(actor);
-    if (args.digest === undefined) return { reason };
+    // An earlier coordinator would take it back, although the log may have grown on a node that now drains or is away.
+    const isLeftCopy = reason === 'given' && !this.#carriers.has(actor);
+    if (args.digest === undefined) return { reason: isLeftCopy ? 'unknown' : reason };
     const ticket = args.isHome === true ? (this.#tickets.get(actor) ?? (this.#lastTicket += 1)) : undefined;
     this.#tickets.set(actor, ticket);
     const hasLeft = clock.now() - (this.#goneAt.get(actor) ?? -Infinity) < recentMs;
@@ -137,21 +145,25 @@ export class LogOrders {
     actor: string,
     given: GivenLogs,
     { after = 0, journey, seen }: Args,
+    session: Session,
   ): Promise<Answer> {
     const { end, clock } = this.#options;
     if (order === 'gone') {
       await given.gone(actor, seen);
       this.#goneAt.set(actor, clock.now());
-      return { reason: await given.holding(actor) };
+      const reason = await given.holding(actor);
+      if (reason !== 'given') this.#carriers.end(actor);
+      return { reason };
     }
     await end(actor);
-    if ((await given.holding(actor)) === 'none') return { reason: 'none' };
+    if ((await given.holding(actor)) === 'none' || this.#carriers.isTaken(actor, session)) return { reason: 'none' };
     const current = await given.journeyOf(actor);
     // Of two coordinators that would carry it to different nodes, only one gets it.
     if (journey !== undefined && journey !== current) {
       if (after !== 0 || seen !== current) return { reason: 'none' };
       await given.depart(actor, journey);
     }
+    this.#carriers.gives(actor, session);
     const part = await given.give(actor, Number(after));
     const departure = await given.departureOf(actor);
     const replaces = [...(await given.replacedBy(actor)), departure].filter(Boolean);
@@ -167,6 +179,7 @@ export class LogOrders {
     const isOwn = args.from && roster.id ? args.from === roster.id : undefined;
     if (order !== 'take') await logs.begin(actor);
     else if (!(await (await logs.receiving(actor)).take(actor, args as LogPart, isOwn))) return { reason: 'none' };
+    this.#carriers.end(actor);
     if (order !== 'take' || args.isLast === true) this.#tickets.set(actor, undefined);
     return { reason: 'here' };
   }
@@ -212,6 +225,12 @@ export class LogOrders {
     return kinds().size > 0 && sessions().some(willMove);
   }
 
+  /** An earlier coordinator does not say when it is done. If the node ended before it hears of an arrival, it would keep a copy. */
+  #patience(): number {
+    const mayCarry = (session: Session): boolean => !session.supports('actor-homes') && session.lostBy === undefined;
+    return !this.#carriers.isEmpty && this.#options.sessions().some(mayCarry) ? carryingMs : quietMs;
+  }
+
   /** If the node has no logs, its roster says so from now on. */
   async #leave(): Promise<void> {
     const { logs } = this.#options;
@@ -240,7 +259,8 @@ export class LogOrders {
     const holds = (): boolean => (logs.lasts ? Boolean(logs.roster.own?.kinds.length) : own.actors().length > 0);
     this.#askedAt = clock.now();
     const isExpected = this.#isAwaiting();
-    const goesOn = (): boolean => !deadline.aborted && (this.#isAwaiting() || clock.now() - this.#askedAt <= quietMs);
+    const goesOn = (): boolean =>
+      !deadline.aborted && (this.#isAwaiting() || clock.now() - this.#askedAt <= this.#patience());
     // The last pause lets the answer leave.
     for (let waits = holds(); waits && goesOn(); await pause(quietMs / 10, { clock, signal: deadline }))
       waits = holds();
