@@ -1,5 +1,6 @@
 import { BackendError } from '@muster/backends';
 import { pause, type Clock } from '@muster/base';
+import { waitFor } from '../single-flight.ts';
 
 interface WriteOrderOptions {
   readonly clock: Clock;
@@ -39,17 +40,37 @@ const memory = 600_000;
 export class WriteOrder {
   readonly #options: WriteOrderOptions;
   readonly #unanswered = new Map<string, Set<Write>>();
+  /** Resolves when the last write that is held back was sent or given up. Later ones line up behind it. */
+  readonly #held = new Map<string, Promise<unknown>>();
 
   constructor(options: WriteOrderOptions) {
     this.#options = options;
   }
 
   run(kind: Kind, id: string, signal: AbortSignal, send: () => Promise<unknown>): Promise<unknown> {
-    const earlier = [...(this.#unanswered.get(id) ?? [])].filter(
+    const ahead = this.#held.get(id);
+    if (!ahead && this.#earlier(kind, id, signal).length === 0) return this.#start(kind, id, signal, send);
+    const takeTurn = async (): Promise<{ answer: Promise<unknown> }> => {
+      await ahead;
+      try {
+        signal.throwIfAborted();
+        await this.#outwait(this.#earlier(kind, id, signal), id, signal);
+        return { answer: this.#start(kind, id, signal, send) };
+      } finally {
+        if (this.#held.get(id) === over) this.#held.delete(id);
+      }
+    };
+    const turn = takeTurn();
+    const over: Promise<unknown> = turn.catch(() => {});
+    this.#held.set(id, over);
+    return turn.then(({ answer }) => answer);
+  }
+
+  /** The writes that could undo this one. */
+  #earlier(kind: Kind, id: string, signal: AbortSignal): Write[] {
+    return [...(this.#unanswered.get(id) ?? [])].filter(
       (write) => write.signal !== signal && (kind === 'set' || write.kind === 'set'),
     );
-    const start = (): Promise<unknown> => this.#start(kind, id, signal, send);
-    return earlier.length === 0 ? start() : this.#outwait(earlier, id, signal).then(start);
   }
 
   #start(kind: Kind, id: string, signal: AbortSignal, send: () => Promise<unknown>): Promise<unknown> {
@@ -67,7 +88,9 @@ export class WriteOrder {
 
   async #outwait(earlier: readonly Write[], id: string, signal: AbortSignal): Promise<void> {
     const { clock, timeout, reach, silences } = this.#options;
-    await reach(id, signal);
+    if (earlier.length === 0) return;
+    // The question can stay on a silent connection, and others wait behind this write.
+    await waitFor(reach(id, signal), { signal }, { clock, about: {} });
     const now = clock.now();
     for (const write of earlier) {
       const due = (write.due ??= now + Math.max(timeout, Math.min(now - write.sent, longestPause)));
