@@ -180,6 +180,21 @@ it('An append waits beyond the timeout for a backend that reads first, while tha
 });
 
 it.each([
+  ['waits beyond the timeout while its steps are answered', 1, undefined],
+  ['fails if they are not', 0, { code: 'unavailable' }],
+])('A removal of many steps %s', async (_, answered, result) => {
+  const backend = Object.assign(new MemoryBackend(), { answers: { count: 0 } });
+  const { clock, store, outcome } = timed(backend);
+  backend.remove = async () => {
+    for (let n = 0; n < 10; n += 1) {
+      await new Promise<void>((resolve) => clock.after(60, resolve));
+      backend.answers.count += answered;
+    }
+  };
+  expect(await outcome(store.remove('a'))).toEqual(result && expect.objectContaining(result));
+});
+
+it.each([
   ['is tried again when its connection breaks', 1, 0],
   ['fails when its connection stays broken', Infinity, { code: 'unavailable' }],
 ])('A read that has waited in line for longer than the timeout %s', async (_, failures, result) => {

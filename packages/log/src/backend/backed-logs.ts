@@ -93,7 +93,7 @@ export class BackedLogs implements LogStore {
     this.#refuseClosed();
     const over = this.#begin();
     const errorOf = (error: unknown): LogError => this.#errorOf(error, name);
-    const patience = { clock: this.#clock, timeout: this.#timeout, errorOf };
+    const patience = { clock: this.#clock, timeout: this.#timeout, errorOf, answers: this.#backend.answers };
     const removal = patiently(async () => this.#backend.remove(name), patience).finally(over);
     this.#removals.add(removal);
     await removal.finally(() => this.#removals.delete(removal));
