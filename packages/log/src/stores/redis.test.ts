@@ -139,6 +139,17 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     expect(await Promise.all(names.map((name) => other.open(name).end()))).toEqual([2, 1, 1]);
   });
 
+  it('wakes the follower of a name with half of a surrogate pair', async () => {
+    const log = (await opened({ url, prefix: 'muster:half:', timeout: 600_000 })).open('\ud83c');
+    const follower = log.follow()[Symbol.asyncIterator]();
+    for (let position = 1; position <= 20; position += 1) {
+      const next = follower.next();
+      await log.end();
+      await log.append([Buffer.from('x')]);
+      expect(await next).toMatchObject({ value: { position } });
+    }
+  });
+
   it.each([0, 1, 3])('fails a follower when its entries were lost, and %i others have come', async (count) => {
     const log = (await opened({ url, prefix: `muster:lost${count}:` })).open('a');
     for (const text of ['a', 'b']) await log.append([Buffer.from(text)]);

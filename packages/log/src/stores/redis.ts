@@ -224,7 +224,8 @@ class RedisBackend implements LogBackend {
   watch(log: string, wake: () => void, refused: (error: unknown) => void): () => void {
     const failed = (error: BackendError): void => (error.retryable ? undefined : refused(error));
     const listener = { hear: wake, listening: wake, failed };
-    const stop = this.#listener.listen(this.#prefix + log, listener);
+    // The client finds a listener by the name that comes back, in which half of a surrogate pair is U+FFFD.
+    const stop = this.#listener.listen(Buffer.from(this.#prefix + log).toString(), listener);
     const lookIn = (ms: number): void => {
       const look = (): void => (lookIn(this.#timeout), wake());
       this.#looks.set(listener, this.#clock.after(ms, look));
