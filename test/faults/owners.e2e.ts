@@ -304,9 +304,38 @@ describe('An owned object has one holder', () => {
     await expect(cluster.call('forget', { owned })).rejects.toMatchObject({ code: 'not_serializable' });
     await back.update(2);
   });
+
+  const refused = { code: 'not_serializable', message: expect.stringContaining('was sent to a job') as string };
+
+  it.each(['return', 'throw'])('so it cannot be sent again after its job has ended (%s)', async (end) => {
+    const lent = await owners.put({ n: 1 });
+    await cluster.call('read', { lent, end }).catch(() => undefined);
+    await expect(cluster.call('pass', { owned: lent })).rejects.toMatchObject(refused);
+    const nested = cluster.call('returnsSent', { lent: await owners.put({ n: 1 }), end });
+    await expect(nested).rejects.toMatchObject(refused);
+  });
+
+  it('so a job cannot yield what is on its way to another job', async () => {
+    const rows = cluster.stream('yieldsSent', { owned: await owners.put({ n: 1 }) });
+    await expect(rows.toArray()).rejects.toMatchObject(refused);
+  });
+
+  it.each(['unknown', 'rows', 'hidesRows'])('and can be sent again if no job has taken it (%s)', async (name) => {
+    const owned = await owners.put(1);
+    await expect(cluster.call(name, { owned })).rejects.toThrow();
+    await using back = (await cluster.call('returnsRefused', { owned, name })) as Owned<number>;
+    await back.update(2);
+  });
 });
 
 describe('An owned result', () => {
+  it("ends with the actor's message that has asked for it, and its clone stays", async () => {
+    const keeper = cluster.actor('keeper', 'adopts');
+    const key = (await keeper.call('adopt')) as string;
+    await until('the object is gone', async () => !(await store.exists(key)));
+    expect(await keeper.call('update')).toBe('updated');
+  });
+
   it('is released if another part fails, so that the caller never gets it', async () => {
     const file = join(lab.dir, 'fail');
     let key = '';

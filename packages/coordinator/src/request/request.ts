@@ -265,7 +265,10 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     const error = failure && this.#described(failure);
     this.#state = { is: 'over', error };
     this.#timer?.cancel();
-    this.spec.escorts?.forEach((escort) => escort.close());
+    this.spec.escorts?.forEach((escort) => {
+      if (this.spec.single) escort.concluded(failure);
+      escort.close();
+    });
     this.#parts.end();
     const record = this.#record;
     record?.over(error?.code ?? 'done');

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/base';
+import { valueExpected } from '@muster/rexi';
 import { parseCarried } from './carried.ts';
 import type { Holding } from './holding.ts';
 
@@ -35,6 +36,11 @@ export class Escort {
     }
   }
 
+  /** Whether an open request has the object that was sent as this text. */
+  static accompanies(text: string | undefined): boolean {
+    return text !== undefined && open.has(text);
+  }
+
   /** The object that was sent as this text has arrived here. */
   static arrived(text: string): void {
     const escort = open.get(text);
@@ -51,6 +57,14 @@ export class Escort {
   /** A job that has died may have left them less time than the next one has to wait. */
   renew(): void {
     for (const held of this.#held) void held.renewSent();
+  }
+
+  /** The one job of the request is over, with this error or none. If it has had the objects, they cannot be sent again. */
+  concluded(error: { readonly code?: unknown; readonly cause?: unknown } | undefined): void {
+    const { code } = (error?.cause ?? {}) as { readonly code?: unknown };
+    // A job that turns out to give rows leaves them to the next request.
+    if (error !== undefined && (error.code !== 'job_failed' || code === valueExpected)) return;
+    for (const held of this.#held) held.giveAway('job');
   }
 
   /** May be called twice. */

@@ -1,5 +1,5 @@
 import { Escort } from './escort.ts';
-import type { Holding } from './holding.ts';
+import { sentToJob, type Holding } from './holding.ts';
 
 /*
  * Encoding an owned or borrowed object ends its hold here at once, so that the sender cannot drop what is on its way. If
@@ -12,7 +12,8 @@ type Fate = 'keep' | 'release';
 /** An object, and the text that it was sent as. */
 type Sent = readonly [text: string, held: Holding<unknown>];
 
-let isCollecting = false;
+/** What the innermost `handOver` encodes. Undefined: none runs. */
+let encoding: 'request' | 'reply' | undefined;
 /** The objects that the innermost `handOver` has met. Undefined: none, as in nearly all messages. */
 let collected: Sent[] | undefined;
 /** Undefined: no message has had such an object, so none needs to be looked up. */
@@ -20,14 +21,15 @@ let inMessages: WeakMap<object, { readonly all: readonly Sent[]; readonly escort
 
 /** The text for a codec. @throws ClusterError `not_serializable` */
 export function carry(held: Holding<unknown>): string {
+  if (encoding === 'reply' && Escort.accompanies(held.sentAs)) throw sentToJob(held.key);
   const text = held.carry();
-  if (isCollecting) (collected ??= []).push([text, held]);
+  if (encoding !== undefined) (collected ??= []).push([text, held]);
   return text;
 }
 
 /** A codec has decoded this text. Within `repack`, the object is only passing through. */
 export function received(text: string): void {
-  if (!isCollecting) Escort.arrived(text);
+  if (encoding === undefined) Escort.arrived(text);
 }
 
 /**
@@ -36,9 +38,9 @@ export function received(text: string): void {
  * @internal
  */
 export function handOver<T>(encode: () => T, fate: Fate = 'keep', isReply = false): T {
-  const wasCollecting = isCollecting;
+  const wasEncoding = encoding;
   const outer = collected;
-  isCollecting = true;
+  encoding = isReply ? 'reply' : 'request';
   collected = undefined;
   try {
     const message = encode();
@@ -48,7 +50,7 @@ export function handOver<T>(encode: () => T, fate: Fate = 'keep', isReply = fals
     restore(collected, fate);
     throw error;
   } finally {
-    isCollecting = wasCollecting;
+    encoding = wasEncoding;
     collected = outer;
   }
 }
@@ -83,7 +85,7 @@ export function repack<T extends object>(message: object, recode: () => T): T {
 }
 
 function remember(message: unknown, all: readonly Sent[], isReply: boolean): void {
-  if (isReply) for (const [, held] of all) held.giveAway();
+  if (isReply) for (const [, held] of all) held.giveAway('reply');
   if (typeof message !== 'object' || message === null) return;
   const held = new Map(all);
   (inMessages ??= new WeakMap()).set(message, { all, escort: new Escort([...held.keys()], [...held.values()]) });

@@ -46,8 +46,8 @@ export abstract class Holding<T> implements Disposable {
   #over: string | undefined;
   /** The text that it was sent as, the number of messages that have it, and whether the sender has dropped it since. */
   #sent: { readonly text: string; messages: number; isDropped: boolean } | undefined;
-  /** It was sent in a result or a row, which are never sent again. */
-  #isGivenAway = false;
+  /** Where it has gone for good, so that no further message can have it. */
+  #goneTo: 'reply' | 'job' | undefined;
 
   /** `ground` is a promise if the store must be opened first, because the object arrived in a message. */
   constructor(ground: Ground | Promise<Ground>, key: string, token: string, ms: number | undefined) {
@@ -123,11 +123,12 @@ export abstract class Holding<T> implements Disposable {
    * @throws ClusterError `not_serializable` if it was released or has another holder, or the store has no name
    */
   carry(): string {
-    if (this.#isGivenAway)
+    if (this.#goneTo === 'reply')
       throw unfit(`${this.key} was given away in an earlier row or reply. Send it once, and its key after that`);
     if (this.#sent !== undefined) {
       if (holderOf(this.#sent.text) !== undefined)
         throw unfit(`${this.key} was sent before, and has come back as another object. Send that one`);
+      if (this.#goneTo === 'job') throw sentToJob(this.key);
       this.#sent.messages += 1;
       return this.#sent.text;
     }
@@ -142,9 +143,14 @@ export abstract class Holding<T> implements Disposable {
     return text;
   }
 
+  /** The text that it was sent as. Undefined: it was not sent. @internal */
+  get sentAs(): string | undefined {
+    return this.#sent?.text;
+  }
+
   /** No further message can have it. @internal */
-  giveAway(): void {
-    this.#isGivenAway = true;
+  giveAway(to: 'reply' | 'job'): void {
+    this.#goneTo = to;
   }
 
   /**
@@ -154,7 +160,7 @@ export abstract class Holding<T> implements Disposable {
   takeBack(): void {
     const sent = this.#sent;
     if (sent === undefined || (sent.messages -= 1) > 0) return;
-    this.#sent = this.#over = undefined;
+    this.#sent = this.#over = this.#goneTo = undefined;
     if (sent.isDropped) return this[Symbol.dispose]();
     this.at(async (ground, inner) => {
       if (this.isOver) return;
@@ -224,6 +230,11 @@ function expiry({ server }: Ground, inner: string, token: string, renewal: Renew
     renewal?.stop();
     server.renew(inner, token, { ms: usualMove }).catch(() => {});
   };
+}
+
+/** @internal */
+export function sentToJob(key: string): ClusterError {
+  return unfit(`${key} was sent to a job, and ends with it. To keep an object, send a borrow of it`);
 }
 
 function unfit(why: string): ClusterError {

@@ -142,6 +142,7 @@ export class ChildCall {
       const answered = await Promise.race([answer, stopped]);
       const { head } = answered;
       if ('notices' in head) for (const notice of head.notices ?? []) this.#notify(notice);
+      if (this.#escorts.length > 0 && head.is !== 'rows') this.#conclude(head);
       if (head.is === 'error') throw head.error;
       if (head.is !== 'rows') this.#finish(head);
       return answered;
@@ -179,6 +180,12 @@ export class ChildCall {
 
   #read({ head, body }: AskFrame): ChildReply {
     return { head: this.#port.codec.unpack(head) as ChildAnswer, body };
+  }
+
+  /** Of several parts, one may have got no job, so that its objects can be sent again. */
+  #conclude(head: ChildAnswer): void {
+    if (!verbsOfOneJob.has(this.#target.verb)) return;
+    for (const escort of this.#escorts) escort.concluded(head.is === 'error' ? (head.error as Error) : undefined);
   }
 
   #finish(head: ChildAnswer): void {
@@ -232,6 +239,7 @@ export class ChildCall {
 
 const empty = new Uint8Array(0);
 const nothing = (): void => undefined;
+const verbsOfOneJob: ReadonlySet<string> = new Set(['call', 'hedged', 'stream', 'actor.call', 'actor.stream']);
 const callbacks: ReadonlySet<string> = new Set(['signal', 'explain', 'onProgress', 'onLog']);
 
 /**
