@@ -52,8 +52,10 @@ async function read(world: InProcess, stream: RowStream<Row>, most = Infinity): 
   return rows;
 }
 
-/** A travelling owner of an object in an unknown store, and whether it is still held. */
-const owned = `~owned.30000.${'A'.repeat(22)}.@nowhere/s1.${'0'.repeat(16)}.${'A'.repeat(22)}`;
+const key = `@nowhere/s1.${'0'.repeat(16)}.${'A'.repeat(22)}`;
+let tokens = 0;
+/** A travelling owner of an object in an unknown store. Each has its own token, since a process has one holder for a token. */
+const owned = (): ObjectRef => new ObjectRef(`~owned.30000.${String((tokens += 1)).padStart(22, 'A')}.${key}`);
 type Report = Disposable & { borrow(): Promise<never> };
 const isHeld = async (one: Report): Promise<boolean> => {
   const code = await one.borrow().catch((error: { code: string }) => error.code);
@@ -101,7 +103,7 @@ describe('A resumable job', () => {
   it.each([{}, { merge: { compare: (a: { n: number }, b: { n: number }) => a.n - b.n } }])(
     'passes the ownership in rows only to the reader, not to comparisons or bookmarks: %j',
     async (options) => {
-      const rows = [1, 2, 3].map((n) => ({ n, report: new ObjectRef(owned) }));
+      const rows = [1, 2, 3].map((n) => ({ n, report: owned() }));
       const gives: Script = { stream: true, isolation: 'shared', resumable: true, steps: [{ do: 'rows', rows }] };
       const { world, cluster } = await up(['w1'], { scripts: () => ({ gives }) });
       const stream = cluster.scatter<{ n: number; report: Report }>('gives', undefined, { over: 'nodes', ...options });
@@ -112,7 +114,7 @@ describe('A resumable job', () => {
         true,
         true,
       ]);
-      expect([isObjectRef(after.report), after.report.key]).toEqual([true, owned.slice(owned.indexOf('@'))]);
+      expect([isObjectRef(after.report), after.report.key]).toEqual([true, key]);
     },
   );
 
@@ -122,7 +124,7 @@ describe('A resumable job', () => {
     { skip: 1, limit: 2 },
     { skip: 2, limit: 1 },
   ])('releases the objects of rows that nobody reads: %j', async (options) => {
-    const rows = [1, 2, 3].map((n) => ({ n, report: new ObjectRef(owned) }));
+    const rows = [1, 2, 3].map((n) => ({ n, report: owned() }));
     const gives: Script = { stream: true, steps: [{ do: 'rows', rows, batch: 3 }] };
     const { world, cluster } = await up(['w1'], { scripts: () => ({ gives }) });
     const ask = (more = {}) => cluster.scatter<{ n: number; report: Disposable }>('gives', undefined, more);
@@ -139,7 +141,7 @@ describe('A resumable job', () => {
   });
 
   it('keeps the objects of rows for a reader that got them in a batch after the first one', async () => {
-    const rows = [1, 2, 3].map((n) => ({ n, report: new ObjectRef(owned) }));
+    const rows = [1, 2, 3].map((n) => ({ n, report: owned() }));
     const gives: Script = { stream: true, steps: [{ do: 'rows', rows, batch: 3 }] };
     const { world, cluster } = await up(['w1'], { scripts: () => ({ gives }) });
     const stream = cluster.scatter<{ n: number; report: Disposable }>('gives');
