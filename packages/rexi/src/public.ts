@@ -256,7 +256,7 @@ export {
   /** @deprecated */ verbsOf,
   /** @deprecated */ warnOnce,
   /** @deprecated */ writeAscii,
+  /** @deprecated */ writeAtOnce,
   /** @deprecated */ Writer,
 } from './index.ts';
 export { /** @deprecated */ LendingReads } from './deprecated/lending-reads.ts';
-export { /** @deprecated */ writeAtOnce } from './deprecated/write-at-once.ts';

@@ -2,6 +2,8 @@ import { ProtocolError } from '@muster/base';
 import type { Capability } from '../capabilities.ts';
 import { CloseCode } from '../close-code.ts';
 import type { Role } from '../seams.ts';
+import type { Form, Forms } from './frequent.ts';
+import { frequent } from './frequent.ts';
 import type { AddedField, Field } from './layout.ts';
 import { malformed, Reader, tagged, u32, u8, Writer } from './layout.ts';
 import type { Traffic, Layout } from './layouts.ts';
@@ -17,8 +19,7 @@ export type Layouts = Readonly<Record<string, Layout>>;
 interface Compiled {
   readonly type: MessageType;
   readonly layout: Layout;
-  /** The fields of the first release, behind the tag. */
-  readonly form: Field<Message>;
+  readonly form: Form;
   readonly added: readonly (readonly [name: string, field: AddedField<unknown>])[];
 }
 
@@ -38,8 +39,9 @@ export class Codec {
   readonly #byType: ReadonlyMap<string, Compiled>;
   readonly #byTag: readonly (Compiled | undefined)[];
 
-  constructor(table: Layouts) {
-    const entries = Object.entries(table).map(([type, layout]) => compile(type as MessageType, layout));
+  /** `forms`: faster ways to write and read some of these layouts. */
+  constructor(table: Layouts, forms: Forms = {}) {
+    const entries = Object.entries(table).map(([type, layout]) => compile(type as MessageType, layout, forms));
     this.#byType = new Map(entries.map((entry) => [entry.type, entry]));
     const byTag: (Compiled | undefined)[] = [];
     for (const entry of entries) byTag[entry.layout.tag] = entry;
@@ -88,14 +90,14 @@ export class Codec {
   }
 }
 
-function compile(type: MessageType, layout: Layout): Compiled {
+function compile(type: MessageType, layout: Layout, forms: Forms): Compiled {
   const all: [string, Field<unknown>][] = Object.entries(layout.fields);
   const isAdded = (field: Field<unknown>): field is AddedField<unknown> => 'needs' in field;
   const first = all.filter(([, field]) => !isAdded(field));
   return {
     type,
     layout,
-    form: tagged<Message>('type', type, Object.fromEntries(first)),
+    form: (forms[type] as Form | undefined) ?? tagged<Message>('type', type, Object.fromEntries(first)),
     added: all
       .flatMap(([name, field]) => (isAdded(field) ? [[name, field] as const] : []))
       .toSorted(([, one], [, other]) => one.number - other.number),
@@ -150,7 +152,7 @@ function decodeAdded(message: Message, added: Compiled['added'], front: Readonly
   }
 }
 
-const codec = new Codec(layouts);
+const codec = new Codec(layouts, frequent);
 
 /** Encodes a message. Added fields are left out unless the receiver supports them. */
 export function encodeMessage(message: Message, supports?: Supports): Uint8Array[] {

@@ -8,6 +8,7 @@ import { ReadTurn } from './read-turn.ts';
 import type { SocketReads } from './socket-reads.ts';
 import { codeFromWire, codeOfViolation, cutReason } from './ws-codes.ts';
 import { wsDefaults } from './ws-limits.ts';
+import { writeAtOnce } from './fast/write-at-once.ts';
 import { WsReader } from './fast/ws-reader.ts';
 
 export interface WsLinkOptions {
@@ -123,7 +124,11 @@ export class WsLink implements Link {
   #write(pieces: readonly Uint8Array[], isAlone = false): void {
     if (!isAlone) this.#cork.hold();
     this.#needsDrain = true;
-    for (const piece of pieces) this.#socket.write(piece, this.#written);
+    for (const piece of pieces) {
+      // TLS is never done at once.
+      if (isAlone && this.#socket === this.#tcp) writeAtOnce(this.#socket, piece, this.#written);
+      else this.#socket.write(piece, this.#written);
+    }
   }
 
   pause(): void {

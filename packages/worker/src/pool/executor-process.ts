@@ -1,5 +1,6 @@
+import type { Socket } from 'node:net';
 import type { Clock, Reader } from '@muster/rexi';
-import { SerialMap } from '@muster/rexi';
+import { SerialMap, writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../job/limits.ts';
 import { describeBreach } from '../job/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
@@ -7,6 +8,7 @@ import type { TreeKiller, ProcessTree } from '../reaper/tree-killer.ts';
 import { MemoryGroup } from '../reaper/memory-group.ts';
 import type { ExecutorEvents, Fault, Isolation, Make, Task, Totals, Usage } from '../executor/executor.ts';
 import { Inbox, InvalidMessage, maxFrameBytes } from '../wire/inbox.ts';
+import type { Sink } from '../wire/outbox.ts';
 import { Outbox } from '../wire/outbox.ts';
 import { heapBreach } from '../executor/heap-report.ts';
 import type { ExecutorListener, PooledExecutor } from './pool-slot.ts';
@@ -91,7 +93,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#keeper = keeper;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
-    this.#outbox = new Outbox(spawned.socket, (flush) =>
+    this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
       this.isolation === 'exclusive' || this.#outbox.isCalm ? next(flush) : clock.soon(flush),
     );
     this.#aside = new Outbox(spawned.aside, next);
@@ -366,6 +368,14 @@ export class ExecutorProcess implements PooledExecutor {
     // Only now, because a failed job asks whether it reached the limit. The next job here may already have its own.
     if (ends && message.task === this.#limited) this.#memory?.lift();
   }
+}
+
+function sinkOf(socket: Socket): Sink {
+  return {
+    cork: () => socket.cork(),
+    uncork: () => socket.uncork(),
+    write: (bytes, done) => writeAtOnce(socket, bytes, done),
+  };
 }
 
 function causeOf(code: number | null, signal: NodeJS.Signals | null): string {

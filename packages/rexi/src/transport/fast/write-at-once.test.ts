@@ -5,7 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { writeAtOnce } from './write-at-once.ts';
-import { rounds } from '../testing/rounds.ts';
+import { rounds } from '../../testing/rounds.ts';
 
 /** Both ends of a connection. */
 async function pair(): Promise<{ near: Socket; far: Socket }> {
