@@ -41,8 +41,7 @@ export class BusySigns {
   readonly #hook: AsyncHook = createHook({
     before: () => this.#before(executionAsyncResource()),
   });
-  /** The ids of the jobs that have taken a step since the last tick. The jobs themselves would outlive their end here, which is slow. */
-  readonly #stepped: Set<number> = new Set();
+  #ticks = 0;
   #last: HostedTask | undefined;
   #signAt = 0;
   /** Whether a job that was not aborted has taken a step since the last sign. */
@@ -83,8 +82,8 @@ export class BusySigns {
   }
 
   #count(task: HostedTask | undefined): void {
-    const isFirst = task !== undefined && !this.#stepped.has(task.id);
-    if (isFirst) this.#stepped.add(task.id);
+    const isFirst = task !== undefined && task.steppedAt !== this.#ticks;
+    if (isFirst) task.steppedAt = this.#ticks;
     this.#last = task;
     this.#hasProgress ||= task === undefined ? this.#crowd.mayBeForJobs : task.state !== 'aborting';
     const now = this.#clock.now();
@@ -101,7 +100,7 @@ export class BusySigns {
   }
 
   #tick(): void {
-    this.#stepped.clear();
+    this.#ticks += 1;
     this.#last = undefined;
     this.#hasProgress ||= this.#crowd.waitsForReader;
     if (this.#crowd.isCrowded) return this.#scheduleTick();

@@ -17,6 +17,8 @@ export interface HostedTask extends Holder {
   /** The actor that gets this message. Undefined: it is no message. */
   readonly actor: HostedActor | undefined;
   readonly state: 'open' | 'aborting' | 'ended';
+  /** The number of ticks of `BusySigns` at its last step. */
+  steppedAt: number;
   readonly notices: Notices;
   keepObjects(keys: readonly string[]): void;
 }

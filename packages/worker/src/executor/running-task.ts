@@ -44,6 +44,7 @@ export abstract class RunningTask implements HostedTask {
   scope: AsyncResource | undefined;
   readonly actor: HostedActor | undefined;
   state: 'open' | 'aborting' | 'ended' = 'open';
+  steppedAt = -1;
   hasFailed = false;
   /** It has turned out to give rows, so its caller may send the same arguments again. */
   isAskedAgain = false;
