@@ -8,9 +8,9 @@ const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 it.each([
-  { id: 'default', args: [], polling: true },
-  { id: 'no-polling', args: ['--no-polling'], polling: false },
-])('A node ($id) answers short calls one after the other, and rests afterwards', async ({ id, args, polling }) => {
+  { id: 'polls', args: [], polling: true },
+  { id: 'sleeps', args: ['--no-polling'], polling: false },
+])('A node that $id answers short calls one after the other, and rests afterwards', async ({ id, args, polling }) => {
   const node = await lab.node(id, { args });
   const cluster = await lab.cluster([node.address]);
   await using operator = operate({ nodes: [node.address], secret: lab.secret });

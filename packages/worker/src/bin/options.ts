@@ -41,7 +41,7 @@ export const usage = `muster-worker: runs a worker node of Muster.
                        and processes allow that the node may use, at most 64)
   --spares N           idle executors that are kept ready (default 2)
   --inline             runs inline jobs in the node's own process, where nothing can end them (default: in executors)
-  --no-polling         has no effect: a node always sleeps between messages
+  --no-polling         always sleeps between messages (default: polls for up to 0.3 ms while short jobs follow one another)
   --env NAME,…|none    variables of the node's environment that jobs see (default: all but those with Muster's secrets)
   --env-file FILE      adds the variables of a file to the node's environment, as Node does; may be repeated
   --node-options OPTS  options of Node for executors: "--enable-source-maps --import ./tracer.mjs"; may be repeated

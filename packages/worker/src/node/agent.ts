@@ -25,6 +25,7 @@ import { checkKeys } from './jobs/check-keys.ts';
 import { maxWaiting } from './jobs/backpressure.ts';
 import type { JobsOptions } from './jobs/jobs.ts';
 import { Jobs } from './jobs/jobs.ts';
+import type { Polling } from './jobs/polling.ts';
 import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
@@ -67,8 +68,8 @@ export interface AgentOptions extends Pick<JobsOptions, 'wallClock' | 'snapshots
   readonly quiet?: () => void;
   /** Called for each renewal of a lease, with its new end. Default: none. */
   readonly renewed?: (session: Session, leaseEnd: number) => void;
-  /** @deprecated Has no effect. */
-  readonly polling?: unknown;
+  /** Default: the agent never polls. */
+  readonly polling?: Polling | undefined;
 }
 
 interface Conversation {
@@ -179,6 +180,7 @@ export class Agent {
       port: this.#port(note !== undefined),
       log,
       metrics: new JobMetrics(clock, metrics),
+      polling: options.polling,
     });
     this.jobs.metrics.know(executors.jobs.values());
     this.#drain = new Drain({

@@ -64,7 +64,10 @@ export interface NodeOptions {
    * executors.
    */
   readonly inline?: boolean;
-  /** @deprecated Has no effect: a node always sleeps between messages. */
+  /**
+   * Whether the node polls for up to 0.3 ms instead of sleeping, while a nearby caller runs short jobs one after the other. Default:
+   * yes, if it has more than one processor.
+   */
   readonly polling?: boolean;
   readonly constants?: Partial<Constants>;
   /** Required to listen beyond loopback without TLS. */

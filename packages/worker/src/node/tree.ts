@@ -15,6 +15,7 @@ import { MetricsSnapshot, Registry, shared } from '@muster/metrics';
 import { observeProcess, serveMetrics } from '@muster/metrics/server';
 import type { Executors } from '../executor/executor.ts';
 import { startPool, toErrorStream } from '../pool/pool.ts';
+import { capacity } from '../pool/capacity.ts';
 import { poolSettings } from '../pool/pool-options.ts';
 import type { OpenInlineOptions } from '../inline/open-inline.ts';
 import { openInline } from '../inline/open-inline.ts';
@@ -43,6 +44,7 @@ import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
 import { Limits, unenforced } from './jobs/limits.ts';
+import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
@@ -308,6 +310,7 @@ export class NodeTree {
       lanes: this.#lanes,
       limits: this.#limits,
       room: () => descriptors.full,
+      polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
       snapshots,
       logs,
       objects,
@@ -403,6 +406,11 @@ function failureOf(end: SupervisorEnd): ClusterError | undefined {
   if (end.why === 'closed') return undefined;
   const cause = 'exit' in end && 'error' in end.exit ? end.exit.error : undefined;
   return cause instanceof ClusterError ? cause : errorOf(end);
+}
+
+/** On a single processor, polling would only delay whom it waits for. A virtual clock stands still meanwhile. */
+function mayPoll({ polling = true, seams }: NodeOptions): boolean {
+  return polling && capacity.shared > 1 && seams?.clock === undefined;
 }
 
 /** The options of the node without secrets. */

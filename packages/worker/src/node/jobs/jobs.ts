@@ -31,6 +31,7 @@ import { Limiter } from './limiter.ts';
 import type { Limits } from './limits.ts';
 import { Outlets } from './outlets.ts';
 import { Parents } from './parents.ts';
+import type { Polling } from './polling.ts';
 import { Stopping } from './stopping.ts';
 import { Streams } from './streams.ts';
 
@@ -54,6 +55,7 @@ export interface JobsOptions {
   readonly log?: Log;
   /** Default: its own. */
   readonly metrics?: JobMetrics;
+  readonly polling?: Polling | undefined;
 }
 
 const codec = new ValueCodec();
@@ -84,6 +86,7 @@ export class Jobs {
   readonly actors: Actors;
   readonly history: History;
   readonly metrics: JobMetrics;
+  readonly #polling: Polling | undefined;
   /** Jobs that have ended with a value since the start of the node. */
   done = 0;
 
@@ -99,6 +102,7 @@ export class Jobs {
     this.exits = new Exits(clock, port);
     this.history = new History(clock);
     this.metrics = options.metrics ?? new JobMetrics(clock);
+    this.#polling = options.polling;
     this.outlets = new Outlets({
       constants,
       tell: (job, message, left) => this.send(job, message, left),
@@ -216,6 +220,7 @@ export class Jobs {
     job.state = 'sent';
     this.table.assign(job, executor);
     this.backpressure.pauseIfFull(job);
+    if (job.began === undefined) this.#polling?.began();
     job.began = this.clock.now();
     if (this.port.followsJobs())
       this.port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
@@ -283,6 +288,7 @@ export class Jobs {
     if (!job.isRedirected) this.history.ended(job);
     this.outlets.forget(job);
     if (!job.isRedirected) this.metrics.over(job);
+    if (job.began !== undefined) this.#polling?.ended();
     this.parents.over(job);
     this.backpressure.over(job);
     if (job.entry.actor !== undefined && !this.finishing.has(job)) this.actors.leave(job);
