@@ -122,7 +122,11 @@ export class SpreadBlocks implements BlockStore {
       this.#units.map((unit) =>
         this.#storeOf(unit)
           .deleteMany(blocks, options)
-          .catch((error: unknown): Reply<void>[] => blocks.map(() => lost(`unit ${unit}: ${reasonOf(error)}`))),
+          .catch((error: unknown): Reply<void>[] => {
+            // Otherwise the next put waits for it too, and may lose its lease over that again and again.
+            this.#away.set(unit, systemClock.now() + awayMs);
+            return blocks.map(() => lost(`unit ${unit}: ${reasonOf(error)}`));
+          }),
       ),
     );
     // Those that are left out may be lost for good.
