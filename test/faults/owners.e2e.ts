@@ -322,7 +322,7 @@ describe('An owned object has one holder', () => {
 
   it.each(['unknown', 'rows', 'hidesRows'])('and can be sent again if no job has taken it (%s)', async (name) => {
     const owned = await owners.put(1);
-    await expect(cluster.call(name, { owned })).rejects.toThrow();
+    await expect(cluster.call(name, { owned })).rejects.toThrow(name);
     await using back = (await cluster.call('returnsRefused', { owned, name })) as Owned<number>;
     await back.update(2);
   });

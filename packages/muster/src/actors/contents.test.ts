@@ -8,10 +8,15 @@ import type { Terminal } from '../commands/command.ts';
 import { actors } from './actors.ts';
 import { openStore } from './move.ts';
 
+// Test files share their modules, and another one may have loaded these without the mock.
+vi.hoisted(() => vi.resetModules());
 vi.mock('./move.ts');
 
 const dir = mkdtempSync(join(tmpdir(), 'muster-export-'));
-afterAll(() => rmSync(dir, { recursive: true }));
+afterAll(() => {
+  rmSync(dir, { recursive: true });
+  vi.resetModules();
+});
 
 /** Exports three actors. These logs leave the store when the first actor has been read. Returns what is printed. */
 async function exportWhile(file: string, removed: readonly string[]): Promise<string> {
