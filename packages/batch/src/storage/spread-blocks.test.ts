@@ -1,5 +1,5 @@
 import { MemoryConnector, StoreError } from '@muster/store';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { BatchClient, BatchMeta, memoryCatalog, SpreadBlocks, type BlockStore } from '../index.ts';
 import { connectorBlocks } from './connector-blocks.ts';
 
@@ -137,6 +137,16 @@ describe('Cells that are spread over units', () => {
     expect(moved).toBeGreaterThan(5);
     expect(counts()).toEqual([40 - moved, moved]);
     expect(((await batches.get(meta))['n'] as Float64Array).length).toBe(40);
+  });
+
+  it('are put without waiting for a unit that has just not answered a deletion', async () => {
+    const [a, b] = [unit(), unit()];
+    const spread = new SpreadBlocks({ units: { a: a.blocks, b: b.blocks } });
+    b.state.isDown = true;
+    await spread.deleteMany([{ name: 'old' }]);
+    const asked = vi.spyOn(b.blocks, 'putMany');
+    await spread.putMany(Array.from({ length: 20 }, (_, n) => ({ name: `new${n}`, bytes: Uint8Array.of(n) })));
+    expect([a.connector.count, asked.mock.calls.length]).toEqual([20, 0]);
   });
 
   it('are not visible if one of their copies cannot be written, and nothing of them stays', async () => {
