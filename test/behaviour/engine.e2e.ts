@@ -29,6 +29,31 @@ documentSuite('on a cluster', () => ({
   open: (name) => new Engine(cluster, { run: `document-${name}` }).document,
 }));
 
+describe('Nodes of a document that are larger than a message together', () => {
+  const names = ['a', 'b', 'c'];
+  const text = 'x'.repeat(6e6);
+  let document: Engine['document'];
+  beforeAll(async () => {
+    ({ document } = new Engine(cluster, { run: 'large-nodes' }));
+    for (const name of names) await document.update((change) => change.insert(change.root, { name, fields: { text } }));
+  });
+
+  it('are all in an answer, with the changes of the transaction that asks', async () => {
+    const change = document.begin();
+    change.insert(change.root, { fields: { text: 'own' } });
+    const texts = await change.values('/*.text');
+    expect(texts.map((one) => String(one).length)).toEqual([6e6, 6e6, 6e6, 3]);
+    await change.abort();
+  });
+
+  it('reach a late watcher as one step', async () => {
+    const steps = document.watch({ after: 0 })[Symbol.asyncIterator]();
+    const step = await steps.next();
+    await steps.return?.();
+    expect(step.done === true ? [] : step.value.changes.map(({ node }) => node?.name)).toEqual(names);
+  });
+});
+
 describe('A run', () => {
   it('completes its checkpoints in order, each with its changes, and then has nothing to do', async () => {
     const engine = new Engine(cluster, { run: 'order' });

@@ -9,7 +9,7 @@ export function idOf(ref: NodeRef): string {
   return typeof ref === 'string' ? ref : ref.id;
 }
 
-/** Reads nodes of a document. Each call is one message, whatever the size of the document. */
+/** Reads nodes of a document. Each call sees one revision, whatever the size of the document. */
 export abstract class Reader {
   /** The node above all. */
   readonly root: string = rootId;

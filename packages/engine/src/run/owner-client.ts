@@ -1,5 +1,5 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
-import type { DocumentChange, Draft } from '../document/owner.ts';
+import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
 import { explained, valueOf } from './reply.ts';
@@ -27,6 +27,9 @@ export const runsKind = 'runs';
 const pauseMs = 50;
 const attempts = 200;
 
+/** The questions whose answer is a list. */
+const lists: ReadonlySet<Question['is']> = new Set(['get', 'children', 'descendants', 'find', 'values']);
+
 /**
  * Sends messages to the owner of one run, again if the owner was lost. All of them may arrive twice. A run may take hours, so the default
  * timeout of the cluster handle does not apply.
@@ -42,11 +45,19 @@ export class OwnerClient implements DocumentPort {
 
   /** @throws EngineError, ClusterError */
   async call(handler: string, args?: unknown): Promise<{ readonly value: unknown } | { readonly again: true }> {
+    try {
+      return valueOf(await this.#repeated(() => this.#actor.call(handler, args, { timeout: Infinity })));
+    } catch (error) {
+      throw explained(error);
+    }
+  }
+
+  async #repeated<T>(send: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return valueOf(await this.#actor.call(handler, args, { timeout: Infinity }));
+        return await send();
       } catch (error) {
-        if (!isPassing(error) || attempt === attempts) throw explained(error);
+        if (!isPassing(error) || attempt === attempts) throw error;
         await pause(pauseMs, { clock: this.#clock });
       }
     }
@@ -63,8 +74,26 @@ export class OwnerClient implements DocumentPort {
   }
 
   async ask(question: Question, draft?: Draft): Promise<OwnerReply> {
-    const answer = await this.call('ask', { question, draft });
-    return 'again' in answer ? answer : (answer.value as OwnerReply);
+    try {
+      const answer = await this.call('ask', { question, draft });
+      return 'again' in answer ? answer : (answer.value as OwnerReply);
+    } catch (error) {
+      if (codeOf(error) !== 'not_serializable' || !lists.has(question.is)) throw error;
+      return this.#repeated(() => this.#askInRows(question, draft)).catch((second: unknown) => {
+        // An owner of an earlier build has no such handler.
+        throw codeOf(second) === 'unknown_job' ? error : second;
+      });
+    }
+  }
+
+  async #askInRows(question: Question, draft: Draft | undefined): Promise<OwnerReply> {
+    const values: unknown[] = [];
+    for await (const row of this.#actor.stream('askInRows', { question, draft }, { timeout: Infinity })) {
+      const answer = valueOf(row);
+      if ('again' in answer) return answer;
+      values.push(answer.value);
+    }
+    return { revision: values[0] as number, value: values.slice(1) };
   }
 
   async commit(draft: Draft): Promise<number | { readonly again: true }> {
@@ -80,12 +109,15 @@ export class OwnerClient implements DocumentPort {
     let seen = after;
     while (!signal.aborted) {
       try {
-        for await (const row of this.stream('watch', { after: seen }, signal)) {
+        const ahead: NodeChange[] = [];
+        for await (const row of this.stream('watch', { after: seen, inRows: true }, signal)) {
           const change = valueOf(row);
           if ('again' in change) continue;
-          const told = change.value as DocumentChange;
-          seen = told.revision;
-          yield told;
+          const told = change.value as DocumentChange | NodeChange;
+          if ('changes' in told) {
+            seen = told.revision;
+            yield { revision: seen, changes: [...ahead.splice(0), ...told.changes] };
+          } else ahead.push(told);
         }
         return;
       } catch (error) {
@@ -95,6 +127,10 @@ export class OwnerClient implements DocumentPort {
       }
     }
   }
+}
+
+function codeOf(error: unknown): ClusterError['code'] | undefined {
+  return error instanceof ClusterError ? error.code : undefined;
 }
 
 /** The owner or its node was lost, and will be there again. */

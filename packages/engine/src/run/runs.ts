@@ -38,7 +38,7 @@ export const runs: Actor = actor({
   durable: true,
   isolation: 'shared',
   throws: 'reply',
-  concurrent: ['ask', 'watch', 'hold', 'report', 'overview', 'follow', 'lines', 'tail'],
+  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'follow', 'lines', 'tail'],
   init: (key) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
   snapshot: (run) => run.state.keep(),
@@ -46,6 +46,14 @@ export const runs: Actor = actor({
   handlers: {
     ask: async ({ state }: LiveRun, { question, draft }: { question: Question; draft?: Draft }) =>
       reply(() => state.document.ask(question, draft)),
+
+    /** For a list that no message can carry. The first row has the revision, and each further one an item. */
+    async *askInRows({ state }: LiveRun, { question, draft }: { question: Question; draft?: Draft }) {
+      const answer = reply(() => state.document.ask(question, draft));
+      if (answer.is !== 'value') return void (yield answer);
+      yield { is: 'value', value: answer.value.revision };
+      for (const value of answer.value.value as unknown[]) yield { is: 'value', value };
+    },
 
     commit: async ({ state }: LiveRun, { draft }: { draft: Draft }, ctx: Context) =>
       reply(() => {
@@ -56,7 +64,12 @@ export const runs: Actor = actor({
 
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
-    async *watch({ state }: LiveRun, { after }: { after?: number }, { signal }: Context) {
+    /** `inRows`: each change of a step has a row of its own, before the step. Earlier builds neither ask for that nor do it. */
+    async *watch(
+      { state }: LiveRun,
+      { after, inRows = false }: { after?: number; inRows?: boolean },
+      { signal }: Context,
+    ) {
       const changes = state.document.watch(after, signal);
       for (;;) {
         // Errors of the generator are errors of the caller.
@@ -69,7 +82,9 @@ export const runs: Actor = actor({
         );
         if (next.is !== 'value') return void (yield next);
         if (next.value.done === true) return;
-        yield { is: 'value', value: next.value.value };
+        const step = next.value.value;
+        if (inRows) for (const value of step.changes) yield { is: 'value', value };
+        yield { is: 'value', value: inRows ? { ...step, changes: [] } : step };
       }
     },
 

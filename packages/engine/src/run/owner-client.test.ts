@@ -1,0 +1,32 @@
+import { ClusterError } from '@muster/base';
+import { expect, it } from 'vitest';
+import { OwnerClient } from './owner-client.ts';
+
+const tooLarge = new ClusterError('not_serializable', 'The result is too large.');
+const lost = new ClusterError('executor_lost', 'The owner was lost.');
+const question = { is: 'values', path: '/*.text' } as const;
+
+/** An owner whose answers fit in no message. Each of its streams has the next list of rows, and throws an error among them. */
+function ownerWith(...streams: unknown[][]): OwnerClient {
+  async function* stream(): AsyncGenerator {
+    for (const value of streams.shift() ?? []) {
+      if (value instanceof Error) throw value;
+      yield { is: 'value', value };
+    }
+  }
+  return new OwnerClient({ actor: () => ({ call: () => Promise.reject(tooLarge), stream }) }, 'r');
+}
+
+it('A large list is read from its start again if its owner is lost halfway', async () => {
+  expect(await ownerWith([1, 'a', lost], [2, 'a', 'b']).ask(question)).toEqual({ revision: 2, value: ['a', 'b'] });
+});
+
+it('A large list fails for its size if an earlier build owns the document', async () => {
+  await expect(ownerWith([new ClusterError('unknown_job', 'No such job.')]).ask(question)).rejects.toBe(tooLarge);
+});
+
+it('A watcher gets each change once if an earlier build takes over in the middle of a step', async () => {
+  const step = { revision: 1, changes: [{ id: 'a' }, { id: 'b' }] };
+  const steps = ownerWith([{ id: 'a' }, lost], [step]).watch(0, new AbortController().signal);
+  expect((await steps.next()).value).toEqual(step);
+});
