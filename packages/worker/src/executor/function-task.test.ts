@@ -18,7 +18,7 @@ interface Run {
   readonly kept: unknown[];
 }
 
-/** Runs a function to its end. `full`: the store accepts nothing. */
+/** Runs a function to its end: `value`, or one that returns it. `full`: the store accepts nothing. */
 async function run(value: unknown, inlineUpTo: number | undefined, full = false): Promise<Run> {
   const clock = virtualClock();
   const said: FromExecutor[] = [];
@@ -42,7 +42,8 @@ async function run(value: unknown, inlineUpTo: number | undefined, full = false)
   } as unknown as Host;
   const nothing = new Uint8Array(0);
   const word = { type: 'run', task: 1, alone: true, inlineUpTo, timeLeft: -1, job: 'j', ref: 'r' } as const;
-  const job = { name: 'j', stream: false, isolation: 'exclusive', lane: 'l', schema: undefined, run: () => value };
+  const body = typeof value === 'function' ? value : () => value;
+  const job = { name: 'j', stream: false, isolation: 'exclusive', lane: 'l', schema: undefined, run: body };
   new FunctionTask({
     host,
     message: { ...word, shard: nothing, args: nothing },
@@ -100,3 +101,16 @@ describe('the value of a function', () => {
     expect(said).toMatchObject([{ type: 'failed', code: 'not_serializable' }]);
   });
 });
+
+it.each(['returned', 'thrown'])(
+  'The signal of a job that has %s is not aborted, since listeners may delete its output',
+  async (end) => {
+    const signals: AbortSignal[] = [];
+    const { said } = await run((_: unknown, { signal }: { signal: AbortSignal }) => {
+      signals.push(signal);
+      if (end === 'thrown') throw new Error('It has failed.');
+    }, undefined);
+    expect(said).toHaveLength(1);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([false]);
+  },
+);
