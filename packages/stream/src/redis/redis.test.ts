@@ -6,6 +6,7 @@ import { eventsSuite } from '../testing/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
 import { EventsConnection } from './connection.ts';
 import { redisPubSub, redisStreams } from './index.ts';
+import { redisTopics } from './redis-streams.ts';
 
 async function opened<Events extends { close(): Promise<void> }>(opening: Promise<Events>): Promise<Events> {
   const events = await opening;
@@ -244,6 +245,36 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await expect(redisPubSub({ url, replicas: 1 })).rejects.toThrow(/no replicas/);
     await expect(redisStreams({ cluster: [url], prefix: '{}' })).rejects.toThrow(/Redis Cluster/);
   });
+
+  it.each(['zadd', 'zrem', 'xclaim', 'hincrby', 'hset', 'hgetall'])(
+    'keeps the events and the producers of a topic when a script is refused %s midway',
+    async (topic) => {
+      const lacking = await userFor(server, [`~${topic}`, 'redisStreams']);
+      const [events, refused] = [
+        await opened(redisTopics({ url: server.url })),
+        await opened(redisStreams({ url: lacking, report })),
+      ];
+      await events.open(topic, { groups: ['a'], producer: 'one', name: 'same' });
+      await events.publish(topic, messages(1, 2), { producer: 'one' });
+      const first = await refused.subscribe(topic, { group: 'a' });
+      const held = await take(first, 2);
+      await first.handBack?.(held.slice(0, 1));
+      await command(server, 'ACL', 'SETUSER', topic, `-${topic}`);
+      await first.read(1).catch(report);
+      await first.handBack?.(held.slice(1)).catch(report);
+      await refused.open(topic, { producer: 'two', name: 'same' }).catch(report);
+      expect(await events.describe(topic)).toMatchObject({ producers: 1 });
+      await refused.open(topic, { producer: 'three' }).catch(report);
+      for (const system of [refused, events])
+        for (const producer of ['one', 'two', 'three']) await system.end(topic, producer).catch(report);
+      expect(await events.describe(topic)).toMatchObject({ producers: 0 });
+      await command(server, 'ACL', 'SETUSER', topic, `+${topic}`);
+      await refused.open(topic, { producer: 'four' });
+      await events.publish(topic, messages(3, 4), { producer: 'four' });
+      await first.close();
+      expect(bytesOf(await take(await events.subscribe(topic, { group: 'a' }), 2))).toEqual([1, 2]);
+    },
+  );
 
   it('fails a subscriber whose permission is taken away', async () => {
     const own = await userFor(server, ['+@all', '&*']);

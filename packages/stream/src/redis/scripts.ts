@@ -39,7 +39,8 @@ const countedPages = 160;
  *
  * A script uses only keys that its caller has declared. A full Redis refuses a script only at its first write, and only if that needs
  * memory; so what consumers need begins with `evenIfFull`. WAIT covers only what this connection has written; so a script that may
- * find its work done by an earlier attempt calls `rewrite`.
+ * find its work done by an earlier attempt calls `rewrite`. A missing permission ends a script midway and undoes nothing; so an event
+ * gets its new place before it loses the old one, and `open` changes only when the commands around it have worked.
  */
 const shared = `
 local stream = KEYS[1]
@@ -164,8 +165,8 @@ local function stateOf(group)
 end
 local function heldBy(group, consumer, id) return call('XPENDING', stream, group, id, id, 1, consumer)[1] end
 local function giveBack(group, id, attempts, due)
-  call('XCLAIM', stream, group, '-', 0, id, 'RETRYCOUNT', math.max(0, attempts), 'JUSTID')
   call('ZADD', key('again:' .. group), due, id)
+  call('XCLAIM', stream, group, '-', 0, id, 'RETRYCOUNT', math.max(0, attempts), 'JUSTID')
 end
 local function handBack(group, held, due, hasDied)
   local field = held[1] .. ' ' .. group
@@ -232,6 +233,7 @@ export const touch: Script = script('evenIfFull() rewrite()');
  */
 export const open: Script = script(`
 evenIfFull()
+rewrite()
 local topic, isAgain, producer, name = key('topic'), ARGV[1] == '1', ARGV[4], ARGV[5]
 local isLost = not call('HGET', topic, 'open')
 if ARGV[2] ~= '' then call(isAgain and 'HSETNX' or 'HSET', topic, 'behind', ARGV[2]) end
@@ -240,15 +242,16 @@ local function register()
   local state, holder = call('HGET', topic, 'p:' .. producer), name ~= '' and call('HGET', topic, 'n:' .. name)
   if state == '1' or (isAgain and state) then return end
   if isAgain and holder and holder ~= producer then return call('HSET', topic, 'p:' .. producer, 0) end
+  local all = call('HGETALL', topic)
   if holder then forget(holder) end
   -- Those that have ended are remembered for a while, since a sign of life may arrive late.
-  local all, isOver = call('HGETALL', topic), call('HGET', topic, 'open') == '0'
+  local isOver = call('HGET', topic, 'open') == '0'
   for i = 1, (isOver or #all > 1000) and #all or 0, 2 do
     local kind = all[i]:sub(1, 2)
     if (kind == 'p:' and all[i + 1] == '0') or (isOver and (kind == 'p:' or kind == 'h:')) then call('HDEL', topic, all[i]) end
   end
-  call('HSET', topic, 'p:' .. producer, 1)
   call('HINCRBY', topic, 'open', 1)
+  call('HSET', topic, 'p:' .. producer, 1)
   if name ~= '' then return call('HSET', topic, 'n:' .. name, producer) end
   if isAgain then return end
   call('HSET', topic, 'opened', now(), 'latest', producer)
@@ -265,7 +268,6 @@ for i = 7, #ARGV do
   if isWanted and not find(ARGV[i]) then call('XGROUP', 'CREATE', stream, ARGV[i], '$', 'MKSTREAM') end
   if isNamed and producer ~= '' then call('HSET', topic, 'g:' .. ARGV[i], 1) end
 end
-rewrite()
 local names = {}
 for _, each in ipairs(groups()) do names[#names + 1] = each[2] end
 return names
@@ -286,9 +288,9 @@ rewrite()
 if ARGV[3] == '1' then
   if call('HGET', key('topic'), 'h:' .. ARGV[1]) then call('HSET', key('topic'), 'h:' .. ARGV[1], 'left') end
 elseif call('HGET', key('topic'), 'p:' .. ARGV[1]) == '1' then
+  call('HINCRBY', key('topic'), 'open', -1)
   call('HDEL', key('topic'), 'h:' .. ARGV[1])
   call('HSET', key('topic'), 'p:' .. ARGV[1], 0)
-  call('HINCRBY', key('topic'), 'open', -1)
 elseif ARGV[2] == '1' then
   call('HSETNX', key('topic'), 'open', 0)
 end
@@ -447,11 +449,13 @@ for at, id in ipairs(call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIM
   due[at] = { tonumber(ms), tonumber(count), id }
 end
 table.sort(due, function(a, b) return a[1] < b[1] or (a[1] == b[1] and a[2] < b[2]) end)
+-- If this is refused, it must be before a claim has counted an attempt.
+if #due > 0 then call('ZREM', key('again:' .. group), '-') end
 for at = 1, math.min(#due, tonumber(ARGV[3])) do
   if bytes >= ${pageBytes} then break end
   local id = due[at][3]
-  call('ZREM', key('again:' .. group), id)
   local entry = call('XCLAIM', stream, group, ARGV[2], 0, id)[1]
+  call('ZREM', key('again:' .. group), id)
   if entry then
     bytes = bytes + #entry[2][2]
     local isSuspect = call('HGET', key('suspects'), id .. ' ' .. group) and 1 or 0
