@@ -7,25 +7,13 @@ import { BackendError } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
 import { failureOf } from './errors.ts';
 import { partsOf, type NatsOptions } from './options.ts';
+import { unheld } from './unheld.ts';
 
 export interface DialOptions extends NatsOptions {
   readonly servers: readonly string[];
   readonly timeout: number;
   readonly clock: Clock;
   readonly transport: typeof Transport;
-}
-
-/** A socket or timer that can keep the process alive. */
-interface Keeper {
-  unref?(): unknown;
-}
-
-/** The client has no option for this, so its fields are used. If they change, it only keeps the process alive. */
-interface Insides {
-  readonly protocol?: {
-    readonly transport?: { readonly socket?: Keeper };
-    readonly heartbeats?: { readonly timer?: Keeper };
-  };
 }
 
 /** Most milliseconds to wait until a server has closed the socket on which it has greeted. */
@@ -50,7 +38,7 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
       // Members are announced by their IP addresses, which certificates seldom name.
       const tls = tlsOf(options, given.includes(host) ? host : (given[0] as string), last);
       try {
-        return await logIn(options, { servers: host, ...login, ...(tls && { tls }) });
+        return await unheld(() => logIn(options, host, login, tls));
       } catch (error) {
         refusal = error;
       }
@@ -82,12 +70,21 @@ function withFullPaths<T extends object>(options: T): T {
   return Object.fromEntries(entries) as T;
 }
 
-async function logIn(
-  { transport, timeout }: DialOptions,
-  own: Transport.NodeConnectionOptions,
+function logIn(
+  options: DialOptions,
+  host: string,
+  login: Transport.NodeConnectionOptions,
+  tls: object | undefined,
 ): Promise<Transport.NatsConnection> {
-  const client = await transport.connect({
-    ...own,
+  const { transport, timeout } = options;
+  // Node 20 does not tell of a socket that TLS opens by itself.
+  const socket = isHandshakeFirst(options) && { socket: socketTo(host).on('error', () => {}) };
+  return transport.connect({
+    ...login,
+    ...(tls && { tls: { ...tls, ...socket } as object }),
+    servers: host,
+    // That socket serves one attempt, not one for each address of the host.
+    ...(socket && { resolve: false }),
     timeout,
     // A client that reconnects lets requests wait for answers that cannot come, and hides why logins fail.
     reconnect: false,
@@ -96,25 +93,22 @@ async function logIn(
     // Otherwise, an error would be created for each request in advance, which takes a quarter of the request's time.
     noAsyncTraces: true,
   });
-  const { protocol } = client as Insides;
-  protocol?.transport?.socket?.unref?.();
-  protocol?.heartbeats?.timer?.unref?.();
-  return client;
 }
 
 /**
  * The client would wait for one silent server after the other, and leave its socket to each of them open. It would also miss what a
  * full server says behind its greeting. The server closes first, so that this socket does not take the last place from the client.
  */
-async function firstToGreet(hosts: readonly string[], { tls, clock, timeout }: DialOptions): Promise<string> {
-  const greeting = typeof tls === 'object' && tls.handshakeFirst ? 'connect' : 'data';
+async function firstToGreet(hosts: readonly string[], options: DialOptions): Promise<string> {
+  const { clock, timeout } = options;
+  const greeting = isHandshakeFirst(options) ? 'connect' : 'data';
   const sockets: Socket[] = [];
   const timer = clock.after(timeout, () => {
     for (const socket of sockets) socket.destroy(new Error(`no answer within ${timeout} ms`));
   });
   const greets = (host: string): Promise<string> =>
     new Promise((resolve, reject) => {
-      const socket = connect(Number(new URL(`nats://${host}`).port || 4222), hostnameOf(host)).unref();
+      const socket = socketTo(host).unref();
       sockets.push(socket);
       let failure: Error | undefined = new Error('the server has closed the connection');
       socket.on('error', (error) => failure && reject(error));
@@ -135,6 +129,14 @@ async function firstToGreet(hosts: readonly string[], { tls, clock, timeout }: D
     timer.cancel();
     for (const socket of sockets) socket.destroy();
   }
+}
+
+function isHandshakeFirst({ tls }: DialOptions): boolean {
+  return typeof tls === 'object' && tls.handshakeFirst === true;
+}
+
+function socketTo(host: string): Socket {
+  return connect({ port: Number(new URL(`nats://${host}`).port || 4222), host: hostnameOf(host), noDelay: true });
 }
 
 function hostnameOf(host: string): string {
