@@ -1,14 +1,17 @@
 import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { connect, createServer, type AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
+import { pipeline } from 'node:stream';
+import { createServer as createTlsServer } from 'node:tls';
 import { inspect } from 'node:util';
 import { connect as connectToNats, nkeys } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
+import { commonFaults } from '../../packages/backends/src/testing/common-faults.ts';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
 import { manage, natsOperator, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
-import { lacks, newFolder, poll } from '../../packages/store/src/testing/servers.ts';
+import { lacks, newFolder, openSockets, poll } from '../../packages/store/src/testing/servers.ts';
 import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { Authority } from '../../packages/muster/src/certs/authority.ts';
@@ -131,47 +134,23 @@ const uses: Readonly<Record<keyof typeof features, (options: NatsOptions) => Pro
 
 describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
   describe('connector, log and events', () => {
-    it('go on after a restart of their server, with all that they have acknowledged', async () => {
-      warnings();
-      const server = await natsServer();
-      const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 2_000 }));
-      await suite.expectWrites();
-      await server.kill();
-      await suite.writeDuring(() => server.revive());
-      await suite.expectRecovery();
-    });
-
-    it('go on after their server has lost its data', async () => {
-      warnings();
-      const server = await natsServer();
-      const suite = await FaultSuite.open(natsSubjects({ servers: [server.url], timeout: 2_000 }));
-      await suite.expectRecovery();
-      await server.kill();
-      server.wipe();
-      suite.forget();
-      await server.revive();
-      await suite.expectRecovery();
-    });
-
-    it('replace a connection that stays silent', async () => {
-      const server = await natsServer();
-      await FaultSuite.open(natsSubjects({ servers: [server.url] }));
-      const sockets: Socket[] = [];
-      const proxy = createServer((near) => {
-        const far = connect(server.port, '127.0.0.1');
-        sockets.push(...[near, far].map((socket) => socket.on('error', () => {})));
-        near.pipe(far).pipe(near);
-      }).listen(0, '127.0.0.1');
-      onTestFinished(() => {
-        proxy.close();
-        for (const socket of sockets) socket.destroy();
-      });
-      await once(proxy, 'listening');
-      const servers = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`];
-      const suite = await FaultSuite.open(natsSubjects({ servers, timeout: 2_000 }));
-      for (const socket of sockets) socket.unpipe();
-      await suite.expectRefusal(/answer|silent/);
-      await suite.expectRecovery();
+    commonFaults({
+      subjects: (port, timeout) => (warnings(), natsSubjects({ servers: [`127.0.0.1:${port}`], timeout })),
+      server: () => natsServer(),
+      async forgetful() {
+        const server = await natsServer();
+        return { ...server, revive: () => loseData(server) };
+      },
+      setFull: (server, is) =>
+        manage([server], async ({ streams }) => {
+          for (const name of ['MUSTER', 'MUSTER_LOG', 'muster-events-faults'])
+            await streams.update(name, { max_bytes: is ? (await streams.info(name)).state.bytes + 1 : -1 });
+        }),
+      setRestricted: (server, is) =>
+        (server as NatsServer).restartWith(
+          is ? 'no_auth_user: a\nauthorization { users: [{ user: a, permissions: { publish: "$JS.>" } }] }' : '',
+        ),
+      causes: { full: /maximum bytes exceeded/, restricted: /lacks a permission/ },
     });
 
     it('say that a stream is full, in an account that demands a budget, and lose nothing', async () => {
@@ -262,7 +241,8 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
 
     it('with a credentials file', async () => {
       const { config, credentials } = natsOperator();
-      const servers = [(await natsServer(config, false)).url];
+      const servers = [(await natsServer(config)).url];
+      await expectAllWork({ servers, credentialsFile: fileWith(credentials) });
       await uses.natsCore({ servers, credentialsFile: fileWith(credentials) });
       await expectNoneOpens({ servers, credentialsFile: fileWith(natsOperator().credentials) }, /refused the login/);
       const content = '-----BEGIN USER NKEY SEED-----\nhunter2';
@@ -277,8 +257,19 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
       const { cert, key } = authority.issue({ id: 'nats', roles: ['worker'], hosts: ['127.0.0.1'] }, validity);
       const [caFile, certFile, keyFile] = [authority.cert, cert, key].map(fileWith);
       const tls = `tls { cert_file: "${certFile}", key_file: "${keyFile}", ca_file: "${caFile}", verify: true }`;
-      const servers = [(await natsServer(tls)).url];
+      const server = await natsServer(tls);
+      const servers = [server.url];
       await expectAllWork({ servers, tls: { caFile, certFile, keyFile } });
+      // nats-server 2.9 has no handshake_first, so a gate does that for a server that only offers TLS.
+      const { port: plain } = await natsServer(`${tls}\nallow_non_tls: true`);
+      const gate = createTlsServer({ cert, key }, (near) => {
+        pipeline(near, connect(plain, '127.0.0.1').unref(), near, () => {});
+      }).listen(0, '127.0.0.1');
+      onTestFinished(() => void gate.close());
+      await once(gate, 'listening');
+      const { port } = gate.address() as AddressInfo;
+      await expectAllWork({ servers: [`127.0.0.1:${port}`], tls: { caFile, handshakeFirst: true } });
+      expect(openSockets(server, { port }), 'sockets that keep the process alive').toBe(0);
       await uses.natsCore({ servers, tls: { ca: authority.cert, cert, key } });
       await expectNoneOpens({ servers, tls: { cert, key } }, /certificate.* as tls.ca/, key.slice(40, 80));
       await expectNoneOpens({ servers, tls: { caFile, cert, key, servername: 'other.test' } }, /tls.servername/);
@@ -506,9 +497,14 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     expect(await acknowledged).toMatchObject({ code: 'unavailable' });
   });
 
-  it('no socket to a server that never greets stays open', async () => {
+  it.for([
+    ['never greets', 0, false],
+    ['greets only once', 1, false],
+    ['does not answer a TLS handshake', 0, true],
+  ] as const)('no socket to a server that %s stays open', async ([, greetings, handshakeFirst]) => {
     const closed: Promise<unknown>[] = [];
     const mute = createServer((socket) => {
+      if (closed.length < greetings) socket.write('INFO {}\r\n');
       closed.push(
         new Promise((resolve) =>
           socket
@@ -521,8 +517,11 @@ describe.skipIf(lacks('nats-server'))('On NATS,', { timeout: 60_000 }, () => {
     onTestFinished(() => void mute.close());
     await once(mute, 'listening');
     const servers = [`127.0.0.1:${(mute.address() as AddressInfo).port}`];
-    await expect(natsLogs({ servers, timeout: 200 })).rejects.toMatchObject({ code: 'unavailable' });
-    await Promise.all(closed);
+    const tls = handshakeFirst && { handshakeFirst, servername: 'localhost' };
+    await expect(natsLogs({ servers, tls, timeout: 200 })).rejects.toMatchObject({ code: 'unavailable' });
+    let isClosed = false;
+    void Promise.all(closed).then(() => (isClosed = true));
+    await expect.poll(() => isClosed, { timeout: 10_000 }).toBe(true);
   });
 
   it('an event waits for a delay that is no whole number of nanoseconds', async () => {

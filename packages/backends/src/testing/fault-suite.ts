@@ -68,6 +68,17 @@ export class FaultSuite {
     });
   }
 
+  /** No write is acknowledged, and the errors name the cause as soon as the connection is back. */
+  expectLastingRefusal(cause: RegExp): Promise<void> {
+    return this.#each((tried) =>
+      eventually(`the ${tried.name} does not name the cause`, async () => {
+        const failure = await write(tried);
+        expect(failure, tried.name).toBeDefined();
+        return cause.test(failure?.message ?? '') ? undefined : failure;
+      }),
+    );
+  }
+
   /** Writes go on while `fault` runs. They may fail, but each one ends. */
   async writeDuring(fault: () => Promise<unknown>): Promise<void> {
     const state = { isOver: false };

@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import type { RedisOptions } from '../redis/options.ts';
 import { slotOf } from '../redis/slot.ts';
+import { commonFaults, working } from './common-faults.ts';
 import { FaultSuite, type Subjects } from './fault-suite.ts';
 import { addressOf, command, documented, untilCopied, untilSays, userFor, type RedisLab } from './redis-servers.ts';
 import { poll, type TestServer } from '../../../store/src/testing/servers.ts';
@@ -11,40 +12,13 @@ export type RedisSubjects = (options: RedisOptions, size?: number) => Subjects;
 
 /** Faults of one server, which take little time. */
 export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
-  it('go on after a restart, and have lost nothing', async () => {
-    const server = await lab.server();
-    const suite = await working(subjects({ url: server.url }));
-    await suite.writeDuring(() => server.kill().then(() => server.revive()));
-    await suite.expectRecovery();
-  });
-
-  it('go on after a restart without data', async () => {
-    const server = await lab.server('appendonly no');
-    const suite = await working(subjects({ url: server.url }));
-    await server.kill();
-    await server.revive();
-    suite.forget();
-    await suite.expectRecovery();
-  });
-
-  it('replace connections that have fallen silent', async () => {
-    const address = await addressOf(await lab.server());
-    const suite = await working(subjects({ url: address.url, timeout: 2_000 }));
-    address.silence();
-    await suite.expectRecovery();
-    // A connector that closes would wait for the put that it has to undo.
-    address.cut();
-  });
-
-  it('say that the server is full, can still be read, and go on when it has room', async () => {
-    const server = await lab.server();
-    const suite = await FaultSuite.open(subjects({ url: server.url }));
-    await suite.expectWrites();
-    await command(server, 'CONFIG', 'SET', 'maxmemory', 1);
-    await suite.expectRefusal(/OOM.*maxmemory/);
-    await suite.expectNothingLost();
-    await command(server, 'CONFIG', 'SET', 'maxmemory', 0);
-    await suite.expectRecovery();
+  commonFaults({
+    subjects: (port, timeout) => subjects({ url: `redis://127.0.0.1:${port}`, timeout }),
+    server: () => lab.server(),
+    forgetful: () => lab.server('appendonly no'),
+    setFull: (server, is) => command(server, 'CONFIG', 'SET', 'maxmemory', Number(is)),
+    setRestricted: (server, is) => command(server, 'ACL', 'SETUSER', 'default', is ? '-@write' : '+@all'),
+    causes: { full: /OOM.*maxmemory/, restricted: /permissions that/ },
   });
 
   it('work with exactly the documented permissions, and name one that is missing', async () => {
@@ -83,7 +57,8 @@ export function quickRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
     const server = await lab.server();
     const suite = await working(subjects({ url: server.url, timeout: 2_000 }));
     await command(server, 'CONFIG', 'SET', 'min-replicas-to-write', 1);
-    await suite.expectRefusal(/NOREPLICAS/);
+    const sparesScripts = (await command(server, 'INFO', 'server')).includes('redis_version:6.');
+    await (sparesScripts ? suite.only('redisConnector') : suite).expectRefusal(/NOREPLICAS/);
     await command(server, 'CONFIG', 'SET', 'min-replicas-to-write', 0);
     await suite.expectRecovery();
   });
@@ -219,7 +194,7 @@ const login = { username: 'all', password: 's3cret' };
 /** Creates the user of `login`, with what the three features need together. */
 async function allowAll(server: TestServer, option: string): Promise<void> {
   const permissions = documented(['redisConnector', 'redisLogs', 'redisStreams', option]);
-  await command(server, 'ACL', 'SETUSER', login.username, 'on', `>${login.password}`, ...permissions);
+  await command(server, 'ACL', 'SETUSER', login.username, 'resetchannels', 'on', `>${login.password}`, ...permissions);
 }
 
 /** Moves a slot key by key, as `redis-cli --cluster reshard` does. */
@@ -230,11 +205,4 @@ async function move(slot: number, from: TestServer, to: TestServer): Promise<voi
   for (const key of await command<string[]>(from, 'CLUSTER', 'GETKEYSINSLOT', slot, 1_000))
     await command(from, 'MIGRATE', '127.0.0.1', to.port, key, 0, 10_000);
   for (const server of [to, from]) await command(server, 'CLUSTER', 'SETSLOT', slot, 'NODE', target);
-}
-
-/** Subjects that have written and read, so that all of their connections are open. */
-async function working(subjects: Subjects): Promise<FaultSuite> {
-  const suite = await FaultSuite.open(subjects);
-  await suite.expectRecovery();
-  return suite;
 }

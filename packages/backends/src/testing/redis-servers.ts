@@ -84,19 +84,12 @@ export class RedisLab {
 
   /** Two primaries with half of the slots each, and then so many replicas of the first. */
   async cluster(replicas = 0): Promise<[TestServer, TestServer, ...TestServer[]]> {
-    const member = async (): Promise<[TestServer, number]> => {
-      const bus = await freePort();
-      return [await this.server('cluster-enabled yes', `cluster-port ${bus}`), bus];
-    };
-    const [[a, bus], [b], ...rest] = await Promise.all([
-      member(),
-      member(),
-      ...Array.from({ length: replicas }, member),
-    ]);
-    const others = rest.map(([server]) => server);
-    await command(a, 'CLUSTER', 'ADDSLOTSRANGE', 0, 8_191);
-    await command(b, 'CLUSTER', 'ADDSLOTSRANGE', 8_192, 16_383);
-    for (const server of [b, ...others]) await command(server, 'CLUSTER', 'MEET', '127.0.0.1', a.port, bus);
+    const member = (): Promise<TestServer> => this.server('cluster-enabled yes');
+    const [a, b, ...others] = await Promise.all([member(), member(), ...Array.from({ length: replicas }, member)]);
+    // Redis 6.2 has no ADDSLOTSRANGE.
+    for (const [half, server] of [a, b].entries())
+      await command(server, 'CLUSTER', 'ADDSLOTS', ...Array.from({ length: 8_192 }, (_, n) => half * 8_192 + n));
+    for (const server of [b, ...others]) await command(server, 'CLUSTER', 'MEET', '127.0.0.1', a.port);
     for (const server of [a, b, ...others]) await untilSays(server, /cluster_state:ok/, 'CLUSTER', 'INFO');
     for (const server of others) await command(server, 'CLUSTER', 'REPLICATE', await command(a, 'CLUSTER', 'MYID'));
     await untilSays(a, new RegExp(`(state=online.*){${replicas}}`), 'INFO', 'replication');
