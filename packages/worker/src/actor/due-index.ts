@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import type { Log } from '@muster/log';
 import { LogError } from '@muster/log';
 import { Turns } from './turns.ts';
@@ -24,7 +25,7 @@ interface Change extends Partial<Mark> {
 /** Milliseconds for which a due mark is left to the node that made it, where its actor may be running. */
 const ownersMs = 3_000;
 /** Milliseconds until an actor is named again although its marks are the same. */
-const [firstPauseMs, maxPauseMs] = [1_000, 60_000];
+const backoff = { first: 1_000, max: 60_000 };
 /** Entries that the index may have beside two for each actor. */
 const spareEntries = 128;
 /** Marks that are written again at a time. */
@@ -40,7 +41,7 @@ export class DueIndex {
   readonly #node: string;
   readonly #turns: Turns = new Turns();
   readonly #marks: Map<string, Map<number, Mark>> = new Map();
-  readonly #named: Map<string, { readonly until: number; readonly pause: number }> = new Map();
+  readonly #named: Map<string, { readonly at: number; readonly until: number; readonly times: number }> = new Map();
   /** How far it was read. Undefined: from the oldest entry on. */
   #position: number | undefined;
   /** The entries up to this position are no longer needed. */
@@ -87,8 +88,9 @@ export class DueIndex {
       for (const mark of marks.values()) at = Math.min(at, this.#dueAt(mark));
       at = Math.max(at, named?.until ?? 0);
       if (at <= now && keys.length < max) {
-        const pause = named === undefined ? firstPauseMs : Math.min(2 * named.pause, maxPauseMs);
-        this.#named.set(key, { until: (at = now + pause), pause });
+        const times = named?.times ?? 0;
+        at = now + backoffDelay(backoff, times);
+        this.#named.set(key, { at: now, until: at, times: times + 1 });
         keys.push(key);
       }
       this.nextAt = Math.min(this.nextAt, at);
@@ -139,8 +141,7 @@ export class DueIndex {
   }
 
   #namedAt(key: string): number {
-    const { until = 0, pause = 0 } = this.#named.get(key) ?? {};
-    return until - pause;
+    return this.#named.get(key)?.at ?? 0;
   }
 }
 

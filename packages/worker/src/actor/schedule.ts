@@ -1,3 +1,4 @@
+import { backoffDelay } from '@muster/base';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import type { AgendaChange, Reminder } from './agenda.ts';
 import { readChange } from './agenda.ts';
@@ -24,7 +25,7 @@ interface Wish {
 
 const codec = new ValueCodec();
 /** Milliseconds until a reminder whose delivery has begun is due again. */
-const [firstRetryMs, maxRetryMs] = [1_000, 600_000];
+const backoff = { first: 1_000, max: 600_000 };
 /** All reminders of an actor are in the node's memory, and are written again with each snapshot. */
 const [maxReminders, maxBytes] = [10_000, 16 * 1024 * 1024];
 /** The last use is written once in this part of `expireMs`. An actor expires up to that much later. */
@@ -106,7 +107,7 @@ export class Schedule {
     const { journal, now } = this.#options;
     const { first } = journal.agenda;
     if (first === undefined || first.dueAt > now()) return undefined;
-    const dueAt = Math.ceil(now() + Math.min(maxRetryMs, firstRetryMs * 2 ** first.attempts));
+    const dueAt = Math.ceil(now() + backoffDelay(backoff, first.attempts));
     const reminder = { ...first, attempts: first.attempts + 1, dueAt };
     journal.change(reminder);
     const { name, at, attempts: attempt, message } = reminder;
