@@ -50,6 +50,26 @@ describe('The put of a claim', () => {
     await expect(two.put({ label: ['x', 'y'] })).rejects.toThrow('has given row 0 back');
     await two.put({ label: ['y'] }, [1]);
   });
+
+  it.each([[[0, 1]], [[0]]])('is refused when another rank has given the shared rows %j back', async (rows) => {
+    const { batches, claim } = await lab({ n: [0, 1] });
+    const ofRank = (rank: number) => claim(2, { step: 1, ranks: 2, rank });
+    const [slow, failing] = [await ofRank(0), await ofRank(1)];
+    await failing.nack('bad', rows);
+    const next = await claim(1);
+    await next.put({ answer: ['in time'] });
+    await next.ack();
+    await expect(slow.put({ answer: ['late', 'late'] })).rejects.toMatchObject({ code: 'expired' });
+    expect(await batches.get(await batches.list(['answer']))).toEqual({ answer: ['in time'] });
+  });
+
+  it('is accepted from a rank that repeats a step which all have acknowledged', async () => {
+    const { batches, claim } = await lab({ n: [0] });
+    const ofRank = (rank: number) => claim(1, { step: 1, ranks: 2, rank });
+    for (const rank of [0, 1]) await (await ofRank(rank)).ack();
+    await (await ofRank(0)).put({ answer: ['again'] });
+    expect(await batches.get(await batches.list(['answer']))).toEqual({ answer: ['again'] });
+  });
 });
 
 it('A reader may change what it gets, also binaries', async () => {

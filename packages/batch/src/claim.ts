@@ -45,6 +45,7 @@ export interface ClaimParts {
   readonly task: string;
   readonly claimed: Claimed;
   readonly rank: number;
+  readonly step?: string | undefined;
   readonly link: CatalogLink;
   readonly storage: StorageManager;
 }
@@ -101,7 +102,8 @@ export class Claim {
       }
     };
     check();
-    return this.#parts.storage.putData(columns, { partition, rows, claim: this.id, token, timeout, signal, check });
+    const { storage, step } = this.#parts;
+    return storage.putData(columns, { partition, rows, claim: this.id, step, token, timeout, signal, check });
   }
 
   /** The rows are done: this task never gets them again. Default: all. @throws BatchError `expired` if the lease is over */

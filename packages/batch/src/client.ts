@@ -195,7 +195,7 @@ export class BatchClient {
       ? await draw(link, storage, drawn)
       : await link.wait({ op: 'claim', ...wanted, least, key: link.newKey(), spares: true }, bounds);
     if (claimed === 'over') return undefined;
-    const claim = new Claim({ partition, task, claimed, rank, link, storage });
+    const claim = new Claim({ partition, task, claimed, rank, step: drawn.step, link, storage });
     rowFigures.claimed(partition, task, claim.count);
     return claim;
   }

@@ -62,6 +62,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     units: maybe(whole),
     born: maybe(text),
     claim: maybe(positive),
+    step: maybe(text),
     acks: maybe(isSwitch),
     offersAll: maybe(isSwitch),
   },

@@ -1,7 +1,7 @@
 import { BatchError } from '../errors.ts';
 import type { Change } from './ops.ts';
-import { eachOf } from './runs.ts';
-import type { CatalogState } from './state.ts';
+import { eachOf, splitRuns } from './runs.ts';
+import type { CatalogState, Put } from './state.ts';
 
 // These rules apply before a call reaches the log, so that every build gets the same state from it.
 
@@ -14,6 +14,17 @@ export function checkWriter(catalog: CatalogState, op: Change, now: number): voi
   if (op.claim === undefined) return;
   if (catalog.failed.has(op.claim) || (catalog.claims.get(op.claim)?.until ?? Infinity) <= now)
     throw new BatchError('expired', `claim ${op.claim}`);
+  if (op.op !== 'publish' || op.step === undefined) return;
+  if (isGivenBack(catalog, catalog.puts.get(op.put) as Put, { claim: op.claim, step: op.step }))
+    throw new BatchError('expired', `rows of claim ${op.claim} were given back, so step ${op.step} is drawn anew`);
+}
+
+/** Ranks that share a claim do not hear of each other's `nack`. A step that was acknowledged stays known, and may be repeated. */
+function isGivenBack(catalog: CatalogState, put: Put, { claim, step }: { claim: number; step: string }): boolean {
+  const open = catalog.claims.get(claim);
+  if (open !== undefined) return open.ranks !== undefined && splitRuns(put.rows, open.rows)[1].length > 0;
+  const tasks = [...catalog.partition(put.partition).tasks.values()];
+  return !tasks.some(({ steps }) => steps.get(step)?.claims.includes(claim));
 }
 
 /** A row that has failed before has its last attempt alone, so that it takes no good rows with it. */

@@ -102,6 +102,8 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
+      /** The step of that claim, whose rows another rank may have given back. */
+      readonly step?: string | undefined;
       /** The same entry of the log acknowledges the rows of that claim. */
       readonly acks?: boolean | undefined;
       /** Tasks that need no column get its rows too. */

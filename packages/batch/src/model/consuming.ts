@@ -137,12 +137,19 @@ const onClaim =
     return step(world, held, world.pick(undefined, world.some(held.lease.given)));
   };
 
+/** Whether any rank has given these rows of a step back, or the step is drawn anew. */
+function isGivenBack(table: Held['table'], own: model.Lease, rows: readonly number[]): boolean {
+  if (own.step === undefined) return false;
+  if (own.state === 'open') return own.sharers > 1 && rows.some((row) => !own.rows.includes(row));
+  return table.steps.get(own.step)?.includes(own) !== true;
+}
+
 export const claimPut: Step = onClaim((world, { claim, lease: own, table, returned }, some) => {
   const rows = some ?? own.given;
   const columns = { [world.pick('b', 'b', 'c')]: world.cells(rows.length) };
   return async () => {
     world.say('claim', claim.id, 'put', columns, some);
-    const isLate = own.state === 'expired' || rows.some((row) => returned.has(row));
+    const isLate = own.state === 'expired' || rows.some((row) => returned.has(row)) || isGivenBack(table, own, rows);
     // The partition may be a new one of the same name, with types of its own.
     const codes = [...model.againstCells(table, rows, columns), ...model.codes({ expired: isLate })];
     if (codes.includes('gone')) codes.push('schema');

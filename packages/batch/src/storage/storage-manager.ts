@@ -25,6 +25,8 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
+  /** The step of that claim. */
+  readonly step?: string | undefined;
   /** The rows of the claim are acknowledged in the same step. */
   readonly acks?: boolean | undefined;
   /** Is called just before the cells become visible. If it throws, they do not. */
@@ -112,7 +114,7 @@ export class StorageManager {
   /** `known`: the forms that columns have in the catalog. */
   async #put(
     given: Columns,
-    { partition, rows: existing, token, room, claim, acks, check, ...bounds }: PutTarget,
+    { partition, rows: existing, token, room, claim, step, acks, check, ...bounds }: PutTarget,
     known: readonly ColumnForm[],
   ): Promise<PutResult> {
     const { link, blockBytes } = this.#options;
@@ -137,7 +139,7 @@ export class StorageManager {
       return { meta: await this.#refilled(given, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
     }
     if (existing !== undefined) this.#changed.add(partition, existing, Object.keys(given));
-    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, acks, check }, bounds);
+    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, step, acks, check }, bounds);
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
@@ -175,7 +177,7 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    { claim, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'acks' | 'check'>,
+    { claim, step, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'step' | 'acks' | 'check'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
@@ -185,7 +187,16 @@ export class StorageManager {
       try {
         check?.();
         // The put may be visible although its caller has left, so nobody can cancel this.
-        const call = { op: 'publish', put: begun.put, blocks: facts, units: this.#version, born, claim, acks } as const;
+        const call = {
+          op: 'publish',
+          put: begun.put,
+          blocks: facts,
+          units: this.#version,
+          born,
+          claim,
+          step,
+          acks,
+        } as const;
         const earlier = await this.#options.link.ask({ ...call, offersAll: true });
         if (!isUnitList(earlier)) return { earlier, notes };
         this.#learn(earlier); // Readers look there.
