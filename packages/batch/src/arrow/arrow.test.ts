@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import * as arrow from 'apache-arrow';
 import { tableFromIPC, tableToIPC, type Table } from 'apache-arrow';
 import { expect, it } from 'vitest';
@@ -215,4 +216,29 @@ it('Cells that a reader has changed so that they no longer fit their Arrow type 
   n[0] = 1_000.5;
   const table = (await toArrow({ n })) as Table;
   expect([String(table.schema.fields[0]?.type), ...(table.getChildAt(0) ?? [])]).toEqual(['Float64', 1_000.5, null, 1]);
+});
+
+it('A table that DuckDB wrote has the values of its query, and comes out of a batch with its types', async () => {
+  const table = tableFromIPC(readFileSync(new URL('duckdb.arrow', import.meta.url)));
+  const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
+  const columns = await batches.get(await batches.put(fromArrow(table)));
+  expect(columns).toEqual({
+    price: ['19.99', null],
+    total: ['-12345678901234567890123', null],
+    id: [2n ** 64n - 1n, null],
+    day: [Date.parse('1969-12-31'), null],
+    time: [1_500_000n, null],
+    paid: [Date.parse('2024-02-29T11:00Z'), null],
+    seen: [BigInt(Date.parse('2024-02-29T12:00Z')) * 1_000_000n + 1n, null],
+    term: [Int32Array.of(14, 3, 0, 0), null],
+    level: ['high', null],
+    bytes: [Buffer.of(0, 255), null],
+    vector: [Float32Array.of(0.5, -1), null],
+    names: [['Zoë', null], null],
+    lines: [[{ item: 'tea', price: '0.05' }], null],
+    flags: [new Map([[7, true]]), null],
+  });
+  const back = throughFile(await toArrow(columns));
+  expect(back.schema.fields.map(String)).toEqual(table.schema.fields.map(String));
+  expect(fromArrow(back)).toEqual(fromArrow(table));
 });
