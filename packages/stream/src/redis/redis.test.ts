@@ -276,6 +276,22 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     },
   );
 
+  it.each(['hincrby', 'xdel', 'xrange', 'zadd'])('keeps just what `keep` says after %s was refused', async (lacked) => {
+    const topic = `keep_${lacked}`;
+    const lacking = await userFor(server, [`~${topic}`, 'redisStreams', '+type']);
+    const events = await opened(redisTopics({ url: lacking, report }));
+    await events.open(topic, { groups: ['a'], producer: 'one', keep: { bytes: 2 } });
+    await events.publish(topic, messages(1, 6), { producer: 'one' });
+    const reader = await events.subscribe(topic, { group: 'a' });
+    const held = await take(reader, 6);
+    await acknowledge(reader, held.slice(0, 2));
+    await command(server, 'ACL', 'SETUSER', topic, `-${lacked}`);
+    await expect(acknowledge(reader, held.slice(2, 3))).rejects.toMatchObject({ code: 'unauthorized' });
+    await command(server, 'ACL', 'SETUSER', topic, `+${lacked}`);
+    await acknowledge(reader, held.slice(2));
+    expect(await events.describe(topic)).toMatchObject({ events: 2 });
+  });
+
   it('fails a subscriber whose permission is taken away', async () => {
     const own = await userFor(server, ['+@all', '&*']);
     const reader = await (await opened(redisPubSub({ url: own, report }))).subscribe('taken');

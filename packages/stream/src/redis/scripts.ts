@@ -94,6 +94,13 @@ local function delete(id, isPlain)
   call('XDEL', stream, id)
   if entry and entry[2][1] == 'o' then isOver(id, entry[2][2]) end
 end
+-- Changes nothing, but fails for a missing permission before the kept events and their counts can differ.
+local function checkKeeping()
+  call('HINCRBY', key('topic'), 'kept', 0)
+  call('ZADD', key('kept'), 'XX', 0, '-')
+  call('ZREM', key('kept'), '-')
+  call('XRANGE', stream, '0-0', '0-0')
+end
 local function keep(id, bytes)
   local ms, count = id:match('(%d+)-(%d+)')
   if call('ZADD', key('kept'), ms, string.format('%010d %s %d', count, id, bytes)) == 0 then return end
@@ -102,6 +109,7 @@ local function keep(id, bytes)
 end
 local function releaser(group)
   local others, keeps = groupsBut(group), limits() > 0
+  if keeps then checkKeeping() end
   local since, isCounted = call('HGET', key('topic'), 'since:' .. group), call('EXISTS', key('readers')) == 1
   return function(id, isPlain)
     local left = isCounted and tonumber(call('HGET', key('readers'), id) or '0') or 0
@@ -123,11 +131,12 @@ local function expire()
     local first = call('ZRANGE', key('kept'), 0, 0, 'WITHSCORES')
     if not first[1] or (tonumber(first[2]) + ms > time and figure('keptBytes') <= bytes) then return end
     local id, size = first[1]:match(' (%S+) (%d+)')
+    if not all then evenIfFull() checkKeeping() end
+    all = all or groupsBut()
+    if not isNeeded(id, all) then delete(id) end
     call('ZREM', key('kept'), first[1])
     call('HINCRBY', key('topic'), 'kept', -1)
     call('HINCRBY', key('topic'), 'keptBytes', 0 - size)
-    all = all or groupsBut()
-    if not isNeeded(id, all) then delete(id) end
   end
 end
 local function forget(producer)
@@ -320,6 +329,7 @@ for i = 5, 4 + ARGV[4] do
 end
 local readers, room, noted = #all, tonumber(call('HGET', key('topic'), 'behind') or '10000') - length + figure('kept'), largest()
 local keeps = limits() > 0
+if keeps and readers == 0 then checkKeeping() end
 local size = length > 0 and noted or 0
 local answer = { 0, readers }
 for i = 5 + math.max(0, ARGV[4]), #ARGV, 2 do
