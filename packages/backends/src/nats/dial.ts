@@ -38,7 +38,8 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
       // Members are announced by their IP addresses, which certificates seldom name.
       const tls = tlsOf(options, given.includes(host) ? host : (given[0] as string), last);
       try {
-        return await unheld(() => logIn(options, host, login, tls));
+        const loaded = tls && (await withContents(tls));
+        return await unheld(() => logIn(options, host, login, loaded));
       } catch (error) {
         refusal = error;
       }
@@ -68,6 +69,17 @@ function withFullPaths<T extends object>(options: T): T {
     return [name, fullPath(value)];
   });
   return Object.fromEntries(entries) as T;
+}
+
+/** The client would read the files while nobody listens to its socket, and a reset in that time would end the process. */
+async function withContents(tls: object): Promise<object> {
+  const { caFile, certFile, keyFile, ...others } = tls as Transport.TlsOptions;
+  return {
+    ...others,
+    ...(caFile && { ca: await readFile(caFile) }),
+    ...(certFile && { cert: await readFile(certFile) }),
+    ...(keyFile && { key: await readFile(keyFile) }),
+  };
 }
 
 function logIn(

@@ -1,0 +1,22 @@
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
+import { systemClock } from '@muster/base';
+import * as transport from '@nats-io/transport-node';
+import { expect, it, onTestFinished } from 'vitest';
+import { dial } from './dial.ts';
+
+it('fails at once, without an uncaught error, when a server with TLS resets behind its greeting', async () => {
+  let connections = 0;
+  const server = createServer((socket) => {
+    socket.on('error', () => {}).write('INFO {"tls_required":true}\r\n');
+    // The first one only looks who greets. The second has read the greeting after two turns.
+    if ((connections += 1) > 1) setImmediate(() => setImmediate(() => socket.resetAndDestroy()));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const servers = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const tls = { caFile: import.meta.filename };
+  await expect(dial({ servers, tls, transport, clock: systemClock, timeout: 10_000 })).rejects.toThrow(
+    /ECONNRESET|EPIPE|disconnected/,
+  );
+});
