@@ -64,8 +64,13 @@ export async function release(shared: SharedDatabase): Promise<void> {
   if (shared.users > 0) return;
   open.delete(shared);
   shared.reserve.close();
-  await shared.database.close();
+  const { database } = shared;
+  // Closing waits for the flush of the last commit, which never comes if that has failed. An empty one needs no room.
+  await database.committed.then(ignore, () => database.batch(ignore));
+  await database.close();
 }
+
+function ignore(): void {}
 
 /**
  * With its first read, a process locks its id in the lock file until it closes the database. If a process of another
@@ -92,6 +97,5 @@ function becomeReader(database: Database, path: string): void {
  * too and would end the process. It can only be accessed right after the batch has started.
  */
 function handleLostPromises(database: Database): void {
-  const ignore = (): void => {};
   database.on('beforecommit', () => queueMicrotask(() => void database.committed.then(ignore, ignore)));
 }
