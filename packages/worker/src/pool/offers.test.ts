@@ -77,6 +77,14 @@ it("Muster's own actors share one executor, which leaves the last one to jobs an
   expect(b.pool.size).toBe(1);
 });
 
+it("A job is not refused while one of Muster's own actors waits for its process", async () => {
+  const b = await PoolBench.open({ limits: { executors: 1, shared: 1 }, spares: 0 });
+  const acquire = async (owner: string, aside: boolean) => b.pool.acquire('shared', owner, { aside, fresh: aside });
+  const all = Promise.allSettled([acquire('actor 1', true), acquire('actor 2', true), acquire('a', false)]);
+  await b.clock.pass(5_000);
+  expect((await all).map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'fulfilled']);
+});
+
 describe("With more of Muster's own actors than there are places beside the maximum,", () => {
   /** Eight busy ones on a node with one executor. An idle one ends 10 ms after a request. */
   async function eight() {
@@ -100,6 +108,27 @@ describe("With more of Muster's own actors than there are places beside the maxi
     for (let n = 2; n <= 8; n += 1) await start(n);
     return { b, asked, start, first };
   }
+
+  it('busy ones leave the last executor to a job', async () => {
+    const { b, start } = await eight();
+    await start(9);
+    await b.run('exclusive', 1, 'a');
+    expect(b.pool.size).toBe(10);
+  });
+
+  it('one more may be busy or starting for each executor, and a further process is refused', async () => {
+    const { b, start } = await eight();
+    const acquire = async (n: number) => b.pool.acquire('shared', `actor ${n}`, { aside: true });
+    const refusal = { code: 'overloaded', message: expect.stringContaining('9 busy processes') as string };
+    const ninth = start(9);
+    await expect(acquire(10)).rejects.toMatchObject(refusal);
+    const { rest } = await ninth;
+    await expect(acquire(10)).rejects.toMatchObject(refusal);
+    await acquire(1);
+    rest();
+    await start(10);
+    expect(b.pool.size).toBe(9);
+  });
 
   it('one that starts gets the place of an idle one, which ends for a job', async () => {
     const { b, asked, start, first } = await eight();

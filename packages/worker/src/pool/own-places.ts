@@ -1,10 +1,16 @@
 import type { PoolSlot } from './pool-slot.ts';
+import type { ExecutorRequest, Limits } from './slots.ts';
 
-/** Number of executors of Muster's own actors that do not count. Further ones do, so that memory stays bounded. */
-const maxAside = 8;
+/** Up to this number of executors of Muster's own actors, the idle ones do not count either. */
+const freePlaces = 8;
+
+/** Number of busy executors of Muster's own actors at which no further one starts, so that memory stays bounded. */
+export function maxBusy({ executors }: Limits): number {
+  return freePlaces + executors;
+}
 
 /**
- * Decides which executors of Muster's own actors do not count towards the maximum. Busy ones come first: an idle one that counts ends
+ * Decides which executors of Muster's own actors count towards the maximum. A busy one never does. An idle one that counts ends
  * when a job needs its place.
  */
 export class OwnPlaces {
@@ -22,21 +28,23 @@ export class OwnPlaces {
 
   /** It has become idle, or busy. */
   changed(slot: PoolSlot): void {
-    if (this.#slots.size > maxAside && this.#slots.has(slot)) this.#assign();
+    if (this.#slots.size > freePlaces && this.#slots.has(slot)) this.#assign();
+  }
+
+  /** Whether this owner may have an executor, beside the other owners that are busy or wait for one. */
+  admits(owner: string, waiting: readonly ExecutorRequest[], limits: Limits): boolean {
+    const owners = new Set(waiting.filter(({ aside }) => aside).map(({ incarnation }) => incarnation));
+    for (const { state, rests } of this.#slots)
+      if (state.is === 'shared' && (!rests || state.incarnation === owner)) owners.add(state.incarnation);
+    return owners.has(owner) || owners.size < maxBusy(limits);
   }
 
   #assign(): void {
-    const all = [...this.#slots];
-    let free = maxAside - all.filter(({ isAside }) => isAside).length;
-    const counted = all.filter(({ isAside, returning, state }) => !isAside && !returning && state.is === 'shared');
-    for (const slot of counted.sort((a, b) => Number(a.rests) - Number(b.rests))) {
-      if (free > 0) free -= 1;
-      else {
-        const idle = slot.rests ? undefined : all.find(({ isAside, rests }) => isAside && rests);
-        if (idle === undefined) return;
-        idle.isAside = false;
-      }
-      slot.isAside = true;
+    const staying = [...this.#slots].filter(({ returning, state }) => !returning && state.is === 'shared');
+    let beyond = staying.length - freePlaces;
+    for (const slot of this.#slots) {
+      slot.isAside = beyond <= 0 || !slot.rests;
+      if (!slot.isAside) beyond -= 1;
     }
   }
 }

@@ -2,7 +2,7 @@ import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
 import { Launcher } from './launcher.ts';
-import { OwnPlaces } from './own-places.ts';
+import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf, isUp, isUsedSpare } from './pool-slot.ts';
 import { keyOf, Starts, Trial } from './starts.ts';
 import { oneLine } from '../log/log.ts';
@@ -175,7 +175,12 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     };
     if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);
     if (this.#closing !== undefined) return Promise.reject(this.#unavailable('The node is closing.'));
-    const choice = choose(this.#slots, () => this.#waiters.wishes, wish, this.#settings.limits);
+    const { limits } = this.#settings;
+    if (aside && !this.#own.admits(incarnation, this.#waiters.wishes, limits)) {
+      const text = `Runs and catalogs have ${maxBusy(limits)} busy processes on this node. Raise --executors, or add nodes.`;
+      return Promise.reject(this.#overloaded(text));
+    }
+    const choice = choose(this.#slots, () => this.#waiters.wishes, wish, limits);
     if (choice.do === 'refuse') return Promise.reject(this.#overloaded());
     if (choice.do === 'take' && !(this.#serving && choice.slot.state.is === 'spare')) {
       this.#waiters.served(wish);
@@ -568,11 +573,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     return new ClusterError('unavailable', message, { node: this.#settings.node, cause });
   }
 
-  #overloaded(): ClusterError {
-    const { executors } = this.#settings.limits;
-    return new ClusterError('overloaded', `All ${executors} executors are in use.`, {
-      node: this.#settings.node,
-      detail: 'executors',
-    });
+  #overloaded(message: string = `All ${this.#settings.limits.executors} executors are in use.`): ClusterError {
+    return new ClusterError('overloaded', message, { node: this.#settings.node, detail: 'executors' });
   }
 }

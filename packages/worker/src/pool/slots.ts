@@ -93,7 +93,9 @@ export function choose<S extends Slot>(
   const idle = all.find(isIdle);
   // This is the usual case under load, and the other checks get slower with each waiting job.
   if (idle === undefined && all.some(willBeFree)) return { do: 'wait' };
-  if (all.filter(isWorking).length + executorsFor([...waiting(), wish]) <= limits.executors) return { do: 'wait' };
+  // Muster's own actors leave their place as soon as they have their executor.
+  const before = waiting().filter(({ aside }) => aside !== true);
+  if (all.filter(isWorking).length + executorsFor([...before, wish]) <= limits.executors) return { do: 'wait' };
   if (wish.isolation === 'shared' && all.some((own) => canShare(own, wish))) return { do: 'wait' };
   if (idle !== undefined) return { do: 'evict', slot: idle };
   return { do: waiting().some(willRelease) ? 'wait' : 'refuse' };
