@@ -3,12 +3,14 @@ import { haveStream, isAnswer, isUnheard, type WantedStream } from '@muster/back
 import { encodeName, wallClock } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
-import { badPosition, decodeName, type Keep } from '../brokers.ts';
+import { decodeName, type Keep } from '../brokers.ts';
 import type { Delivery, Draft, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
+import { isRetryable } from '../pause.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
+import { startOf, type StartFacts } from './start.ts';
 
 /** JetStream says times in nanoseconds. */
 const ms = 1_000_000;
@@ -230,7 +232,7 @@ export class Places {
     if (known) return known;
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
-    const start = startOf(from);
+    const start = await startOf(from, this.#startFacts(topic));
     const add = (pending: number): Promise<ConsumerInfo | undefined> =>
       this.asked(({ consumers }) =>
         consumers.add(this.stream(topic), {
@@ -243,13 +245,33 @@ export class Places {
           ...start,
         }),
       );
-    const made = await add(100_000).catch((error: unknown) => {
+    const adding = add(100_000).catch((error: unknown) => {
       // Only the refusal tells the server's limit. With 0, the server chooses.
       if (isAnswer(error, 'tooManyPending')) return add(Number(/limit of (\d+)/.exec(reasonOf(error))?.[1] ?? 0));
       throw error;
     });
+    // Another member may have been faster, with another start.
+    const made = await adding.catch(
+      async (error: unknown) => (!isRetryable(error) && (await this.consumer(topic, group))) || Promise.reject(error),
+    );
     if (!made) throw this.#nats.failure('unreachable', `the stream ${this.stream(topic)} is away`);
     return made;
+  }
+
+  #startFacts(topic: string): StartFacts {
+    const stream = this.stream(topic);
+    return {
+      isInCluster: this.#nats.connection.isInCluster,
+      state: async () => {
+        const info = await this.info(topic);
+        if (info && hasLeader(info)) return info.state;
+        throw this.#nats.failure('unreachable', `the stream ${stream} is away`);
+      },
+      timeFrom: async (place) => {
+        const ask = { seq: place, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
+        return (await this.asked(({ streams }) => streams.getMessage(stream, ask)))?.time.getTime();
+      },
+    };
   }
 
   /**
@@ -556,14 +578,4 @@ function isRecent({ time }: StoredMsg): boolean {
 
 function producerOf(draft: string): string {
   return draft.slice(0, draft.lastIndexOf('.'));
-}
-
-function startOf(from: From): object {
-  if (from === 'new') return { deliver_policy: 'new' };
-  if (from === 'oldest') return { deliver_policy: 'all' };
-  // The server counts nanoseconds since 1970 in 64 bits.
-  if ('time' in from && from.time.getTime() <= 0) return { deliver_policy: 'all' };
-  if ('time' in from) return { deliver_policy: 'by_start_time', opt_start_time: from.time.toISOString() };
-  if (!/^\d{1,15}$/.test(from.position)) throw badPosition(from.position);
-  return { deliver_policy: 'by_start_sequence', opt_start_seq: Math.max(1, Number(from.position)) };
 }

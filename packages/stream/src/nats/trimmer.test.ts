@@ -117,6 +117,21 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     expect(bytesOf(await take(await events.subscribe('late', { group: 'late' }), 2))).toEqual([4, 5]);
   });
 
+  it('fixes the start of a group in a cluster, also for a member that makes it at the same time', async () => {
+    const events = await open();
+    await events.open('start', { groups: ['early'] });
+    const nats = await Nats.open({ servers: [server.url] }, true);
+    onTestFinished(() => nats.close());
+    vi.spyOn(nats.connection, 'isInCluster', 'get').mockReturnValue(true);
+    const places = new Places(nats, {});
+    for (const n of [1, 2]) {
+      await events.publish('start', messages(n, n), { producer });
+      vi.spyOn(places, 'consumer').mockResolvedValueOnce(undefined);
+      const { config } = await places.haveGroup('start', 'a', 'new');
+      expect(config).toMatchObject({ deliver_policy: 'by_start_sequence', opt_start_seq: 2 });
+    }
+  });
+
   it('deletes nothing while the list of its groups lacks one', async () => {
     const events = await open();
     await events.open('unlisted', { groups: ['a'] });
