@@ -1,8 +1,8 @@
 import { ClusterError, Slots, type Clock } from '@muster/base';
 import { findStore, StoreError, storeNameOf, type Store } from '@muster/store';
-import type { Delivery, Publisher } from '../events.ts';
+import { isDurable, type Delivery, type Publisher } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
-import { isRetryable } from '../pause.ts';
+import { isRetryable, retryWhileAway } from '../pause.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
 import { messageOf, warn } from '../warning.ts';
@@ -59,6 +59,7 @@ export class DeadLetters {
   /** By the store that gets the copies. */
   readonly #producers = new Map<Store | undefined, StreamProducer>();
   readonly #copies = new Slots(maxCopies);
+  #opening: Promise<void> | undefined;
   #hasGroups = false;
 
   constructor(options: DeadLettersOptions) {
@@ -78,6 +79,7 @@ export class DeadLetters {
 
   /** @throws if the letter was not accepted, or would lack a value that may still exist */
   async add(event: StreamEvent<unknown>, error: unknown, attempts: number, signal: AbortSignal): Promise<void> {
+    await this.#haveGroup(signal);
     const { ref } = event;
     if (ref === undefined) {
       const value = decodedOr(() => event.inlineValue, event.arrival.frame.events[event.at]?.body);
@@ -98,6 +100,7 @@ export class DeadLetters {
 
   /** Adds a message that is no event, as bytes. */
   async addForeign({ bytes, attempt }: Delivery, error: unknown, signal: AbortSignal): Promise<void> {
+    await this.#haveGroup(signal);
     signal.throwIfAborted();
     const [reason, producer] = [reasonOf(error), this.#producerFor(this.#options.store)];
     // A store may have a limit too, and parts need none.
@@ -114,6 +117,16 @@ export class DeadLetters {
       producer.close({ end: false, signal: stop.signal }),
     );
     if (!(await endsWithin(Promise.allSettled(closing), closePatience, this.#options.clock))) stop.abort();
+  }
+
+  /** Somebody may have removed the group to clear its letters. A producer makes it only once, so later letters would be dropped. */
+  async #haveGroup(signal: AbortSignal): Promise<void> {
+    const { publisher, topic, clock } = this.#options;
+    if (this.#producers.size === 0 || !isDurable(publisher)) return;
+    const open = (): Promise<void> =>
+      publisher.open(deadLetterTopic(topic), { groups: [deadLetterGroup], behind: unlimited.behind });
+    const isTemporary = (error: unknown): boolean => !signal.aborted && isRetryable(error);
+    await (this.#opening ??= retryWhileAway(open, clock, isTemporary).finally(() => (this.#opening = undefined)));
   }
 
   async #send(

@@ -23,6 +23,23 @@ async function lab(window = 64) {
 
 const turn = () => new Promise((resolve) => setTimeout(resolve, 1));
 
+it('dispatch runs an event again that is retried after the end of a broadcast topic', async () => {
+  const own = new Lab();
+  await own.fill(1);
+  let reads = 0;
+  const consumer = await own.consumer({}, (real) => ({
+    read: async (most: number) => ((reads += 1) === 1 ? real.read(most) : undefined),
+    retry: undefined,
+    handBack: () => Promise.resolve(),
+  }));
+  const { clock } = own;
+  const running = dispatch(consumer, () => pause(100, { clock }), {
+    clock,
+    onResult: (_, event) => (event.attempt < 3 ? event.retry({ after: 50 }) : undefined),
+  });
+  expect(await own.within(1_000, running)).toMatchObject({ done: 1, retried: 2, behind: 0 });
+});
+
 describe('dispatch', () => {
   it('hands references to a job, a few at a time, and removes each object when its job has succeeded', async () => {
     const { connector, stream, producer } = await lab();

@@ -191,9 +191,15 @@ class Dispatch<T, Args, Result> {
     for (;;) {
       while (queue.pending >= queue.concurrency && !signal.aborted)
         await new Promise<void>((resolve) => (wake = resolve));
+      const wasIdle = this.#handling.isEmpty;
       const event = await this.#stream.receive(signal);
-      if (event === undefined) return;
-      this.#begin(event);
+      if (event) {
+        this.#begin(event);
+        continue;
+      }
+      // A broadcast topic ends while jobs run, and their events may still be retried.
+      await untilAborted(this.#handling.settled(), signal).catch(() => {});
+      if (wasIdle || signal.aborted) return;
     }
   }
 

@@ -10,6 +10,14 @@ const stored = { inlineUpTo: 0 };
 const cancelled = (text: string) => ({ code: 'cancelled', message: expect.stringContaining(text) });
 const broadcasting: Publisher = { name: 'own', largest: 1e6, publish: async () => [], close: async () => {} };
 
+it('A send that has long waited for room still has its patience when the broker restarts', async () => {
+  vi.spyOn(lab.events, 'publish').mockImplementationOnce(async () => {
+    await pause(100_000, { clock: lab.clock });
+    throw new ClusterError('unavailable', 'The connection is broken.');
+  });
+  await expect(lab.within(101_000, lab.producer().send('t', 1))).resolves.toBeUndefined();
+});
+
 describe('A send with a signal', () => {
   it.each<[string, Partial<StreamProducerOptions>]>([
     ['its batch', {}],

@@ -542,8 +542,11 @@ export class StreamProducer implements AsyncDisposable {
   #retrying<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { patience = 60_000, entropy = systemEntropy } = this.#options;
     const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
-    const deadline = clock.now() + patience;
-    const options = { clock, signal, backoff, entropy, deadline, isTemporary: isRetryable, holdsProcess: true };
+    // From the first failure on: until then the call may have waited for room.
+    let deadline: number | undefined;
+    const isTemporary = (error: unknown): boolean =>
+      isRetryable(error) && clock.now() + backoff.first < (deadline ??= clock.now() + patience);
+    const options = { clock, signal, backoff, entropy, isTemporary, holdsProcess: true };
     return untilAborted(retry(call, options), signal);
   }
 
