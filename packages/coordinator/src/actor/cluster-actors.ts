@@ -196,7 +196,7 @@ export class ClusterActors {
       sent?.(home);
       return home === previous && !isSought ? undefined : home;
     };
-    return { parts: parts.map((part) => ({ ...part, follow })), ...(after && { after }) };
+    return { parts: parts.map((part) => ({ follow, ...part })), ...(after && { after }) };
   }
 
   #target(name: ActorName): RequestTarget {

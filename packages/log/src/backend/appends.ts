@@ -173,14 +173,14 @@ export class Appends {
    * record would have been trimmed by now, so nobody can tell.
    */
   #isStored(draft: Buffer, id: Uint8Array, span: Span): Promise<boolean | undefined> {
-    const { log, backend } = this.#options;
+    const { log, backend, clock, timeout, errorOf } = this.#options;
     const record = stamp(draft, id, span.first);
     let isOver = false;
-    const wanted = { ...span, isGivenUp: () => isOver };
+    const wanted = { isGivenUp: () => isOver, ...span };
     return patiently(
       async (attempt) => (await backend.append(log, record, wanted)) || (attempt > 0 && this.#isThere(id, span.first)),
       // A backend that counts answers may have to read before it appends.
-      { ...this.#options, answers: backend.answers },
+      { clock, timeout, errorOf, answers: backend.answers },
     ).finally(() => (isOver = true));
   }
 

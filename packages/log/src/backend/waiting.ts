@@ -67,14 +67,14 @@ export interface Patience extends Bounds {
  * @throws LogError
  */
 export async function patiently<T>(work: (attempt: number) => Promise<T>, patience: Patience): Promise<T> {
-  const { clock, timeout, errorOf, answers } = patience;
+  const { clock, timeout, errorOf, answers, signals = [] } = patience;
   const answered = answers?.count;
   let until = clock.now() + (timeout ?? Infinity);
   let known: LogError | undefined;
   for (let attempt = 0; ; attempt += 1) {
     try {
       const left = timeout === undefined ? undefined : Math.max(1, Math.round(until - clock.now()));
-      return await within(work(attempt), { ...patience, timeout: left });
+      return await within(work(attempt), { clock, timeout: left, answers, signals });
     } catch (error) {
       const failure = errorOf(error);
       if (!isPassing(failure)) throw failure;

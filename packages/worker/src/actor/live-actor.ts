@@ -189,7 +189,7 @@ export class LiveActor {
     const message = this.#messages.get(job);
     if (message === undefined) return;
     this.#messages.delete(job);
-    message.refuse(new ClusterError('cancelled', 'The message was cancelled.')); // In case it was still waiting.
+    if (!message.hasStarted) message.refuse(new ClusterError('cancelled', 'The message was cancelled.'));
     this.#checkExecutor();
     this.#perform(this.#core.left(message, this.#now));
   }

@@ -399,8 +399,8 @@ export class Runtime implements Host, Tenants, Crowd {
     const actor = this.#tasks.get(of);
     if (!(actor instanceof ActorTask) || !actor.isUp)
       return this.#refuse(order.message, failure('executor_lost', 'The actor ended before its message started.'));
-    const said = { ...order, job: actor.bound(order.job), actor };
-    const task = this.#messageOf(said);
+    const { host, message, args, part } = order;
+    const task = this.#messageOf({ host, message, job: actor.bound(order.job), args, part, actor });
     if (task === undefined)
       return this.#refuse(
         order.message,

@@ -107,6 +107,7 @@ export class Admission {
       inlineUpTo,
       memory: limits.memory,
       timeLeft,
+      actor: undefined, // V8 is slow to add a field to a copy.
     };
     const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: arrival.now });
     arrival.table.jobs.set(counter, job);
