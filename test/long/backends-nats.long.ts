@@ -199,6 +199,27 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
       await expect(open()).rejects.toThrow(/"replicas" is 3, but the stream \S+ has 1/);
   });
 
+  it('acknowledge nothing while streams that others have made after a loss of data have too few replicas', async () => {
+    const members = await prepared(3);
+    const options = { servers: members.map(({ url }) => url), timeout: 20_000 };
+    const { connector, log } = natsSubjects({ ...options, replicas: 3 });
+    const suite = await FaultSuite.open({ connector: connector!, log: log! });
+    await Promise.all(members.map((member) => member.kill()));
+    for (const member of members) member.wipe();
+    await Promise.all(members.map((member) => member.revive()));
+    for (const open of [natsConnector, natsLogs])
+      await (
+        await poll<{ close(): Promise<void> }>(() => open({ ...options, timeout }).catch(() => undefined))
+      ).close();
+    await suite.expectLastingRefusal(/"replicas" is 3, but the stream \S+ has 1/);
+    await suite.expectRefusal(/"replicas" is 3/);
+    for (const name of ['MUSTER', 'MUSTER_LOG'])
+      await poll(() =>
+        manage(members, ({ streams }) => streams.update(name, { num_replicas: 3 })).catch(() => undefined),
+      );
+    await suite.expectRecovery();
+  });
+
   it('tell a consumer that its group was removed, and do not make that again', async () => {
     const server = await natsServer();
     const events = await jetStream({ servers: [server.url] });

@@ -3,5 +3,6 @@ export { isAnswer, isUnheard } from './errors.ts';
 export { factsOf, Messages } from './messages.ts';
 export type { Newest, StoredMessage } from './messages.ts';
 export { aStreamName, jetStreamRules, natsRules } from './options.ts';
+export { ReplicaCheck } from './replica-check.ts';
 export { haveStream, riskOf, roomIn } from './streams.ts';
 export type { WantedStream } from './streams.ts';

@@ -9,6 +9,7 @@ import {
   Messages,
   NatsConnection,
   natsRules,
+  ReplicaCheck,
   riskOf,
   roomIn,
   type Newest,
@@ -145,6 +146,7 @@ class NatsBackend implements LogBackend {
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
+  readonly #replicas: ReplicaCheck;
   readonly #mayHaveReplicas: boolean;
   readonly #watchers: Watchers = new Watchers();
   /** Sequence of the message that ends at a position: of each log the newest, and the one that was read last. */
@@ -164,6 +166,7 @@ class NatsBackend implements LogBackend {
     this.answers = this.#messages.answers;
     this.#mayHaveReplicas = nats.isInCluster || stream.config.num_replicas > 1;
     this.#wanted = wanted;
+    this.#replicas = new ReplicaCheck(nats, wanted);
     nats.hold(false);
     nats.observe({
       lost: () => this.#forget(),
@@ -174,6 +177,7 @@ class NatsBackend implements LogBackend {
   }
 
   async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
+    if (this.#replicas.isDue) await this.#replicas.run();
     let end = this.#ends.get(log, first - 1, behind) ?? (await this.#endAt(log, first - 1, behind));
     while (end !== undefined) {
       // The question for the end may have waited for a leader, and the writer may since have read that its append is not there.

@@ -8,6 +8,7 @@ import {
   Messages,
   NatsConnection,
   natsRules,
+  ReplicaCheck,
   roomIn,
   type StoredMessage,
   type WantedStream,
@@ -98,6 +99,7 @@ class NatsBackend implements Backend {
   readonly #nats: NatsConnection;
   readonly #messages: Messages;
   readonly #wanted: WantedStream;
+  readonly #replicas: ReplicaCheck;
   /** Bytes of an object in one message. */
   readonly #chunk: number;
   readonly #order: WriteOrder;
@@ -106,6 +108,7 @@ class NatsBackend implements Backend {
     this.#nats = nats;
     this.#messages = messages;
     this.#wanted = wanted;
+    this.#replicas = new ReplicaCheck(nats, wanted);
     this.#chunk = chunk;
     const { clock, timeout } = nats;
     this.#order = new WriteOrder({ clock, timeout, reach: () => nats.flush(), silences: () => nats.silences });
@@ -166,6 +169,7 @@ class NatsBackend implements Backend {
 
   /** What tells of the chunks comes last: with it the object is there. */
   async #publish(id: string, bytes: Uint8Array, signal: AbortSignal, isNew: boolean): Promise<unknown> {
+    if (this.#replicas.isDue) await this.#replicas.run();
     signal.throwIfAborted();
     const chunk = this.#chunk;
     const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
