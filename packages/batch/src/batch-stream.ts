@@ -52,6 +52,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<BatchPart, void, undefined> {
     const { signal, prefetch, size } = this.#source;
+    mustGoOn(signal);
     const over = new AbortController();
     const forget = signal && onAbort(signal, () => over.abort(signal.reason));
     const ahead: Promise<Read | undefined>[] = [];
@@ -78,6 +79,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         const { claim, columns } = read;
         const count = BatchMeta.count(read.meta);
         for (let at = 0; at < count; at += size) {
+          mustGoOn(signal);
           const meta = BatchMeta.slice(read.meta, at, at + size);
           const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
           inHand = { claim, meta };
@@ -133,6 +135,11 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       return this.#cells(claim, await withoutGone(claim, meta, this.#source.remaining, error), signal);
     }
   }
+}
+
+/** @throws BatchError `cancelled` */
+function mustGoOn(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw new BatchError('cancelled', undefined, { cause: signal.reason });
 }
 
 /** Numbers are a list only in the parts that have a null. */

@@ -183,6 +183,23 @@ it('A caller who waits for room in one partition holds up nobody in another', as
   expect(await waiting).toBe('cancelled');
 });
 
+it.each([0, 1, 2])('A stream whose signal is aborted after %i parts hands out no further one', async (count) => {
+  const { batches } = await lab({ n: [0, 1, 2, 3] });
+  await batches.finish();
+  const leave = new AbortController();
+  if (count === 0) leave.abort();
+  const parts: unknown[] = [];
+  const loop = async (): Promise<void> => {
+    for await (const part of batches.stream(['n'], { task: 'read', size: 1, claimed: 2, signal: leave.signal }))
+      if (parts.push(part) === count) leave.abort();
+  };
+  await expect(loop()).rejects.toMatchObject({ code: 'cancelled' });
+  expect(parts).toHaveLength(count);
+  const rest = await batches.claim(['n'], 4, { task: 'read' });
+  expect([...(rest ?? [])]).toEqual([0, 1, 2, 3].slice(count));
+  expect(rest?.attempt(count)).toBe(1);
+});
+
 it('One sweep deletes all replaced cells, however many there are', async () => {
   const { batches, meta } = await lab({ n: [0] });
   for (let n = 1; n <= 1_100; n += 1) await batches.put({ n: [n] }, { rows: meta });
