@@ -120,6 +120,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
     return {
       read: async (most) => {
         while (!reader.isClosed && !this.#isClosed) {
+          if (topic.groups.get(name) !== group && !topic.isOverFor(group)) throw removed(String(name), this.name);
           const found = this.#take(topic, group, reader, most);
           if (found.length > 0) return found;
           if (topic.isOver && group.size === 0) return undefined;
@@ -230,6 +231,10 @@ function cursorOf(topic: Topic, from: From): number | undefined {
   if ('position' in from && !/^\d+$/.test(from.position)) throw badPosition(from.position);
   if ('position' in from) return topic.before(({ at }) => at >= Number(from.position));
   return topic.before(({ time }) => time >= from.time.getTime());
+}
+
+function removed(group: string, system: string): ClusterError {
+  return new ClusterError('bad_options', `The group "${group}" was removed from "${system}": open the consumer again.`);
 }
 
 function cancelled(signal: AbortSignal): ClusterError {

@@ -37,6 +37,11 @@ export class Topic {
     return this.#wasEnded && this.#producers.size === 0;
   }
 
+  /** It is over, and the group has acknowledged all of it. */
+  isOverFor(group: Group): boolean {
+    return this.isOver && group.size === 0 && group.cursor >= this.#end;
+  }
+
   /** A topic that was over begins anew. */
   register(producer: string, name: string | undefined): void {
     const [earlier] = this.#producers.has(producer)
