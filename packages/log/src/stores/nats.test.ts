@@ -275,6 +275,23 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     await proxy.stop();
   }, 60_000);
 
+  it.each([17, 30])('asks the leader for entry %i if the replica that serves a reader lacks it', async (lacking) => {
+    const store = await natsLogs({ servers: [server.url], stream: `GAP${lacking}` });
+    onTestFinished(() => store.close());
+    const log = store.open('a');
+    const sent = Array.from({ length: 60 }, (_, n) => n + 1);
+    for (const n of sent) await log.append([Buffer.of(n)]);
+    // oxlint-disable-next-line typescript/unbound-method -- it is called with its object
+    const { pages } = Messages.prototype;
+    const spy = vi.spyOn(Messages.prototype, 'pages').mockImplementation(async function* (this: Messages, ...asked) {
+      for await (const page of pages.apply(this, asked)) yield page.filter(({ sequence }) => sequence !== lacking);
+    });
+    onTestFinished(() => spy.mockRestore());
+    const found: number[] = [];
+    for await (const { value } of log.read()) found.push(...value);
+    expect(found).toEqual(sent);
+  });
+
   it("does not touch somebody else's stream", async () => {
     const connection = await connect({ servers: server.url });
     await (await jetstreamManager(connection)).streams.add({ name: 'THEIRS', subjects: ['theirs.>'] });

@@ -234,10 +234,17 @@ class NatsBackend implements LogBackend {
     for (let n = 1, message: StoredMessage | undefined = oldest; message !== undefined; n += 1) {
       yield [message];
       let next: number = message.sequence + 1;
+      let before: StoredMessage = message;
       if (n % singleReads === 0 && next <= newest.sequence)
         for await (const page of this.#messages.pages(this.#subject(log), next)) {
+          // Pages come from any replica. Only the leader can say that a record is gone.
+          if (hasGap([before, ...page])) {
+            next = await this.#find(log, readRecord(before.data).last, newest.sequence);
+            break;
+          }
           yield page;
-          next = (page.at(-1) as StoredMessage).sequence + 1;
+          before = page.at(-1) as StoredMessage;
+          next = before.sequence + 1;
           if (next > newest.sequence) return;
         }
       message = next > newest.sequence ? undefined : await this.#next(log, next);
@@ -476,6 +483,11 @@ function isBehind(message: StoredMessage | undefined, record: Uint8Array): boole
   const named = message?.headers?.get(behindHeader);
   if (!message || !named || readRecord(message.data).first !== readRecord(record).last + 1) return undefined;
   return hasId(record, Buffer.from(named, 'base64url'));
+}
+
+function hasGap(messages: readonly StoredMessage[]): boolean {
+  const records = messages.map(({ data }) => readRecord(data));
+  return records.some(({ last }, at) => (records[at + 1]?.first ?? 0) > last + 1);
 }
 
 function lostUpTo(log: string, position: number): LogError {
