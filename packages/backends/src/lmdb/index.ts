@@ -1,1 +1,2 @@
 export { LmdbConnection } from './connection.ts';
+export { otherHolders } from './lock-file.ts';

@@ -1,6 +1,6 @@
 // LMDB maps its lock file into memory without reserving room for it. If the disk is full when it first touches a page
 // there, the process gets SIGBUS. Nothing here opens a lock file in use: closing it would drop all locks of this process.
-import { linkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { linkSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { systemEntropy } from '@muster/base';
 import { isFullDisk } from '../reason.ts';
 
@@ -24,6 +24,20 @@ export function makeRoom(path: string): void {
 export function checkRoomForReader(path: string, others: number): void {
   const reserved = (statSync(`${path}-lock`, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
   if (reserved < headBytes + (others + 1) * readerBytes) withZeros(path, emptyBytes);
+}
+
+/** The other processes that have the database open, without opening it. Only Linux tells, and not of other containers. */
+export function otherHolders(path: string): number[] {
+  try {
+    const { dev, ino } = statSync(`${path}-lock`, { bigint: true });
+    const device = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xf_ff00n)];
+    const file = [...device.map((number) => number.toString(16).padStart(2, '0')), ino].join(':');
+    const locks = readFileSync('/proc/locks', 'latin1').matchAll(new RegExp(` (\\d+) ${file} `, 'g'));
+    const own = readlinkSync('/proc/self');
+    return [...locks].flatMap(([, pid]) => (pid === own ? [] : [Number(pid)]));
+  } catch {
+    return [];
+  }
 }
 
 /** Really writes, because the free space of a file system says nothing about quotas. */

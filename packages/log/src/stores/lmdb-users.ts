@@ -1,10 +1,23 @@
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { BackendError } from '@muster/backends';
-import type { LmdbConnection } from '@muster/backends/lmdb';
+import { otherHolders, type LmdbConnection } from '@muster/backends/lmdb';
 
 /** The stores of this thread that use a database: whether each is alone. */
 const here: WeakMap<object, boolean[]> = new WeakMap();
+
+/**
+ * Refuses what `enter` would, as far as that can be seen before the database is open. Opening it can undo a commit that another
+ * process makes at that moment: lmdb 3.5 resets the shared transaction number without a lock.
+ * @throws BackendError `refused`
+ */
+export function checkBeforeOpening(path: string, alone: boolean): void {
+  const directory = dirname(path);
+  for (const pid of otherHolders(path)) {
+    if (alone) throw notAlone(directory, pid);
+    if (existsSync(join(directory, `alone-${pid}`))) throw taken(directory, pid);
+  }
+}
 
 /**
  * Makes a store a user of its directory, until the returned function is called. One that is alone leaves an empty file with the id of
@@ -15,19 +28,15 @@ const here: WeakMap<object, boolean[]> = new WeakMap();
 export function enter(connection: LmdbConnection, alone: boolean): () => void {
   const directory = dirname(connection.path);
   const stores = here.get(connection.database) ?? [];
-  const refuse = (why: string): never => {
-    throw new BackendError('refused', `${directory} ${why}; close that one first, or open both without "alone"`);
-  };
-  const taken = (pid: number): never => refuse(`is open with "alone" in another store, of process ${pid}`);
   const mustBeAlone = (): void => {
     const [other] = stores.length > 0 ? [connection.pid] : connection.otherReaders();
-    if (other !== undefined) refuse(`cannot be opened with "alone": another store, of process ${other}, has it open`);
+    if (other !== undefined) throw notAlone(directory, other);
   };
   if (alone) mustBeAlone();
-  if (stores.includes(true)) taken(connection.pid);
+  if (stores.includes(true)) throw taken(directory, connection.pid);
   for (const name of readdirSync(directory).filter((each) => /^alone-\d+$/.test(each))) {
     const pid = Number(name.slice('alone-'.length));
-    if (connection.otherReaders().includes(pid)) taken(pid);
+    if (connection.otherReaders().includes(pid)) throw taken(directory, pid);
     rmSync(join(directory, name), { force: true });
   }
   const mark = join(directory, `alone-${connection.pid}`);
@@ -45,4 +54,16 @@ export function enter(connection: LmdbConnection, alone: boolean): () => void {
     stores.pop();
     if (alone) rmSync(mark, { force: true });
   };
+}
+
+function notAlone(directory: string, pid: number): BackendError {
+  return refusal(`${directory} cannot be opened with "alone": another store, of process ${pid}, has it open`);
+}
+
+function taken(directory: string, pid: number): BackendError {
+  return refusal(`${directory} is open with "alone" in another store, of process ${pid}`);
+}
+
+function refusal(why: string): BackendError {
+  return new BackendError('refused', `${why}; close that one first, or use another directory`);
 }

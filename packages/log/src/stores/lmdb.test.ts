@@ -1,8 +1,9 @@
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import { LmdbConnection } from '@muster/backends/lmdb';
 import type { Log } from '../log.ts';
@@ -251,3 +252,24 @@ it.each([false, true])('acknowledges no append after its directory was removed (
   await expect(log.append([Buffer.from('2')])).rejects.toThrow(/logs\.mdb was removed or replaced/);
   await store.close();
 });
+
+it.each(['first', 'second'])(
+  'refuses a second process before it opens the database, if the %s is alone',
+  async (who) => {
+    const directory = place();
+    await (await lmdbLogs({ directory })).close();
+    const program = `require('lmdb').open(process.argv[1]).get('a'); console.log('open'); process.stdin.resume();`;
+    const first = spawn(process.execPath, ['-e', program, join(directory, 'logs.mdb')], { cwd: import.meta.dirname });
+    const opened = vi.spyOn(LmdbConnection, 'open');
+    onTestFinished(() => void first.kill());
+    onTestFinished(() => opened.mockRestore());
+    await once(first.stdout, 'data');
+    if (who === 'first') writeFileSync(join(directory, `alone-${first.pid}`), '');
+    const options = { directory, alone: who === 'second' };
+    await expect(lmdbLogs(options)).rejects.toThrow(`of process ${first.pid}`);
+    expect(opened).not.toHaveBeenCalled();
+    first.kill('SIGKILL');
+    await once(first, 'exit');
+    await (await lmdbLogs(options)).close();
+  },
+);

@@ -14,7 +14,7 @@ import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
 import type { Frame } from './ahead-file.ts';
 import { isPlain, keyOf, labelOf, nameOf } from './lmdb-names.ts';
-import { enter } from './lmdb-users.ts';
+import { checkBeforeOpening, enter } from './lmdb-users.ts';
 import { checkStore } from './options.ts';
 import { recover, WriteAhead, type LateBackend } from './write-ahead.ts';
 
@@ -45,8 +45,8 @@ const settleMs = [10, 50, 250, 1_000, 5_000, 30_000];
 const nothing = new Uint8Array(0);
 
 /**
- * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. All processes of the machine may share
- * it. Needs the package `lmdb`.
+ * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. Processes of one machine may share
+ * it, but one that opens it while another writes can undo those writes. Needs the package `lmdb`.
  * @throws ClusterError `bad_options`, also for a directory that is open to others, that a process with the same id uses in
  * another container or that cannot be shared because of `alone`, or if `lmdb` is not installed. LogError `full`.
  */
@@ -59,6 +59,7 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   let leave: (() => void) | undefined;
   try {
     const path = join(directory, 'logs.mdb');
+    checkBeforeOpening(path, alone);
     connection = await LmdbConnection.open('lmdb log', { path, fsync, useVersions: true });
     leave = enter(connection, alone);
     const lmdb = new LmdbBackend(connection, clock, leave);
