@@ -53,6 +53,61 @@ describe.skipIf(lacksNamespaces).each(['lmdb', 'log'])('Containers with the same
   });
 });
 
+describe.each([
+  ['lmdb', 'objects.mdb'],
+  ['log', 'logs.mdb'],
+])('A process that opens a directory (%s)', (feature, file) => {
+  it.skipIf(lacks('strace'))('undoes no write that another one makes meanwhile', async () => {
+    const directory = fresh();
+    const writer = use([], feature, directory, 'open write steadily check');
+    await writer.says('write: ok');
+    // Holds the opener up after each read of the database's head.
+    const slow = ['strace', '-o', '/dev/null', '-P', join(directory, file), '-e', 'inject=pread64:delay_exit=20000'];
+    const opener = use(slow, feature, directory, 'open close '.repeat(8).trim());
+    expect(await opener.outcome).toBe(`${'open: ok, close: ok, '.repeat(8)}exit 0`);
+    writer.child.stdin.end();
+    expect(await writer.outcome).toBe('open: ok, write: ok, steadily: ok, check: ok, exit 0');
+  });
+
+  it.skipIf(lacks('strace'))('gets it although the last user closes it at that moment', async () => {
+    const directory = fresh();
+    // Holds the closer up while it has destroyed the locks and still has the file.
+    const slow = [
+      'strace',
+      '-o',
+      '/dev/null',
+      '-P',
+      join(directory, `${file}-lock`),
+      '-e',
+      'inject=close:delay_enter=1000000',
+    ];
+    const [closer, opener] = [
+      use(slow, feature, directory, 'open wait close'),
+      use([], feature, directory, 'load wait open write'),
+    ];
+    await Promise.all([closer.says('open: ok'), opener.says('load: ok')]);
+    closer.child.stdin.end();
+    await closer.says('wait: ok');
+    opener.child.stdin.end();
+    expect(await opener.outcome).toBe('load: ok, wait: ok, open: ok, write: ok, exit 0');
+  });
+
+  it.skipIf(lacksNamespaces)('does not wait for a write of a killed process, also not with the same id', async () => {
+    const directory = fresh();
+    const host = use([], feature, directory, 'open wait write check');
+    await host.says('open: ok');
+    for (const next of [container, []]) {
+      const killed = use(container, feature, directory, 'open freeze');
+      await killed.says('frozen');
+      killed.child.kill('SIGKILL');
+      await killed.outcome;
+      expect(await use(next, feature, directory, 'open write').outcome).toBe('open: ok, write: ok, exit 0');
+    }
+    host.child.stdin.end();
+    expect(await host.outcome).toBe('open: ok, wait: ok, write: ok, check: ok, exit 0');
+  });
+});
+
 describe.skipIf(lacksNamespaces)('A full disk', () => {
   /** `prepare` runs in the directory, before the process. */
   function onSmallDisk(feature: string, steps: string, prepare: string = 'true'): Promise<string> {

@@ -4,9 +4,9 @@ import { BackendError } from '../backend-error.ts';
 import { flush, flushPath } from '../flush.ts';
 import { importPeer } from '../import-peer.ts';
 import { isFullDisk, reasonOf } from '../reason.ts';
-import { checkFile } from './check-file.ts';
+import type { Database, DatabaseOptions } from './open-file.ts';
 import type { Change, Pages } from './reserve.ts';
-import { fileAt, hold, release, type Database, type DatabaseOptions, type SharedDatabase } from './shared-database.ts';
+import { fileAt, hold, release, type SharedDatabase } from './shared-database.ts';
 
 const { EDQUOT, EFBIG, EIO, ENOSPC } = constants.errno;
 /**
@@ -42,7 +42,6 @@ export class LmdbConnection {
     const library = await importPeer(user, 'lmdb', () => import('lmdb'));
     let connection: LmdbConnection | undefined;
     try {
-      await checkFile(options.path);
       connection = new LmdbConnection(await hold(library, options), options);
       if (options.fsync) await flushPath(dirname(options.path));
       return connection;
@@ -53,15 +52,15 @@ export class LmdbConnection {
   }
 
   /**
-   * Starts a write if there is room for it, and waits for its transaction. False: its condition did not hold.
+   * Starts a write if there is room for it, in the order of the calls, and waits for its transaction. False: its condition did not hold.
    * @throws BackendError `full`, `refused`
    */
   async commit(change: Change, write: () => Promise<boolean>): Promise<boolean> {
     if (this.#closed !== undefined) throw new BackendError('refused', `${this.path} is closed`);
-    const { reserve } = this.#shared;
+    const { reserve, gate } = this.#shared;
     try {
       reserve.take(change);
-      const isWritten = await write();
+      const isWritten = await gate.write(write);
       if (this.#mustFlush) await flush(this.path);
       return isWritten;
     } catch (error) {

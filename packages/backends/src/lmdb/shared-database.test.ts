@@ -12,6 +12,7 @@ it.each([
     batch: async () => calls.push('batch'),
     close: async () => calls.push('close'),
   };
-  await release({ database, reserve: { close() {} }, users: 1 } as unknown as SharedDatabase);
+  const gate = { idle() {}, close() {} };
+  await release({ database, reserve: { close() {} }, gate, users: 1 } as unknown as SharedDatabase);
   expect(calls).toEqual(expected);
 });

@@ -7,8 +7,8 @@ import { otherHolders, type LmdbConnection } from '@muster/backends/lmdb';
 const here: WeakMap<object, boolean[]> = new WeakMap();
 
 /**
- * Refuses what `enter` would, as far as that can be seen before the database is open. Opening it can undo a commit that another
- * process makes at that moment: lmdb 3.5 resets the shared transaction number without a lock.
+ * Refuses what `enter` would, as far as that can be seen before the database is open. Opening it could undo a commit of a
+ * released build, which does not tell when it writes.
  * @throws BackendError `refused`
  */
 export function checkBeforeOpening(path: string, alone: boolean): void {

@@ -46,7 +46,7 @@ const nothing = new Uint8Array(0);
 
 /**
  * Logs in an embedded database on disk, which survive a crash of the process and a loss of power. Processes of one machine may share
- * it, but one that opens it while another writes can undo those writes. Needs the package `lmdb`.
+ * it. Needs the package `lmdb`.
  * @throws ClusterError `bad_options`, also for a directory that is open to others, that a process with the same id uses in
  * another container or that cannot be shared because of `alone`, or if `lmdb` is not installed. LogError `full`.
  */

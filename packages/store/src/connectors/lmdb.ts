@@ -21,8 +21,7 @@ export interface LmdbConnectorOptions extends ConnectorSeams {
 }
 
 /**
- * Bytes in an embedded database on disk. Processes of one machine may share it, but one that opens it while another writes can undo
- * those writes. Needs the package `lmdb`. Reads
+ * Bytes in an embedded database on disk. Processes of one machine may share it. Needs the package `lmdb`. Reads
  * copy once out of the mapped file: there the bytes would change under their reader once the object has gone, unless a transaction
  * kept its pages, and with them all that go later, from being used again. Closing wipes nothing.
  * @throws ClusterError `bad_options`, also for a directory that is open to others or that a process with the same id uses in
