@@ -1,23 +1,68 @@
+import { ClusterError } from '@muster/base';
+import type { RefHook } from '@muster/rexi';
+import { findStore, storeCodec, storeNameOf, type ObjectRef, type Store } from '@muster/store';
 import { warn } from './warning.ts';
 
-/** References to the values of stored events. Their objects go with those events, whoever else has got the reference. */
-const borrowed = new WeakSet<object>();
+/** The reference to the value of an event. Its object goes with that event, whoever else has got the reference. */
+interface Loan {
+  readonly ref: ObjectRef<unknown>;
+  /** That of its consumer. */
+  readonly store: Store | undefined;
+  /** Otherwise the event was broadcast, and its object goes after a lease. */
+  readonly isStored: boolean;
+}
 
-export function lent<Ref extends object>(ref: Ref): Ref {
-  borrowed.add(ref);
+const loans = new WeakMap<object, Loan>();
+
+export function lent<T>(ref: ObjectRef<T>, store: Store | undefined, isStored: boolean): ObjectRef<T> {
+  loans.set(ref, { ref, store, isStored });
   return ref;
 }
 
-/** Wraps how a producer encodes references, so that it warns of the first one that belongs to an event. */
-export function warningOfBorrowed<Value extends object, Key>(encode: (value: Value) => Key): (value: Value) => Key {
-  let hasWarned = false;
-  return (value) => {
-    if (!hasWarned && borrowed.has(value)) {
-      hasWarned = true;
+/** Finds the references of events in what a producer encodes, and gives them objects of their own. */
+export class Borrowed {
+  readonly hook: RefHook;
+  readonly #refs: RefHook;
+  #met: Map<string, Loan> | undefined;
+  #hasWarned = false;
+
+  /** From one broadcast to the next, a value keeps its lease. */
+  constructor(refs: RefHook, isDurable: boolean) {
+    this.#refs = refs;
+    const encode: RefHook['encode'] = (value) => {
+      const loan = loans.get(value);
+      if (loan && (loan.isStored || isDurable)) (this.#met ??= new Map()).set(loan.ref.key, loan);
+      return refs.encode(value);
+    };
+    this.hook = { ...refs, encode };
+  }
+
+  /** Those that the hook has met since the last call. */
+  take(): readonly Loan[] | undefined {
+    const met = this.#met;
+    this.#met = undefined;
+    return met && [...met.values()];
+  }
+
+  /** Copies the objects. @returns what puts the keys of the copies into encoded values */
+  async copy(met: readonly Loan[], signal: AbortSignal): Promise<(encoded: Uint8Array) => Uint8Array> {
+    if (!this.#hasWarned)
       warn(
-        'The "ref" of an event was sent to a topic. Its object goes with that event, so consumers may find it missing. Send "await event.get()" instead.',
+        'The "ref" of an event was sent to a topic. Its object goes with that event, so the producer has sent a copy, which stays until you drop it. Send "await event.get()" instead.',
       );
-    }
-    return encode(value);
-  };
+    this.#hasWarned = true;
+    const copying = met.map(async (loan) => [loan.ref.key, await copyOf(loan, signal)] as const);
+    const copies = new Map(await Promise.all(copying));
+    const codec = storeCodec({ ...this.#refs, decode: (key) => this.#refs.decode(copies.get(key) ?? key) });
+    return (encoded) => codec.encode(codec.decode(encoded, false));
+  }
+}
+
+/** In the store of the original, so that whoever could read that can read the copy. @returns its key */
+async function copyOf({ ref, store }: Loan, signal: AbortSignal): Promise<string> {
+  const value = await ref.get({ signal });
+  const name = storeNameOf(ref.key);
+  const home = name === undefined || name === store?.name ? store : await findStore(name);
+  if (home) return (await home.put(value, { signal })).key;
+  throw new ClusterError('not_serializable', `No store is known for ${ref.key}: send "await event.get()" instead.`);
 }

@@ -155,6 +155,8 @@ export interface Subscription {
   onAbandoned?(remove: (deliveries: readonly Delivery[]) => void): void;
   /** How many messages of the topic this reader or its group has not acknowledged. */
   behind?(): Promise<number>;
+  /** Whether all producers have ended the topic, also while messages are not acknowledged. It lets a consumer finish its last batch. */
+  hasEnded?(): Promise<boolean>;
   /**
    * Stops reading, and hands back what is not acknowledged. Without a group, nobody reads them any more: those that
    * no other reader needs are returned. The same holds with `removeGroup`, which forgets a group for good; none of its other members may

@@ -5,6 +5,7 @@ import { tickEvery, type HeardProducers } from '../heard-producers.ts';
 import { holding } from '../pause.ts';
 import type { ReceivedFigures } from '../topic-figures.ts';
 import { ReadAhead } from './read-ahead.ts';
+import { Standstill } from './standstill.ts';
 import { StreamEvent, type Arrival, type Decision, type EventState, type Handler } from './stream-event.ts';
 import { isSuspect, Suspects } from './suspects.ts';
 
@@ -44,6 +45,7 @@ export class Intake<T> {
   dispatches = 0;
   readonly #options: IntakeOptions<T>;
   readonly #suspects: Suspects;
+  readonly #standstill: Standstill;
   readonly #ahead: ReadAhead | undefined;
   /** Events that were fetched, and the first that the user has not got. */
   #ready: StreamEvent<T>[] = [];
@@ -51,6 +53,8 @@ export class Intake<T> {
   /** Events that take room in the window, and those of them that the user has. */
   #held = 0;
   #handed = 0;
+  /** Calls of `receive` that are not answered. */
+  #asking = 0;
   /** Further attempts that this consumer has to make itself. */
   readonly #retries = new Set<Timer>();
   /** `isOvertaking`: it may bring events that come after some that were handed back meanwhile. */
@@ -73,6 +77,7 @@ export class Intake<T> {
   constructor(options: IntakeOptions<T>) {
     const { subscription, clock, attempts, shares, tell } = options;
     this.#options = options;
+    this.#standstill = new Standstill(options.handler.topic, subscription, clock);
     this.#ahead = shares ? new ReadAhead() : undefined;
     this.#isCareful = subscription.handBack === undefined;
     const begin = (delivery: Delivery): Promise<void> =>
@@ -92,6 +97,7 @@ export class Intake<T> {
     this.#at += 1;
     this.#handed += 1;
     event.state = handed;
+    this.#standstill.took();
     this.#ahead?.took();
     if (this.#ready.length - this.#at < (this.#ahead?.size ?? this.#options.window()) / 2) this.#read();
     return event;
@@ -105,11 +111,29 @@ export class Intake<T> {
       if (event) return event;
       if (this.#at === this.#ready.length) {
         if (typeof this.#end === 'object') throw this.#end.error;
-        if (this.#end && this.#retries.size === 0) return undefined;
         this.#read();
       }
-      await this.#change(signal);
+      this.#asking += 1;
+      const isOver = await this.#wait(signal);
+      this.#asking -= 1;
+      if (isOver === true && !this.#stop && this.#at === this.#ready.length && this.#retries.size === 0) {
+        this.#wake(); // Nothing else ends the wait that was given up.
+        return undefined;
+      }
     }
+  }
+
+  /** Waits for a change. @returns true if the user is to hear the end instead */
+  #wait(signal: AbortSignal | undefined): Promise<boolean | void> {
+    const isDry = this.#at === this.#ready.length && this.#retries.size === 0;
+    const isHolding = this.#handed > 0 && this.dispatches === 0;
+    if (isDry && this.#end)
+      return isHolding && this.#options.subscription.retry === undefined
+        ? this.#standstill.afterEnd(() => this.#change(signal))
+        : Promise.resolve(true);
+    if (!isDry || !isHolding || signal || this.#standstill.isSideBySide) return this.#change(signal);
+    const isFull = !this.#reading && this.#handed >= this.#options.window();
+    return this.#standstill.beforeEnd(this.#change(signal), this.#handed, isFull);
   }
 
   /** The next events, whose values may be fetched before their turn. The value of a suspect may be what kills a process. */
@@ -119,7 +143,10 @@ export class Intake<T> {
 
   /** Records the one decision about an event. It keeps its room in the window until `release`. */
   settle(event: StreamEvent<T>, stored: Promise<void>, as: Decision): void {
-    if (event.state.is === 'handed') this.#handed -= 1;
+    if (event.state.is === 'handed') {
+      this.#handed -= 1;
+      if (as !== 'handed back') this.#standstill.decided(this.#handed, this.#asking > 0);
+    }
     event.state = { is: 'settled', stored, as };
     this.#suspects.settled(event, stored);
     this.#wake();

@@ -1,4 +1,5 @@
 import { pause } from '@muster/base';
+import { StoreError, type ObjectRef } from '@muster/store';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { StreamConsumer, type Delivery, type StreamEvent, type Subscription } from '../index.ts';
 import { Lab, never } from '../testing/lab.ts';
@@ -406,6 +407,32 @@ describe('An event that is sent on to another topic', () => {
     expect(warnings).toEqual([]);
     for (const event of events) await send({ frame: event.ref });
     expect(warnings).toEqual([expect.stringContaining('await event.get()')]);
+  });
+
+  it.each([
+    ['a stored topic', true, {}],
+    ['a broadcast', false, {}],
+    ['a stored topic, into an aggregate', true, { aggregate: ([one]: readonly unknown[]) => one }],
+  ])('keeps its value behind a reference from %s', async (_from, isStored, options) => {
+    await lab.fill(1, stored);
+    const [consumer, producer] = [
+      await lab.consumer(isStored ? { subscriber: lab.events } : {}),
+      lab.producer(options),
+    ];
+    const [event, other] = [await next(consumer), await lab.store.put(7)];
+    await lab.within(1, producer.send('next', [event.ref, other], { metadata: { frame: event.ref } }));
+    await lab.within(0, event.acknowledge());
+    expect(await event.ref?.exists()).toBe(false);
+    const later = await next(await lab.consumer<[ObjectRef, ObjectRef]>({ topic: 'next' }));
+    const [[copy, same], { frame }] = [await later.get(), later.metadata as { frame: ObjectRef }];
+    expect([await copy.get(), frame.key, same.key]).toEqual([1, copy.key, other.key]);
+  });
+
+  it('fails its send if the value behind its reference is gone already', async () => {
+    await lab.fill(1, stored);
+    const event = await next(await lab.consumer({ subscriber: lab.events }));
+    await lab.within(0, event.acknowledge());
+    await expect(lab.within(1, lab.producer().send('next', event.ref))).rejects.toThrow(StoreError);
   });
 });
 

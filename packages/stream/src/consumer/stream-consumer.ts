@@ -29,12 +29,12 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, untilAborted, whenAborted } from '../stopping.ts';
 import { receivedFigures, type ReceivedFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { warn, warnOfAsync } from '../warning.ts';
+import { messageOf, warn, warnOfAsync } from '../warning.ts';
 import { DeadLetters } from './dead-letters.ts';
 import { Decisions } from './decisions.ts';
 import { Intake } from './intake.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
+import type { Arrival, Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
 export interface StreamConsumerOptions {
   /** The event system. It stays open when the consumer is closed. */
@@ -150,7 +150,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
   readonly #looping: StreamEvent<T>[] = [];
+  /** Where nothing is stored: the user's retries that have not come again, by message and place in it. `close` buries them. */
+  readonly #owed = new Map<Arrival, Map<number, { readonly event: StreamEvent<T>; readonly error: unknown }>>();
   #hasWarned = false;
+  #hasDropped = false;
   /** The last promise that `#watch` has seen. */
   #watched: Promise<void> | undefined;
   readonly #leaving = new AbortController();
@@ -256,7 +259,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /**
    * The next event, which stays with this consumer until it is acknowledged or handed back. Undefined when the topic has ended, or the
-   * consumer was closed, or `signal` aborted.
+   * consumer was closed, or `signal` aborted. If you hold events then and retry one, call it again.
    */
   async receive(signal?: AbortSignal): Promise<StreamEvent<T> | undefined> {
     return this.#checked(await this.#intake.receive(signal));
@@ -344,6 +347,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     removeConsumer(this);
     this.#intake.close();
     this.#leaving.abort();
+    for (const owed of this.#owed.values()) for (const { event, error } of owed.values()) this.#giveUp(event, error);
+    this.#owed.clear();
     if (this.#looping.length > 0)
       this.#decisions.expect(endsWithin(this.#intake.decided([...this.#looping]), loopPatience, this.#clock));
     await this.#decisions.close();
@@ -372,9 +377,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       topic,
       // A copy, since others may get the same bytes.
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
-      refTo: (key) => (isStored ? lent(this.#ref<T>(key)) : this.#ref<T>(key)),
+      refTo: (key) => lent(this.#ref<T>(key), store, isStored),
       acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
-      retry: (event, options) => this.#retry(this.#asked(event, 'retry'), options),
+      retry: (event, options) => this.#retry(this.#owing(this.#asked(event, 'retry'), options), options),
       reject: (event, error, attempts) => this.#reject(this.#asked(event, 'reject'), error, attempts),
     };
   }
@@ -383,14 +388,42 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #asked(event: StreamEvent<T>, call: 'acknowledge' | 'retry' | 'reject'): StreamEvent<T> {
     const { state } = event;
     const isGone = state.is === 'settled' && state.as === 'acknowledged' && call !== 'acknowledge';
-    const isBack = state.is !== 'settled' && this.#decisions.isClosed && call !== 'retry';
+    const isBack = state.is !== 'settled' && this.#decisions.isClosed && (call !== 'retry' || this.#isBroadcast);
     if (this.#hasWarned || !(isGone || isBack)) return event;
     this.#hasWarned = true;
     const why = isGone
       ? 'it was acknowledged before. A loop does that when it asks for the next event; use receive() to decide later'
-      : 'its consumer has closed and handed it back';
+      : `its consumer has closed and ${this.#isBroadcast ? 'dropped it' : 'handed it back'}`;
     warn(`${call}() changes nothing for the event ${event.id} of "${this.topic}": ${why}.`);
     return event;
+  }
+
+  get #isBroadcast(): boolean {
+    return this.#subscription.acknowledge === undefined;
+  }
+
+  /** Notes a retry that only this consumer can make. */
+  #owing(event: StreamEvent<T>, { error }: RetryOptions): StreamEvent<T> {
+    if (!this.#isBroadcast || event.attempt >= this.#attempts || this.#outcomeOf(event)) return event;
+    const { arrival, at } = event;
+    if (this.#leaving.signal.aborted) this.#giveUp(event, error);
+    else this.#owed.set(arrival, (this.#owed.get(arrival) ?? new Map()).set(at, { event, error }));
+    return event;
+  }
+
+  /** A retry cannot be made any more, and nobody else has its event. */
+  #giveUp(event: StreamEvent<T>, error: unknown): void {
+    const why = 'its consumer has closed before the next attempt';
+    if (this.#deadLetters === undefined) {
+      if (!this.#hasDropped)
+        warn(
+          `Retried events of "${this.topic}" are dropped, such as ${event.id}: ${why}. Call receive() until it gives undefined while you hold no event, or give the consumer "deadLetters".`,
+        );
+      this.#hasDropped = true;
+    } else
+      this.#decisions
+        .bury(event, error === undefined ? why : `${messageOf(error)} (${why})`, event.attempt)
+        .catch(() => {}); // `close` warns.
   }
 
   #ref<V>(key: string): ObjectRef<V> {
@@ -415,6 +448,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** @throws what the filter has thrown for this event, which has thereby used an attempt */
   #checked(event: StreamEvent<T> | undefined): StreamEvent<T> | undefined {
+    const owed = event && this.#owed.size > 0 ? this.#owed.get(event.arrival) : undefined;
+    if (event && owed?.delete(event.at) && owed.size === 0) this.#owed.delete(event.arrival);
     if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
     const error = this.#thrown.get(event);
     this.#watch(this.#retry(event, { error }));

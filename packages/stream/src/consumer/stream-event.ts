@@ -87,8 +87,8 @@ export class StreamEvent<T> {
   }
 
   /**
-   * Stays at its store until `get` is called, and can be passed to a job. Its object goes with the event, so send the value and not this to
-   * another topic. Undefined if the value came with the event.
+   * Stays at its store until `get` is called, and can be passed to a job. Its object goes with the event, so a producer that gets this sends
+   * a copy, which stays until you drop it. Undefined if the value came with the event.
    */
   get ref(): ObjectRef<T> | undefined {
     const { isKey, body } = this.#packed;

@@ -150,6 +150,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
         this.#expire(topic);
       },
       behind: async () => topic.behindOf(group),
+      hasEnded: async () => topic.isOver,
       close: async ({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> => {
         if (reader.isClosed) return [];
         reader.isClosed = true;

@@ -340,6 +340,8 @@ export class JetStreamReader implements Subscription {
     return (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
   }
 
+  readonly hasEnded = (): Promise<boolean> => new Producers(this.#options.places, this.#options.topic).areOver();
+
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#closing) return Promise.allSettled([this.#closing]).then(() => []);
     // Later, so that it finds this field set.
@@ -571,7 +573,7 @@ export class JetStreamReader implements Subscription {
   async #isOver(): Promise<boolean> {
     const { nats, places, topic, group } = this.#options;
     this.#mayBeOver = false;
-    if (!(await new Producers(places, topic).areOver())) return false;
+    if (!(await this.hasEnded())) return false;
     const info = await places.consumer(topic, group);
     if (info?.num_pending === 0 && info.num_ack_pending === 0 && hasLeader(info)) {
       if (this.#losses > 0) await this.#recall();

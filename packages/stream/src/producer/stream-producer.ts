@@ -16,7 +16,7 @@ import {
   type Timer,
 } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
-import { warningOfBorrowed } from '../borrowed.ts';
+import { Borrowed } from '../borrowed.ts';
 import { signsOfLife } from '../brokers.ts';
 import {
   isDurable,
@@ -168,8 +168,9 @@ export class StreamProducer implements AsyncDisposable {
   readonly #options: StreamProducerOptions;
   readonly #id: string;
   readonly #clock: Clock;
-  readonly #unresolved = new UnresolvedRefs({ ...refs, encode: warningOfBorrowed(refs.encode) });
-  readonly #codec: StoreCodec = storeCodec(this.#unresolved.hook);
+  readonly #borrowed: Borrowed;
+  readonly #unresolved: UnresolvedRefs;
+  readonly #codec: StoreCodec;
   readonly #batch: Batch;
   readonly #inlineUpTo: number;
   /** Its frames tell consumers whether it lives, since no broker does. */
@@ -191,6 +192,9 @@ export class StreamProducer implements AsyncDisposable {
     warnOfAsync(options.filter, 'StreamProducer');
     this.#options = options;
     this.#clock = clock;
+    this.#borrowed = new Borrowed(refs, isDurable(publisher));
+    this.#unresolved = new UnresolvedRefs(this.#borrowed.hook);
+    this.#codec = storeCodec(this.#unresolved.hook);
     this.#id = idWithName(new IdSource(entropy).next(), isDurable(publisher) ? undefined : options.name);
     this.#sendsSigns = !isDurable(publisher) && options.name === undefined;
     this.#largest = publisher.largest - frameBytes(this.#id);
@@ -237,14 +241,18 @@ export class StreamProducer implements AsyncDisposable {
 
   #sendOne(topic: string, sending: Sending, value: unknown, options: SendOptions | undefined): Promise<void> {
     try {
+      this.#borrowed.take(); // Those of values that were only measured, or were refused.
       const { metadata, id } = options === undefined ? unlabelled : this.#labels(options);
       const body = this.#unresolved.encodeWhole(this.#codec, value);
-      if (body instanceof Promise) {
-        body.catch(() => {}); // The send may be refused first.
+      const borrowed = this.#borrowed.take();
+      if (body instanceof Promise || borrowed) {
+        if (body instanceof Promise) body.catch(() => {}); // The send may be refused first.
         sending.outbox.mustHaveRoom(0);
-        const finish = (whole: Uint8Array): PackedEvent | Promise<PackedEvent> =>
-          this.#stored(topic, sending, { body: whole, isKey: false, metadata, id });
-        return sending.outbox.add(0, body.then(finish), options?.signal);
+        const copying = borrowed && this.#borrowed.copy(borrowed, sending.stop.signal);
+        const packing = Promise.all([body, copying]).then(([whole, own = (same: Uint8Array) => same]) =>
+          this.#stored(topic, sending, { body: own(whole), isKey: false, metadata: metadata && own(metadata), id }),
+        );
+        return sending.outbox.add(0, packing, options?.signal);
       }
       const event = { body, isKey: false, metadata, id };
       const bytes = eventBytes(event);

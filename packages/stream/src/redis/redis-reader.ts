@@ -173,6 +173,10 @@ export class RedisReader implements Subscription {
     return this.#options.connection.run(scripts.behind, this.#keys, this.#options.group);
   }
 
+  async hasEnded(): Promise<boolean> {
+    return (await this.#options.connection.run<number>(scripts.state, this.#keys, this.#options.group)) !== 0;
+  }
+
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#isClosed) return [];
     this.abandon();

@@ -406,6 +406,9 @@ local info = find(ARGV[1])
 return info and behind(info) or 0
 `);
 
+/** group. Answers 1 if the topic is over for it, 2 if the producers have ended and its members hold events, and otherwise 0. */
+export const state: Script = script('return stateOf(ARGV[1])');
+
 /** Answers with the stored events and the open producers, then name and lag of each group. */
 export const report: Script = script(`
 local answer = { call('XLEN', stream), figure('open') }

@@ -1,0 +1,164 @@
+import { pause } from '@muster/base';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { lacks, startBroker } from '../../../store/src/testing/servers.ts';
+import type { StreamConsumer, StreamEvent, Subscription } from '../index.ts';
+import { jetStream } from '../nats/index.ts';
+import { redisStreams } from '../redis/index.ts';
+import { Lab } from '../testing/lab.ts';
+import { messages, take } from '../testing/messages.ts';
+
+let lab: Lab;
+let warnings: string[];
+beforeEach(() => {
+  [lab, warnings] = [new Lab(), []];
+  vi.spyOn(process, 'emitWarning').mockImplementation((text) => void warnings.push(String(text)));
+});
+afterEach(() => void vi.restoreAllMocks());
+
+const sleep = (ms: number) => pause(ms, { clock: lab.clock });
+const numbers = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
+const stored = { inlineUpTo: 0 };
+
+async function next<T>(consumer: StreamConsumer<T>): Promise<StreamEvent<T>> {
+  const event = await consumer.receive();
+  if (event === undefined) throw new Error('The topic has ended.');
+  return event;
+}
+
+async function batch<T>(consumer: StreamConsumer<T>, count: number): Promise<StreamEvent<T>[]> {
+  const events: StreamEvent<T>[] = [];
+  while (events.length < count) events.push(await next(consumer));
+  return events;
+}
+
+describe('At the end of a broadcast topic,', () => {
+  const broadcast = (real: Subscription) => {
+    let reads = 0;
+    const read = async () => ((reads += 1) === 1 ? real.read(100) : undefined);
+    return { read, retry: undefined, handBack: undefined, acknowledge: undefined };
+  };
+
+  it('an event comes again that is retried while the user asks for the next one', async () => {
+    await lab.fill(2);
+    const consumer = await lab.consumer({}, broadcast);
+    const done: string[] = [];
+    const handle = async (event: StreamEvent<number>) => {
+      await sleep(event.attempt === 1 ? 900 : 4_000);
+      if (event.attempt < 3) return event.retry();
+      done.push(`${await event.get()}/3`);
+      return event.acknowledge();
+    };
+    const loop = async () => {
+      for (let event = await consumer.receive(); event; event = await consumer.receive()) void handle(event);
+      await consumer.close();
+    };
+    await lab.within(8_900, loop());
+    expect([done, await lab.letters(), warnings]).toEqual([['1/3', '2/3'], [], []]);
+  });
+
+  it.each([0, 500])('a retry after %i ms that close cuts off makes a dead letter with its value', async (after) => {
+    await lab.fill(2, stored);
+    const consumer = await lab.consumer({}, broadcast);
+    const [first, second] = await batch(consumer, 2);
+    expect(await lab.within(1_000, consumer.receive())).toBeUndefined();
+    await first?.retry();
+    await (await next(consumer)).acknowledge();
+    await second?.retry({ after, error: 'busy' });
+    await lab.within(0, consumer.close());
+    expect(await lab.letters()).toMatchObject([
+      { value: 2, attempts: 1, error: expect.stringMatching(/^busy.*closed/) },
+    ]);
+  });
+
+  it.each(['before', 'during', 'after'])('a retry %s close warns if there are no dead letters', async (when) => {
+    await lab.fill(1);
+    const consumer = await lab.consumer({ deadLetters: undefined }, broadcast);
+    const event = await next(consumer);
+    if (when === 'during') void consumer.close();
+    if (when === 'after') await lab.within(0, consumer.close());
+    await event.retry();
+    await lab.within(0, consumer.close());
+    expect(warnings).toEqual([expect.stringContaining('dropped')]);
+  });
+});
+
+describe('At the end of a stored topic,', () => {
+  async function inBatches(consumer: StreamConsumer<number>, size: number): Promise<number[]> {
+    for (const sizes: number[] = []; ;) {
+      const held: StreamEvent<number>[] = [];
+      for (let event; held.length < size && (event = await consumer.receive());) held.push(event);
+      await sleep(10);
+      for (const event of held) await event.acknowledge();
+      if (sizes.push(held.length) && held.length < size) return sizes;
+    }
+  }
+
+  it('a user who collects batches gets the last one, which is not full', async () => {
+    await lab.fill(25);
+    expect(await lab.within(5_100, inBatches(await lab.consumer(), 10))).toEqual([10, 10, 5]);
+    expect([await lab.rest(), warnings]).toEqual([[], []]);
+  });
+
+  it('a last batch waits for a minute while another member holds events, which may come back', async () => {
+    await lab.fill(26);
+    const [other, consumer] = [await lab.consumer({ window: 3 }), await lab.consumer()];
+    await batch(other, 3);
+    const collecting = inBatches(consumer, 10);
+    await expect(lab.within(59_000, collecting)).rejects.toThrow('not over');
+    expect(await lab.within(1_100, collecting)).toEqual([10, 10, 3]);
+  });
+
+  it('a batch waits for as long as its topic is open', async () => {
+    const producer = lab.producer();
+    await lab.within(0, Promise.all(numbers(1, 15).map((n) => producer.send('t', n))));
+    const collecting = inBatches(await lab.consumer(), 10);
+    await expect(lab.within(600_000, collecting)).rejects.toThrow('not over');
+    await lab.within(0, producer.close());
+    expect([await lab.within(5_100, collecting), warnings]).toEqual([[10, 5], []]);
+  });
+
+  it.each([
+    [3, {}, 'AbortSignal.timeout'],
+    [30, { window: 4 }, 'raise "window"'],
+  ])(
+    'a first batch that cannot be filled from %i events gives a warning with the way out',
+    async (count, options, advice) => {
+      await lab.fill(count);
+      void inBatches(await lab.consumer(options), 10);
+      await lab.clock.pass(600_000);
+      expect(warnings).toEqual([expect.stringContaining(advice)]);
+    },
+  );
+
+  it('a user who handles slow events side by side hears the end only after the last retry', async () => {
+    await lab.fill(3);
+    const consumer = await lab.consumer();
+    const handle = (event: StreamEvent<number>) =>
+      sleep(100_000).then(() => (event.attempt === 1 ? event.retry() : event.acknowledge()));
+    const loop = async () => {
+      for (let event = await consumer.receive(); event; event = await consumer.receive()) void handle(event);
+      return consumer.behind();
+    };
+    expect(await lab.within(200_000, loop())).toBe(0);
+  });
+});
+
+it.for(['redis-server', 'nats-server'] as const)(
+  'A reader that holds events learns whether the producers have ended: %s',
+  { timeout: 60_000 },
+  async (program, { skip, onTestFinished }) => {
+    skip(lacks(program));
+    const server = await startBroker[program]();
+    onTestFinished(() => server.stop());
+    const { url } = server;
+    const events = await (program === 'redis-server' ? redisStreams({ url }) : jetStream({ servers: [url] }));
+    onTestFinished(() => events.close());
+    await events.open('t', { groups: ['g'], producer: 'one' });
+    await events.publish('t', messages(1, 2), { producer: 'one' });
+    const reader = await events.subscribe('t', { group: 'g' });
+    await take(reader, 2);
+    expect(await reader.hasEnded?.()).toBe(false);
+    await events.end('t', 'one');
+    expect(await reader.hasEnded?.()).toBe(true);
+  },
+);

@@ -1,0 +1,98 @@
+import type { Clock } from '@muster/base';
+import type { Subscription } from '../events.ts';
+import { holding } from '../pause.ts';
+import { endsWithin } from '../stopping.ts';
+import { warn } from '../warning.ts';
+
+/** Milliseconds in which no event comes and the user decides about none. */
+const patience = {
+  /** Until the end of a broadcast topic is told, if nothing is known about the user. */
+  brief: 1_000,
+  usual: 5_000,
+  /** Until other members count as collecting too. The events of one that has died have come by then. */
+  members: 60_000,
+};
+
+/**
+ * A user who asks for an event while holding others may be handling them side by side. Then the end must wait, since they may be retried.
+ * Or the user collects a batch, and decides nothing before the end is told. Only earlier decisions show which it is.
+ */
+export class Standstill {
+  readonly #topic: string;
+  readonly #subscription: Subscription;
+  readonly #clock: Clock;
+  #habit: 'unknown' | 'batches' | 'side by side' = 'unknown';
+  /** Decisions since the user has last got an event. */
+  #inARow = 0;
+  #hasToldEnd = false;
+  #hasWarned = false;
+
+  constructor(topic: string, subscription: Subscription, clock: Clock) {
+    this.#topic = topic;
+    this.#subscription = subscription;
+    this.#clock = clock;
+  }
+
+  get isSideBySide(): boolean {
+    return this.#habit === 'side by side';
+  }
+
+  took(): void {
+    this.#inARow = 0;
+  }
+
+  /** The user has decided about an event, and still holds `handed`. */
+  decided(handed: number, isAsking: boolean): void {
+    this.#inARow += 1;
+    if (isAsking) this.#habit = 'side by side';
+    else if (this.#habit === 'unknown' && handed === 0 && this.#inARow > 1) this.#habit = 'batches';
+  }
+
+  /** A broadcast topic has ended, and the user holds events. @returns whether to tell the end, since nothing has changed in time */
+  async afterEnd(change: () => Promise<void>): Promise<boolean> {
+    if (this.#hasToldEnd || this.#habit === 'batches') return true;
+    const hasChanged = await endsWithin(change(), this.isSideBySide ? patience.usual : patience.brief, this.#clock);
+    this.#hasToldEnd ||= !hasChanged;
+    return !hasChanged;
+  }
+
+  /** The user holds `handed` events, and waits without a limit. @returns whether to tell the end; false once something has changed */
+  async beforeEnd(change: Promise<void>, handed: number, isFull: boolean): Promise<boolean> {
+    const changed = change.then(() => 'changed' as const);
+    let rest: 'open' | 'here' | 'elsewhere' | 'changed' | undefined;
+    for (let quiet = patience.usual; ; quiet += patience.usual) {
+      if (await this.#comesSoon(change, rest !== 'open')) return false;
+      rest = isFull ? 'open' : await Promise.race([changed, this.#rest(handed)]);
+      if (rest === 'changed') return false;
+      const isLast = rest === 'here' || (rest === 'elsewhere' && quiet >= patience.members);
+      if (isLast && this.#habit === 'batches') return true;
+      if (isLast || isFull) break;
+    }
+    if (!this.#hasWarned)
+      warn(
+        `receive() of "${this.#topic}" waits until you decide about the ${handed} events that you hold. If you collect a batch, ${isFull ? 'raise "window"' : 'call receive(AbortSignal.timeout(1000)), and finish the batch when that gives undefined'}.`,
+      );
+    this.#hasWarned = true;
+    await change;
+    return false;
+  }
+
+  /** Who has the events that are left of a topic that its producers have ended. */
+  async #rest(handed: number): Promise<'open' | 'here' | 'elsewhere'> {
+    try {
+      if (!(await this.#subscription.hasEnded?.())) return 'open';
+      return ((await this.#subscription.behind?.()) ?? Infinity) <= handed ? 'here' : 'elsewhere';
+    } catch {
+      return 'open'; // The read that waits reports what does not pass.
+    }
+  }
+
+  /** Looking at a topic that stays open must not keep the process alive. */
+  #comesSoon(change: Promise<void>, holdsProcess: boolean): Promise<boolean> {
+    return new Promise((resolve) => {
+      const [clock, late] = [this.#clock, (): void => resolve(false)];
+      const timer = holdsProcess ? holding(clock, patience.usual, late) : clock.after(patience.usual, late);
+      void change.then(() => (timer.cancel(), resolve(true)));
+    });
+  }
+}
