@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@muster/base';
+import { shown, type Clock, type Timer } from '@muster/base';
 import { shortened } from '@muster/base/text';
 import type { Claimed } from './catalog/ops.ts';
 import { countOf, eachOf, type Runs } from './catalog/runs.ts';
@@ -8,23 +8,19 @@ import type { CallBounds, CatalogLink } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { rowFigures } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
+import { handedOut, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import type { PutTarget, StorageManager } from './storage/storage-manager.ts';
-
-/** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
-export type SomeRows = Iterable<number> | Pick<BatchMeta, 'rows'>;
-
-export const runsFrom = (rows: SomeRows): Runs => (Symbol.iterator in rows ? BatchMeta.runs([...rows]) : rows.rows);
 
 /** The partition that some rows name, if they do. */
 export function partitionOf(rows: SomeRows | undefined): string | undefined {
   return (rows instanceof Claim ? rows.meta : (rows as Partial<BatchMeta> | undefined))?.partition;
 }
 
-/** Only what has a `partition` says its rows as runs. In options, `rows` has row numbers, as for a put. */
-function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs | undefined {
-  if (Symbol.iterator in some || 'partition' in some) return runsFrom(some as SomeRows);
-  return some.rows && runsFrom(some.rows);
-}
+const areRows = (value: unknown): boolean =>
+  typeof value === 'object' &&
+  value !== null &&
+  !(value instanceof Error) &&
+  (Symbol.iterator in value || 'rows' in value);
 
 /** Characters of the reason for a failure that the catalog keeps. */
 const longestReason = 1_000;
@@ -33,8 +29,8 @@ const longestReason = 1_000;
 export class Suspects {
   readonly rows: Runs;
 
-  constructor({ rows }: BatchMeta) {
-    this.rows = rows;
+  constructor(meta: BatchMeta) {
+    this.rows = handedOut(meta).rows;
   }
 }
 
@@ -63,7 +59,7 @@ export class Claim {
   constructor(parts: ClaimParts) {
     const { claim, rows, columns, notes } = parts.claimed;
     this.id = claim;
-    this.meta = { partition: parts.partition, rows, columns, ...(notes && { notes }) };
+    this.meta = handedOut({ partition: parts.partition, rows, columns, ...(notes && { notes }) });
     this.#parts = parts;
     if (parts.claimed.attempts.length > 0) retries.add(this);
   }
@@ -84,7 +80,7 @@ export class Claim {
 
   /**
    * Adds columns to these rows. Default: all. They become visible before the rows are acknowledged.
-   * @throws BatchError `expired` if the lease is over, or the rows were given back
+   * @throws BatchError `expired` if the lease is over, or the rows were given back, or acknowledged and the task was reset
    */
   async put(
     columns: Columns,
@@ -102,8 +98,8 @@ export class Claim {
       }
     };
     check();
-    const { storage, step } = this.#parts;
-    return storage.putData(columns, { partition, rows, claim: this.id, step, token, timeout, signal, check });
+    const { storage, task, step } = this.#parts;
+    return storage.putData(columns, { partition, rows, claim: this.id, task, step, token, timeout, signal, check });
   }
 
   /** The rows are done: this task never gets them again. Default: all. @throws BatchError `expired` if the lease is over */
@@ -115,6 +111,8 @@ export class Claim {
   /** The rows have failed. Another consumer gets them, until they have failed too often. Default: all. @throws BatchError */
   async nack(reason?: string, rows?: SomeRows): Promise<void> {
     const { link, partition, task } = this.#parts;
+    if (areRows(reason))
+      throw new BatchError('bad_request', `nack takes a reason first, and then rows; got ${shown(reason)}`);
     const failed = this.#giveBack(rows);
     await link.ask({
       op: 'nack',

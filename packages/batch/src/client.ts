@@ -1,7 +1,7 @@
 import { shown, systemClock } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
-import { Claim, partitionOf, runsFrom, type SomeRows } from './claim.ts';
+import { Claim, partitionOf } from './claim.ts';
 import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
 import { BatchError, reasonOf } from './errors.ts';
@@ -32,6 +32,7 @@ import type { CheckpointFacts } from './storage/checkpoint.ts';
 import { listCheckpoints, removeCheckpoint, type ListedCheckpoint } from './storage/checkpoint-list.ts';
 import { Stage, type StageCounts, type StageWork } from './stage.ts';
 import { readSetAside, readStatus, retrySetAside } from './status.ts';
+import { handedOut, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import { Room } from './room.ts';
 import { rowFigures } from './row-figures.ts';
 import { openStorage, type StorageConfig } from './storage/open-storage.ts';
@@ -125,15 +126,16 @@ export class BatchClient {
   }
 
   /** Reads the cells of rows. @throws BatchError `gone`, `storage` */
-  get(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return this.#storage.getCurrent(meta, bounds);
+  async get(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
+    runsFrom(meta); // Refuses a meta into which somebody has put row numbers.
+    return await this.#storage.getCurrent(meta, bounds);
   }
 
   /** The rows that have these columns, without consuming them. Default: all rows that have all columns. */
   async list(columns?: readonly string[], options: BatchListOptions = {}): Promise<BatchMeta> {
     this.#check('list', options, { rules: listRules });
     const { partition = this.#partition, ...bounds } = options;
-    return { partition, ...(await this.#link.ask({ op: 'locate', partition, columns }, bounds)) };
+    return handedOut({ partition, ...(await this.#link.ask({ op: 'locate', partition, columns }, bounds)) });
   }
 
   /** Removes rows, or only some columns of them. Default: all rows of the partition. Their tokens can be used again. */
@@ -142,8 +144,9 @@ export class BatchClient {
     columns?: readonly string[],
   ): Promise<void> {
     const meta = some ?? { partition: this.#partition, rows: undefined };
-    const { partition, rows } =
-      Symbol.iterator in meta ? { partition: partitionOf(meta) ?? this.#partition, rows: runsFrom(meta) } : meta;
+    const named = partitionOf(meta as SomeRows);
+    const isAll = named !== undefined && !(Symbol.iterator in meta) && meta.rows === undefined;
+    const [partition, rows] = [named ?? this.#partition, isAll ? undefined : runsFrom(meta as SomeRows)];
     await this.#storage.clearData({ partition, rows, columns, freesTokens: true, forgetsSteps: true });
   }
 
@@ -225,18 +228,13 @@ export class BatchClient {
 
   /** The next rows of a task, without taking them. */
   async peek(task: string, count: number, partition: string = this.#partition): Promise<BatchMeta> {
-    return { partition, ...(await this.#link.ask({ op: 'peek', partition, task, count })) };
+    return handedOut({ partition, ...(await this.#link.ask({ op: 'peek', partition, task, count })) });
   }
 
   /** Lets a task see rows again that it has done or set aside. Default: all. */
-  async reset(
-    task: string,
-    {
-      rows,
-      partition = partitionOf(rows) ?? this.#partition,
-    }: { readonly partition?: string; readonly rows?: SomeRows } = {},
-  ): Promise<void> {
-    await this.#link.ask({ op: 'reset', partition, task, rows: rows && runsFrom(rows), forgetsSteps: true });
+  async reset(task: string, some: { readonly partition?: string; readonly rows?: SomeRows } = {}): Promise<void> {
+    const partition = partitionOf(some as SomeRows) ?? partitionOf(some.rows) ?? this.#partition;
+    await this.#link.ask({ op: 'reset', partition, task, rows: rowsIn(some), forgetsSteps: true });
   }
 
   /** The rows that a task has set aside, each with its attempts and the last reason. */

@@ -10,7 +10,7 @@ export type {
 export { BatchStream } from './batch-stream.ts';
 export type { BatchPart } from './batch-stream.ts';
 export { Claim } from './claim.ts';
-export type { SomeRows } from './claim.ts';
+export type { SomeRows } from './some-rows.ts';
 export { fromArrow, type ArrowTable } from './arrow/from-arrow.ts';
 export { toArrow } from './arrow/to-arrow.ts';
 export { KeyedRows } from './keyed-rows.ts';

@@ -31,3 +31,36 @@ it('Rows with keys have one row for each key, whoever writes, and leave nothing 
   await rows.set('a', { x: 7 });
   expect(await rows.get('a')).toEqual({ x: 7 });
 });
+
+it.each(['the key', 'the token'])(
+  'A key and a token that looks like it have their own rows, %s first',
+  async (first) => {
+    const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
+    const keys = batches.keys();
+    const calls = [() => keys.set('x', { n: 'key' }), () => batches.put({ n: ['token'] }, { token: 'key:x' })];
+    if (first === 'the token') calls.reverse();
+    for (const call of [...calls, ...calls]) await call();
+    expect([await keys.get('x'), (await batches.status()).partitions['main']?.rows]).toEqual([{ n: 'key' }, 2]);
+    await keys.delete('x');
+    await batches.put({ n: ['token'] }, { token: 'key:x' });
+    expect([(await keys.list()).size, await batches.get(await batches.list())]).toEqual([0, { n: ['token'] }]);
+  },
+);
+
+it('A token that looks like a key stays known if an earlier build has stored it', async () => {
+  const catalog = memoryCatalog();
+  // Such a build does not say what is a key.
+  const call: typeof catalog.call = (name, ops, options) =>
+    catalog.call(
+      name,
+      (ops as object[]).map((op) => ({ ...op, isKey: undefined })),
+      options,
+    );
+  const storage = connectorBlocks(new MemoryConnector());
+  const [earlier, batches] = [
+    await BatchClient.open({ catalog: { call }, storage }),
+    await BatchClient.open({ catalog, storage }),
+  ];
+  for (const client of [earlier, batches]) await client.put({ n: [1] }, { token: 'key:x' });
+  expect((await batches.status()).partitions['main']?.rows).toBe(1);
+});

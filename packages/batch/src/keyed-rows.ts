@@ -1,4 +1,5 @@
 import type { Keyed } from './catalog/ops.ts';
+import { keyPrefix as prefix } from './catalog/tokens.ts';
 import { copyOf, type TypedArray } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import type { CatalogLink } from './link.ts';
@@ -12,9 +13,6 @@ export interface KeyedRowsParts {
   readonly storage: StorageManager;
   readonly partition: string;
 }
-
-/** Keys share the catalog's memory of puts with the tokens of callers. */
-const prefix = 'key:';
 
 /**
  * Rows by keys. Tasks claim them like all others.
@@ -38,7 +36,7 @@ export class KeyedRows {
     for (;;) {
       const [known] = await this.#find([key]);
       if (known === undefined) {
-        const { isRepeated } = await storage.putOnce(columns, { partition, token });
+        const { isRepeated } = await storage.putOnce(columns, { partition, token, isKey: true });
         if (!isRepeated) break;
         // Somebody else was faster, or the row was removed and its key is still known.
         if ((await this.#find([key])).length === 0) await link.ask({ op: 'forget', partition, token, ifGone: true });

@@ -2,6 +2,7 @@ import { isInteger } from '@muster/base';
 import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
+import { handedOut } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -58,12 +59,12 @@ export const BatchMeta = {
   rows: ({ rows }: BatchMeta): number[] => [...eachOf(rows)],
 
   /** Row numbers as a meta has them: `[first, count, …]`. */
-  runs: (rows: Iterable<number>): Runs => runsOf(rows),
+  runs: (rows: Iterable<number>): Runs => handedOut({ rows: runsOf(rows) }).rows,
 
   /** The rows from `start` to before `end`, counted from 0. */
   slice(meta: BatchMeta, start: number, end: number = countOf(meta.rows)): BatchMeta {
     const columns = meta.columns.map((column) => ({ ...column, blocks: slicePlaces(column.blocks, start, end) }));
-    return { ...meta, rows: sliceRuns(meta.rows, start, end), columns };
+    return handedOut({ ...meta, rows: sliceRuns(meta.rows, start, end), columns });
   },
 
   /** The same rows with only these columns. @throws BatchError `bad_request` if one is missing */
@@ -93,7 +94,7 @@ export const BatchMeta = {
       const blocks = [...blocksIn(column.blocks)];
       return { ...column, blocks: placesOf(order.map((at) => blocks[at] as number)) };
     });
-    return { ...meta, rows: runsOf(order.map((at) => rows[at] as number)), columns };
+    return handedOut({ ...meta, rows: runsOf(order.map((at) => rows[at] as number)), columns });
   },
 
   /** Joins different rows that have the same columns. */
@@ -106,7 +107,8 @@ export const BatchMeta = {
       const width = whole.every((part) => part.width === column.width) ? column.width : -1;
       return { ...column, width, blocks: placesOf(whole.flatMap(({ blocks }) => [...blocksIn(blocks)])) };
     });
-    return { ...first, rows: runsOf(metas.flatMap(({ rows }) => [...eachOf(rows)])), columns, ...notesOf(metas) };
+    const rows = runsOf(metas.flatMap((meta) => [...eachOf(meta.rows)]));
+    return handedOut({ ...first, rows, columns, ...notesOf(metas) });
   },
 
   /** Joins different columns of the same rows. If a column is in several, the last one counts. */

@@ -10,11 +10,11 @@ import {
   type Rules,
 } from '@muster/base';
 import type { PartitionOptions } from './catalog/ops.ts';
-import type { SomeRows } from './claim.ts';
 import { isColumnType, type ColumnType } from './columns/column.ts';
 import type { CallBounds, CatalogHandle } from './link.ts';
 import { Room } from './room.ts';
 import type { Sampler } from './samplers/sampler.ts';
+import type { SomeRows } from './some-rows.ts';
 import type { BlockStore } from './storage/block-store.ts';
 import type { StorageConfig } from './storage/open-storage.ts';
 

@@ -26,7 +26,7 @@ import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from
 import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import { forgetSteps, halfDone, shareOf, takeDrawn } from './steps.ts';
+import { fetched, forgetSteps, giveStepBack, halfDone, hasShare, isUnfetched, shareOf, takeDrawn } from './steps.ts';
 import type { Task } from './task.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
@@ -101,7 +101,8 @@ export class Catalog implements CatalogState {
     if (isAdding(op)) return this.needsRoom(op) && !hasRoom(this.partition(op.partition), op);
     if (op.op !== 'claim' && op.op !== 'draw') return false;
     const task = this.partitions.get(op.partition)?.tasks.get(op.task);
-    if (op.op === 'draw') return task?.offers === op.seen && !task?.steps.has(op.step ?? '') && !this.hasNoMore(op);
+    if (op.op === 'draw')
+      return task !== undefined && task.offers === op.seen && !hasShare(this, task, op) && !this.hasNoMore(op);
     if (task !== undefined && this.partitions.get(op.partition)?.reads(task, op.columns) === false) return false;
     if (task === undefined || isEnough(task, op) || this.#earlier(op) !== undefined) return false;
     return !this.hasNoMore(op);
@@ -163,6 +164,8 @@ export class Catalog implements CatalogState {
         return this.#claim(op);
       case 'take':
         return this.#again(op) ?? takeDrawn(this, op);
+      case 'fetch':
+        return fetched(this, op);
       case 'task':
         this.partition(op.partition).task(op.task, op.columns, this.now);
         return null;
@@ -259,7 +262,8 @@ export class Catalog implements CatalogState {
     this.nextBlock += blocks;
     partition.bytes += bytes;
     const isNew = op.rows === undefined;
-    this.puts.set(put, { partition: op.partition, rows, isNew, columns, block, blocks, bytes, token, until, lease });
+    const begun = { partition: op.partition, rows, isNew, columns, block, blocks, bytes, token, until, lease };
+    this.puts.set(put, op.isKey === true ? { ...begun, isKey: true } : begun);
     this.#deadlines.add(put, until);
     return { put, rows, block };
   }
@@ -284,6 +288,7 @@ export class Catalog implements CatalogState {
       if (task.columns.length === 0 ? offersAll === true : task.columns.some((column) => written.has(column)))
         for (const row of eachOf(put.rows)) if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
+    if (put.token !== undefined && put.isKey === true) partition.tags.set(put.token, undefined);
     const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
     // A put without a claim is taken for one of the tasks that have its rows.
     const holders = [...partition.tasks.values()].filter((task) => !put.isNew && task.isClaimed(put.rows[0] as number));
@@ -380,7 +385,7 @@ export class Catalog implements CatalogState {
   #draw(partition: Partition, op: Extract<Question, { op: 'draw' }>): Drawn | Claimed | 'empty' {
     const task = partition.tasks.get(op.task);
     if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
-    if (task.steps.has(op.step ?? '')) return shareOf(this, partition, task, op.step ?? '', op.rank);
+    if (hasShare(this, task, op)) return shareOf(this, partition, task, op.step ?? '', op.rank);
     if (this.mustWait(op)) return 'empty';
     const { version, offers: seen, state } = task;
     const rows = partition.locate(task.peek(op.count), task.columns, this.blocks.notes);
@@ -434,7 +439,7 @@ export class Catalog implements CatalogState {
     const claim = this.#claimOf(id);
     if (claim === undefined) return null;
     const { partition, task, rows } = this.#take(id, claim, some);
-    if (claim.step !== undefined) task.steps.delete(claim.step); // It can be drawn again.
+    giveStepBack(task, id, claim);
     const most = Math.max(partition.attempts, spares === true && rows.length > 1 ? 2 : 1);
     for (const row of rows)
       if (!isUntried) partition.fail(task, row, { reason, most, now: this.now });
@@ -461,7 +466,7 @@ export class Catalog implements CatalogState {
     if (columns === undefined) {
       const garbage = this.#remove(partition, all);
       if (forgetsSteps === true)
-        for (const task of partition.tasks.values()) forgetSteps(this, task, rows !== undefined);
+        for (const task of partition.tasks.values()) forgetSteps(this, task, rows, rows !== undefined);
       return garbage;
     }
     const dead: number[] = [];
@@ -540,7 +545,8 @@ export class Catalog implements CatalogState {
       task.forget(row);
       if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     }
-    if (forgetsSteps === true) forgetSteps(this, task);
+    if (forgetsSteps === true) forgetSteps(this, task, rows);
+    if (onlyAside !== true) task.resetAt = this.nextId;
     return null;
   }
 
@@ -553,7 +559,8 @@ export class Catalog implements CatalogState {
       else if (this.puts.has(id)) this.#abandon(id);
       else if (this.rooms.has(id)) leave(this, id);
       else {
-        this.#nack({ claim: id, reason: 'its lease ended', spares: this.claims.get(id)?.spares });
+        const claim = this.claims.get(id) as Claim;
+        this.#nack({ claim: id, reason: 'its lease ended', spares: claim.spares, isUntried: isUnfetched(claim) });
         this.#remember(id);
       }
     }

@@ -5,7 +5,7 @@ import { checkWriter, narrowed } from './guards.ts';
 import type { OpOutcome, Change, Op, Question, Refused } from './ops.ts';
 import type { Partition } from './partition.ts';
 import { isAdding } from './room.ts';
-import { clearedTokens, lacksCells, oldTokens } from './tokens.ts';
+import { apartFromKeys, clearedTokens, lacksCells, oldTokens } from './tokens.ts';
 
 const questions: ReadonlySet<string> = new Set([
   'locate',
@@ -85,14 +85,15 @@ export class Desk {
       changes = [];
       for (const name of partitions) if (typeof name === 'string') this.#forget(name, oldTokens, record);
     };
-    ops.forEach((op, at) => {
+    ops.forEach((given, at) => {
       try {
-        checkOp(op);
-        if (isChange(op)) checkWriter(catalog, op, now());
+        checkOp(given);
+        if (isChange(given)) checkWriter(catalog, given, now());
       } catch (error) {
         answers[at] = refusalOf(error);
         return;
       }
+      const op = apartFromKeys(catalog, given);
       if (isChange(op) && this.#isIdle(op)) answers[at] = idleAnswers[op.op] as OpOutcome;
       else if (isChange(op) && !this.#needsEarlier(op, changes)) changes.push({ op, at });
       else {
@@ -135,7 +136,7 @@ export class Desk {
         leave();
         resolve(answer);
       };
-      const waiting: ParkedCall = { op: op as Op, retry, refuse };
+      const waiting: ParkedCall = { op: apartFromKeys(this.#options.catalog, op as Op), retry, refuse };
       signal.addEventListener('abort', giveUp);
       queue.add(waiting);
     });

@@ -14,17 +14,34 @@ export function checkWriter(catalog: CatalogState, op: Change, now: number): voi
   if (op.claim === undefined) return;
   if (catalog.failed.has(op.claim) || (catalog.claims.get(op.claim)?.until ?? Infinity) <= now)
     throw new BatchError('expired', `claim ${op.claim}`);
-  if (op.op !== 'publish' || op.step === undefined) return;
-  if (isGivenBack(catalog, catalog.puts.get(op.put) as Put, { claim: op.claim, step: op.step }))
-    throw new BatchError('expired', `rows of claim ${op.claim} were given back, so step ${op.step} is drawn anew`);
+  if (op.op === 'publish') checkEndedRows(catalog, catalog.puts.get(op.put) as Put, { ...op, claim: op.claim });
 }
 
-/** Ranks that share a claim do not hear of each other's `nack`. A step that was acknowledged stays known, and may be repeated. */
-function isGivenBack(catalog: CatalogState, put: Put, { claim, step }: { claim: number; step: string }): boolean {
+/**
+ * A claim may write rows that it has acknowledged, until others can get them. Its client refuses rows that it has given
+ * back itself, but ranks do not hear of each other's `nack`.
+ */
+function checkEndedRows(
+  catalog: CatalogState,
+  put: Put,
+  { claim, task, step }: Extract<Change, { op: 'publish' }> & { readonly claim: number },
+): void {
+  if (task === undefined && step === undefined) return;
   const open = catalog.claims.get(claim);
-  if (open !== undefined) return open.ranks !== undefined && splitRuns(put.rows, open.rows)[1].length > 0;
-  const tasks = [...catalog.partition(put.partition).tasks.values()];
-  return !tasks.some(({ steps }) => steps.get(step)?.claims.includes(claim));
+  if (open !== undefined && splitRuns(put.rows, open.rows)[1].length === 0) return;
+  const { tasks } = catalog.partition(put.partition);
+  if (step === undefined) {
+    if (claim < (tasks.get(task ?? '')?.resetAt ?? 0))
+      throw new BatchError(
+        'expired',
+        `claim ${claim} has acknowledged these rows, and "${task}" was reset; put before you ack`,
+      );
+    return;
+  }
+  // A step that was acknowledged stays known until its rows are reset, and may be repeated.
+  const known = [...tasks.values()].map(({ steps }) => steps.get(step)).find((each) => each?.claims.includes(claim));
+  if (known === undefined || known.isGivenBack === true)
+    throw new BatchError('expired', `rows of claim ${claim} were given back, so step ${step} is drawn anew`);
 }
 
 /** A row that has failed before has its last attempt alone, so that it takes no good rows with it. */

@@ -78,6 +78,8 @@ export type Change =
       /** Milliseconds that the put may take. */
       readonly lease: number;
       readonly token?: string | undefined;
+      /** Whether the token stands for a key. Earlier builds do not say. */
+      readonly isKey?: boolean | undefined;
       /** The room that `reserve` has returned. If it is enough, the put does not wait. */
       readonly room?: number | undefined;
     }
@@ -102,6 +104,8 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
+      /** The task of that claim, which may have been reset. */
+      readonly task?: string | undefined;
       /** The step of that claim, whose rows another rank may have given back. */
       readonly step?: string | undefined;
       /** The same entry of the log acknowledges the rows of that claim. */
@@ -148,6 +152,17 @@ export type Change =
       readonly spares?: boolean | undefined;
       /** Old steps are forgotten only when their claims have ended. */
       readonly keepsOpenSteps?: boolean | undefined;
+      /** The other ranks say when they `fetch` their shares. Until then, the step is kept for them, also after a `nack`. */
+      readonly fetches?: boolean | undefined;
+    }
+  /** A rank has got its share of a step. */
+  | {
+      readonly op: 'fetch';
+      readonly partition: string;
+      readonly task: string;
+      readonly step: string;
+      readonly claim: number;
+      readonly rank: number;
     }
   /** Makes a task known, so that it can draw. */
   | { readonly op: 'task'; readonly partition: string; readonly task: string; readonly columns: readonly string[] }
@@ -252,6 +267,8 @@ export type Question =
       readonly count: number;
       readonly step?: string | undefined;
       readonly rank: number;
+      /** The caller knows the call `fetch`. */
+      readonly fetches?: boolean | undefined;
       /** Waits until there are other rows than at this draw. */
       readonly seen?: number | undefined;
     }
@@ -307,6 +324,8 @@ export interface Claimed extends Located {
   readonly lease: number;
   /** Rows that have failed before, with the number of this attempt. */
   readonly attempts: readonly (readonly [row: number, attempt: number])[];
+  /** The rank has to `fetch` it. */
+  readonly isUnfetched?: boolean | undefined;
 }
 
 /** The units between which blocks are spread. */
@@ -413,6 +432,7 @@ export interface Results {
   /** `empty`: there is nothing yet. `over`: there will be nothing more. */
   readonly claim: Claimed | 'empty' | 'over';
   readonly take: Claimed | 'changed';
+  readonly fetch: null;
   readonly task: null;
   readonly draw: Drawn | Claimed | 'empty';
   readonly ack: BlockList;

@@ -53,7 +53,7 @@ export class Partition {
   readonly tasks: Map<string, Task> = new Map();
   /** Rows of complete puts by their token. */
   readonly tokens: Map<string, Runs> = new Map();
-  /** What callers have said of rows with a key, by their token. */
+  /** What callers have said of rows with a key, by their token. Each key has an entry, unless an earlier build has set it. */
   readonly tags: Map<string, unknown> = new Map();
   readonly #numbers: Map<string, number> = new Map();
 

@@ -14,6 +14,7 @@ interface StoredTask {
   readonly pages: readonly (readonly [number: number, since: number])[];
   readonly words: Uint32Array;
   readonly version: number;
+  readonly resetAt?: number;
   readonly state?: unknown;
   readonly steps: readonly (readonly [string, Step])[];
   readonly failures: readonly (readonly [number, number])[];
@@ -120,6 +121,7 @@ function storedPartition(partition: Partition): StoredPartition {
       pages: task.pages,
       words: task.snapshot(),
       version: task.version,
+      resetAt: task.resetAt,
       state: task.state,
       steps: [...task.steps],
       failures: [...task.failures],
@@ -175,6 +177,7 @@ function restorePartition(partition: Partition, stored: StoredPartition): void {
     task.claimed = each.claimed;
     task.done = each.done;
     task.version = each.version;
+    task.resetAt = each.resetAt ?? 0;
     task.state = each.state;
     for (const [key, step] of each.steps) task.steps.set(key, step);
     for (const [row, failures] of each.failures) task.failures.set(row, failures);

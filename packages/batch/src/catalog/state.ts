@@ -13,6 +13,7 @@ export interface Put {
   readonly blocks: number;
   readonly bytes: number;
   readonly token: string | undefined;
+  readonly isKey?: boolean | undefined;
   readonly until: number;
   readonly lease: number;
 }
@@ -30,6 +31,8 @@ export interface Claim {
   /** How many consumers share the rows, and which of them are done. */
   readonly ranks?: number | undefined;
   doneBy?: readonly number[] | undefined;
+  /** Its ranks that have not fetched it. Undefined: nobody keeps track. */
+  absent?: readonly number[] | undefined;
   /** The end of its lease is like a `nack` that spares. */
   readonly spares?: boolean | undefined;
 }

@@ -1,8 +1,8 @@
 import { BatchError } from '../errors.ts';
-import type { Change, Claimed } from './ops.ts';
+import type { Change, Claimed, Op } from './ops.ts';
 import type { Partition } from './partition.ts';
 import { eachOf, type Runs } from './runs.ts';
-import type { CatalogState } from './state.ts';
+import type { CatalogState, Claim } from './state.ts';
 import type { Step, Task } from './task.ts';
 
 /** Steps of a task whose rows are remembered. While the oldest is open, there are more. */
@@ -14,23 +14,27 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
   const partition = state.partition(name);
   const task = partition.tasks.get(taskName);
   const rows = shares.flatMap((share) => [...eachOf(share)]);
-  const isStale = task === undefined || task.version !== op.version || task.steps.has(step ?? '');
+  const isStale = task === undefined || task.version !== op.version || hasShare(state, task, op);
   if (isStale || rows.some((row) => !task.isReady(row))) return 'changed';
   if (new Set(rows).size < rows.length) throw new BatchError('bad_request', 'the sampler has chosen a row twice');
   task.version += 1;
   task.state = op.state;
   const until = state.now + lease;
   const isShared = shares.length === 1 && ranks > 1;
-  const claims = shares.map((share) => {
+  const others = Array.from({ length: ranks }, (_, rank) => rank).filter((rank) => rank !== op.rank);
+  const absent = op.fetches === true && step !== undefined ? others : undefined;
+  const claims = shares.map((share, at) => {
     task.take(share);
     const claim = state.nextId++;
     const own = { partition: name, task: taskName, rows: share, until, step, key: op.key, ...(spares && { spares }) };
-    state.claims.set(claim, isShared ? { ...own, ranks } : own);
+    const awaited = absent && { absent: absent.filter((rank) => isShared || rank === at) };
+    state.claims.set(claim, { ...own, ...awaited, ...(isShared && { ranks }) });
     state.watch(claim, until);
     return claim;
   });
   const key = step ?? '';
-  task.steps.set(key, { claims, rows: shares });
+  task.steps.delete(key); // One that is drawn anew is the newest.
+  task.steps.set(key, { claims, rows: shares, ...(absent && { absent }) });
   const mine = shareOf(state, partition, task, key, op.rank);
   if (step === undefined) task.steps.delete(key);
   for (const [old, { claims: own }] of task.steps) {
@@ -42,9 +46,43 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
   return mine;
 }
 
+/** Whether a rank gets rows that were drawn before. Otherwise it draws for the step. */
+export function hasShare(
+  state: CatalogState,
+  task: Task,
+  { step: key = '', rank, fetches }: Extract<Op, { op: 'draw' | 'take' }>,
+): boolean {
+  const step = task.steps.get(key);
+  if (step?.isGivenBack !== true) return step !== undefined;
+  const claim = step.claims[step.claims.length === 1 ? 0 : rank] ?? 0;
+  return fetches === true && step.absent?.includes(rank) === true && !state.failed.has(claim);
+}
+
+export function fetched(state: CatalogState, op: Extract<Change, { op: 'fetch' }>): null {
+  const without = (ranks?: readonly number[]): number[] | undefined => ranks?.filter((rank) => rank !== op.rank);
+  const claim = state.claims.get(op.claim);
+  if (claim !== undefined) claim.absent = without(claim.absent);
+  const steps = state.partitions.get(op.partition)?.tasks.get(op.task)?.steps;
+  const step = steps?.get(op.step);
+  if (step?.claims.includes(op.claim) === true) steps?.set(op.step, { ...step, absent: without(step.absent) });
+  return null;
+}
+
+/** Rows of a claim have gone back, so the ranks that have had its step draw it anew. */
+export function giveStepBack({ steps }: Task, id: number, { step: key, absent }: Claim): void {
+  if (key === undefined) return;
+  const step = steps.get(key);
+  if (absent === undefined) steps.delete(key);
+  else if (step?.claims.includes(id) === true) steps.set(key, { ...step, isGivenBack: true });
+}
+
+/** Whether a claim is only open because ranks have not come for it. Its rows have not failed then. */
+export const isUnfetched = ({ absent = [], doneBy = [], ranks = 1 }: Claim): boolean =>
+  absent.length > 0 && new Set([...absent, ...doneBy]).size >= ranks;
+
 /** What one rank gets of a step. */
 export function shareOf(state: CatalogState, partition: Partition, task: Task, key: string, rank: number): Claimed {
-  const { claims, rows } = task.steps.get(key) as Step;
+  const { claims, rows, absent } = task.steps.get(key) as Step;
   const at = rows.length === 1 ? 0 : rank;
   const [claim, share] = [claims[at], rows[at]];
   if (claim === undefined || share === undefined)
@@ -54,6 +92,7 @@ export function shareOf(state: CatalogState, partition: Partition, task: Task, k
     claim,
     lease,
     attempts: task.attemptsOf(share),
+    ...(absent?.includes(rank) === true && { isUnfetched: true }),
     ...partition.locate(share, task.columns, state.blocks.notes),
   };
 }
@@ -71,16 +110,20 @@ export function halfDone(state: CatalogState, task: Task, some: Runs | undefined
 
 /**
  * Forgets the steps that have ended, and of whose rows some were reset or removed.
- * `awaitsEmpty`: a step has not ended while an empty share is open.
+ * `some`: these rows; default: all. `awaitsEmpty`: a step has not ended while an empty share is open.
  */
-export function forgetSteps(state: CatalogState, task: Task, awaitsEmpty = false): void {
-  for (const [key, { claims, rows }] of task.steps) {
+export function forgetSteps(state: CatalogState, task: Task, some: Runs | undefined, awaitsEmpty = false): void {
+  let meant: Set<number> | undefined;
+  const isMeant = (row: number): boolean => (meant ??= new Set(eachOf(some ?? []))).has(row);
+  for (const [key, { claims, rows, isGivenBack = false }] of task.steps) {
     const isOpen = claims.some(
       (claim, at) =>
         state.claims.has(claim) &&
         (rows[at]?.length === 0 ? awaitsEmpty : hasRow(rows[at], (row) => task.isClaimed(row))),
     );
-    if (!isOpen && rows.some((share) => hasRow(share, (row) => !task.isTaken(row)))) task.steps.delete(key);
+    // Rows that were given back may be in any state by now.
+    const isChanged = isGivenBack ? isMeant : (row: number): boolean => !task.isTaken(row);
+    if ((isGivenBack && some === undefined) || (!isOpen && hasRow(rows.flat(), isChanged))) task.steps.delete(key);
   }
 }
 

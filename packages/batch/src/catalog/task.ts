@@ -26,6 +26,10 @@ export interface SetAside {
 export interface Step {
   readonly claims: readonly number[];
   readonly rows: readonly Runs[];
+  /** Ranks that have not fetched their rows. Undefined: nobody keeps track. */
+  readonly absent?: readonly number[] | undefined;
+  /** Some rows were given back. It is only kept for the ranks that are absent. */
+  readonly isGivenBack?: boolean | undefined;
 }
 
 /** One consumer of a partition's rows, in whatever number of processes. It sees each row once. */
@@ -47,6 +51,8 @@ export class Task {
   offers = 0;
   /** Changes with each choice of a sampler. */
   version = 0;
+  /** Claims with lower numbers are from before its last `reset`. */
+  resetAt = 0;
   /** What the sampler has kept. */
   state: unknown;
   /** The claims of the newest steps: one for each rank, or one for all. */

@@ -1,12 +1,28 @@
-import type { Change } from './ops.ts';
+import type { Change, Op } from './ops.ts';
 import type { Partition } from './partition.ts';
 import { eachOf, type Runs } from './runs.ts';
+import type { CatalogState } from './state.ts';
 
-// Which tokens a partition forgets. That is decided before the log, which gets the calls.
+// How a partition names tokens, and which it forgets. That is decided before the log, which gets the calls.
 
 type Clear = Extract<Change, { op: 'clear' }>;
 
 const defaultKept = 1_000;
+
+/** Keys share the catalog's memory of puts with the tokens of callers. */
+export const keyPrefix = 'key:';
+
+/**
+ * Gives a caller's token that looks like a key a name of its own. What an earlier build has stored without tags may be
+ * either, and stays both.
+ */
+export function apartFromKeys<Call extends Op>({ partitions }: CatalogState, op: Call): Call {
+  if (op.op !== 'begin' || op.isKey !== false || op.token === undefined) return op;
+  const { token } = op;
+  const partition = partitions.get(op.partition);
+  const isEarlier = token.startsWith(keyPrefix) && partition?.tokens.has(token) === true && !partition.tags.has(token);
+  return isEarlier || !token.replace(/^\0+/, '').startsWith(keyPrefix) ? op : { ...op, token: `\0${token}` };
+}
 
 /** The rows of tokens that were found to be gone. Rows never return. */
 const gone = new WeakSet<Runs>();

@@ -32,7 +32,7 @@ async function hold(scene: Scene, claim: Claim, own: model.Lease, rank = 0): Pro
   same([...claim], own.given);
   site.held.push({ claim, lease: own, rank, partition, table, returned: new Set() });
   const columns = model.reads[own.task as model.Task];
-  if (own.given.some((row) => !table.rows.has(row))) return;
+  if (own.given.some((row) => !model.having(table, columns).includes(row))) return;
   same(await claim.get(), model.read(table, own.given, columns));
   for (const row of own.given) same(claim.attempt(row), model.attemptOf(table, own.task, row));
 }
@@ -104,27 +104,38 @@ export const ranks: Step = (scene) => {
     const options = { task, partition, lease, sampler, step, ranks: 2, rank, timeout: 0 };
     return world.outcome(world.pick(...site.clients).claim(['group'], count, options));
   };
-  return async () => {
-    world.say('two ranks claim', { step, count });
+  const one = async (rank: number): Promise<void> => {
+    world.say('rank', rank, 'of two claims', { step, count });
     table.tasks.add(task);
-    const [ready, known] = [model.ready(table, task), table.steps.get(step)];
-    const first = await ask(0);
-    compareKind(scene, task, first, { enough: known !== undefined || ready.length >= count, any: ready.length > 0 });
-    if (typeof first !== 'object') return;
-    const both = [first, (await ask(1)) as Claim];
-    same(typeof both[1], 'object');
-    const shares = both.slice(isShared ? 1 : 0).map((one) => [...one]);
+    const [ready, known] = [model.ready(table, task), model.shareOf(table, step, rank)];
+    const got = await ask(rank);
+    compareKind(scene, task, got, { enough: known !== undefined || ready.length >= count, any: ready.length > 0 });
+    if (typeof got !== 'object') return;
     if (known === undefined) {
-      same(
-        shares.flat().sort((a, b) => a - b),
-        ready.slice(0, count),
-      );
-      ok(Math.abs(first.count - (both[1]?.count ?? 0)) <= 1, 'the shares have about the same size');
-      const leases = shares.map((rows, at) => model.take(table, task, rows, { step, ranks: isShared ? [0, 1] : [at] }));
-      table.steps.set(step, leases);
+      const all = ready.slice(0, count);
+      const shares = [0, 1].map((at) => all.filter((row) => [...got].includes(row) === (at === rank)));
+      ok(isShared || Math.abs(2 * got.count - all.length) <= 1, 'the shares have about the same size');
+      const leases = isShared
+        ? [model.take(table, task, all, { step, ranks: [0, 1] })]
+        : shares.map((rows, at) => model.take(table, task, rows, { step, ranks: [at] }));
+      table.steps.set(step, { leases, isGivenBack: false });
     }
-    for (const [rank, one] of both.entries())
-      await hold(scene, one, table.steps.get(step)?.[isShared ? 0 : rank] as model.Lease, rank);
+    const own = model.shareOf(table, step, rank) as model.Lease;
+    if (!isShared && own.absent.includes(rank)) {
+      // The sampler decides on the order.
+      same(new Set(got), new Set(own.given));
+      own.given = [...got];
+    }
+    own.absent = own.absent.filter((other) => other !== rank);
+    await hold(scene, got, own, rank);
+  };
+  // Ranks need not wait for each other: the first may have ended the step when the second begins.
+  const [first, between] = [world.below(2), world.pick(undefined, settle, settle, claimPut, extend, reset)];
+  const isAlone = world.below(5) === 0;
+  return async () => {
+    await one(first);
+    await between?.(scene)();
+    if (!isAlone) await one(1 - first);
   };
 };
 
@@ -137,23 +148,27 @@ const onClaim =
     return step(world, held, world.pick(undefined, world.some(held.lease.given)));
   };
 
-/** Whether any rank has given these rows of a step back, or the step is drawn anew. */
-function isGivenBack(table: Held['table'], own: model.Lease, rows: readonly number[]): boolean {
-  if (own.step === undefined) return false;
-  if (own.state === 'open') return own.sharers > 1 && rows.some((row) => !own.rows.includes(row));
-  return table.steps.get(own.step)?.includes(own) !== true;
-}
-
 export const claimPut: Step = onClaim((world, { claim, lease: own, table, returned }, some) => {
   const rows = some ?? own.given;
   const columns = { [world.pick('b', 'b', 'c')]: world.cells(rows.length) };
   return async () => {
     world.say('claim', claim.id, 'put', columns, some);
-    const isLate = own.state === 'expired' || rows.some((row) => returned.has(row)) || isGivenBack(table, own, rows);
+    const isLate =
+      own.state === 'expired' || rows.some((row) => returned.has(row)) || model.isOutdated(table, own, rows);
     // The partition may be a new one of the same name, with types of its own.
     const codes = [...model.againstCells(table, rows, columns), ...model.codes({ expired: isLate })];
     if (codes.includes('gone')) codes.push('schema');
-    if (await world.expect(rows.length === 0 ? [] : codes, claim.put(columns, some))) model.write(table, rows, columns);
+    if (
+      await world.expect(
+        rows.length === 0 ? [] : codes,
+        claim.put(
+          columns,
+          some &&
+            world.pick<Parameters<Claim['put']>[1]>(some, { rows: some }, world.metaOf(claim.meta.partition, some)),
+        ),
+      )
+    )
+      model.write(table, rows, columns);
   };
 });
 
@@ -163,12 +178,29 @@ export const settle: Step = onClaim((world, { claim, lease: own, rank, table, re
   return async () => {
     world.say('claim', claim.id, how, some, { rank });
     if (how !== 'ack') for (const row of some ?? own.given) returned.add(row);
-    const call = how === 'nack' ? claim.nack('bad', some) : claim[how](some);
+    const rows = some && world.anyForm(claim.meta.partition, some);
+    const call = how === 'nack' ? claim.nack('bad', rows) : claim[how](rows);
     if (!(await world.expect(model.codes({ expired: own.state === 'expired' }), call))) return;
     if (how === 'ack') own.ranks = own.ranks.filter((other) => other !== rank);
     if (how !== 'ack' || own.ranks.length === 0) model.end(table, own, how, some);
   };
 });
+
+/** Row numbers where a meta has its runs are refused, and change nothing. */
+export const unclearRows: Step = ({ world, site, batches, partition, table }) => {
+  const some = { partition, rows: [world.pick(0, ...table.rows.keys()), 1 + world.below(9)] };
+  const held = site.held.at(-1)?.claim;
+  const call = world.pick<() => Promise<unknown>>(
+    () => batches.clear(some),
+    () => batches.put({ c: world.cells(some.rows[1] ?? 0) }, { rows: some }),
+    () => batches.reset('one', { rows: some }),
+    ...(held ? [() => held.ack(some), () => held.nack('bad', some), () => held.release(some)] : []),
+  );
+  return async () => {
+    world.say(String(call), some);
+    await world.expect(['bad_request'], call());
+  };
+};
 
 export const extend: Step = onClaim((world, { claim, lease: own, table }) => {
   const isInTime = world.pick(true, false);
@@ -186,10 +218,13 @@ export const reset: Step = ({ world, batches, partition, table }) => {
   return async () => {
     world.say('reset', task, rows);
     const codes = model.codes({ bad_request: !table.tasks.has(task) });
-    if (!(await world.expect(codes, batches.reset(task, { partition, ...(rows && { rows }) })))) return;
+    const some =
+      rows && world.pick<object>({ partition, rows: world.anyForm(partition, rows) }, world.metaOf(partition, rows));
+    if (!(await world.expect(codes, batches.reset(task, some ?? { partition })))) return;
     model.endHalfDone(table, task, rows);
     model.reset(table, task, rows);
-    model.forgetSteps(table, task);
+    model.forgetSteps(table, rows, task);
+    table.resets.set(task, (table.resets.get(task) ?? 0) + 1);
   };
 };
 
@@ -204,11 +239,9 @@ export const retry: Step = ({ world, batches, partition, table }) => {
     const aside = model.setAside(table, task);
     same(plainAside(got.value), aside);
     same(await batches.retry(task, partition), aside.length);
-    model.reset(
-      table,
-      task,
-      aside.map(({ row }) => row),
-    );
+    const rows = aside.map(({ row }) => row);
+    model.reset(table, task, rows);
+    if (rows.length > 0) model.forgetSteps(table, rows, task);
   };
 };
 

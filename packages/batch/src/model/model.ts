@@ -15,13 +15,23 @@ interface Row {
 
 export interface Lease {
   readonly task: string;
-  readonly given: readonly number[];
+  given: readonly number[];
+  /** How often its task was reset before. */
+  readonly resets: number;
   readonly step: string | undefined;
   readonly sharers: number;
   /** Ranks that still have to acknowledge. */
   ranks: number[];
+  /** Ranks that have not asked for it. */
+  absent: number[];
   rows: readonly number[];
   state: 'open' | 'ended' | 'expired';
+}
+
+/** The rows of a step: one lease for all ranks, or one for each. */
+interface Draw {
+  readonly leases: readonly Lease[];
+  isGivenBack: boolean;
 }
 
 export interface Space {
@@ -35,7 +45,8 @@ export interface Table {
   readonly types: Map<string, Type>;
   readonly tasks: Set<string>;
   readonly tokens: Map<string, readonly number[]>;
-  readonly steps: Map<string, readonly Lease[]>;
+  readonly steps: Map<string, Draw>;
+  readonly resets: Map<string, number>;
   readonly leases: Lease[];
   readonly rooms: Set<Space>;
 }
@@ -48,6 +59,7 @@ export const newTable = (): Table => ({
   tasks: new Set(),
   tokens: new Map(),
   steps: new Map(),
+  resets: new Map(),
   leases: [],
   rooms: new Set(),
 });
@@ -168,9 +180,25 @@ export function take(
   { step, ranks = [0] }: { readonly step?: string | undefined; readonly ranks?: number[] } = {},
 ): Lease {
   for (const row of rows) table.rows.get(row)?.seen.set(task, 'claimed');
-  const lease: Lease = { task, given: rows, rows, step, ranks, sharers: ranks.length, state: 'open' };
+  const [resets, absent] = [table.resets.get(task) ?? 0, step === undefined ? [] : ranks];
+  const lease: Lease = { task, given: rows, rows, resets, step, ranks, absent, sharers: ranks.length, state: 'open' };
   table.leases.push(lease);
   return lease;
+}
+
+/** What was drawn for a rank. If rows were given back, only a rank that comes for the first time still gets it. */
+export function shareOf(table: Table, step: string, rank: number): Lease | undefined {
+  const draw = table.steps.get(step);
+  const lease = draw?.leases[rank] ?? draw?.leases[0];
+  return draw?.isGivenBack !== true || (lease?.absent.includes(rank) && lease.state !== 'expired') ? lease : undefined;
+}
+
+/** Whether a claim comes too late to write rows that it no longer has. */
+export function isOutdated(table: Table, lease: Lease, rows: readonly number[]): boolean {
+  if (rows.every((row) => lease.rows.includes(row))) return false;
+  if (lease.step === undefined) return lease.resets !== (table.resets.get(lease.task) ?? 0);
+  const draw = table.steps.get(lease.step);
+  return draw === undefined || draw.isGivenBack || !draw.leases.includes(lease);
 }
 
 export function done(table: Table, task: string, number: number): void {
@@ -193,13 +221,16 @@ export type Ending = 'ack' | 'nack' | 'release' | 'expire';
 export function end(table: Table, lease: Lease, how: Ending, some: readonly number[] = lease.rows): void {
   if (lease.state !== 'open') return;
   const suspects = lease.rows.filter((row) => table.rows.has(row)).length;
+  const isUntried =
+    how === 'expire' && lease.absent.length > 0 && lease.ranks.every((rank) => lease.absent.includes(rank));
   for (const row of lease.rows.filter((each) => some.includes(each)))
     if (how === 'ack') done(table, lease.task, row);
-    else if (how === 'release') table.rows.get(row)?.seen.delete(lease.task);
+    else if (how === 'release' || isUntried) table.rows.get(row)?.seen.delete(lease.task);
     else fail(table, lease.task, row, how === 'nack' ? { reason: 'bad' } : { suspects });
   lease.rows = lease.rows.filter((row) => !some.includes(row));
   if (lease.rows.length === 0) lease.state = how === 'expire' ? 'expired' : 'ended';
-  if (how !== 'ack' && lease.step !== undefined) table.steps.delete(lease.step);
+  const draw = table.steps.get(lease.step ?? '');
+  if (how !== 'ack' && draw?.leases.includes(lease) === true) draw.isGivenBack = true;
 }
 
 export function endLeases(table: Table): void {
@@ -217,7 +248,7 @@ export function reset(table: Table, task: string, rows: readonly number[] = [...
 
 /** Before a `reset`, the steps with these rows that are half done are given back. */
 export function endHalfDone(table: Table, task: string, rows: readonly number[] | undefined): void {
-  for (const leases of [...table.steps.values()].filter(([first]) => first?.task === task)) {
+  for (const { leases } of [...table.steps.values()].filter((draw) => draw.leases[0]?.task === task)) {
     const given = leases.flatMap((lease) => lease.given);
     const isBegun =
       leases.some(({ ranks, sharers }) => sharers > 1 && ranks.length < sharers) ||
@@ -228,15 +259,19 @@ export function endHalfDone(table: Table, task: string, rows: readonly number[] 
 }
 
 /** After `clear` or `reset`, the steps that have ended and had those rows are drawn anew. */
-export function forgetSteps(table: Table, only?: string, awaitsEmpty = false): void {
-  for (const [step, leases] of table.steps) {
+export function forgetSteps(table: Table, rows: readonly number[] | undefined, only?: string): void {
+  const awaitsEmpty = only === undefined && rows !== undefined;
+  for (const [step, { leases, isGivenBack }] of table.steps) {
     const statesOf = ({ task, given }: Lease): unknown[] => given.map((row) => table.rows.get(row)?.seen.get(task));
     const isOpen = leases.some(
       (lease) =>
         lease.state === 'open' && (lease.given.length === 0 ? awaitsEmpty : statesOf(lease).includes('claimed')),
     );
     const isOwn = only === undefined || leases[0]?.task === only;
-    if (isOwn && !isOpen && leases.flatMap(statesOf).includes(undefined)) table.steps.delete(step);
+    const hasThem = isGivenBack
+      ? leases.some(({ given }) => given.some((row) => rows?.includes(row)))
+      : leases.flatMap(statesOf).includes(undefined);
+    if (isOwn && ((hasThem && !isOpen) || (isGivenBack && rows === undefined))) table.steps.delete(step);
   }
 }
 

@@ -30,7 +30,7 @@ export const put: Step = (scene) => {
   const count = world.below(7);
   const group = Float64Array.from({ length: count }, () => world.below(3));
   const columns = { group, a: world.cells(count), ...(world.below(2) === 0 && { b: world.cells(count) }) };
-  const token = world.pick(undefined, undefined, 'x', 'y', 'z');
+  const token = world.pick(undefined, undefined, 'x', 'y', 'key:k');
   const { room, space } = world.pick(undefined, ...site.rooms.filter((one) => one.room.partition === partition)) ?? {};
   return async () => {
     calmIfLimited(scene);
@@ -64,7 +64,11 @@ export const putColumn: Step = ({ world, batches, partition, table }) => {
     if (!isWhole) table.tokens.delete(token ?? '');
     const isIdle = rows.length === 0 || table.tokens.has(token ?? '');
     const codes = isIdle ? [] : model.againstCells(table, rows, columns);
-    if (!(await world.expect(codes, batches.put(columns, { partition, rows, token }))) || isIdle) return;
+    if (
+      !(await world.expect(codes, batches.put(columns, { partition, rows: world.anyForm(partition, rows), token }))) ||
+      isIdle
+    )
+      return;
     model.write(table, rows, columns);
     if (token !== undefined) table.tokens.set(token, rows);
   };
@@ -116,9 +120,13 @@ export const clear: Step = ({ world, batches, partition, table }) => {
   const column = world.pick(undefined, undefined, 'a', 'b');
   return async () => {
     world.say('clear', rows, column);
-    await batches.clear(rows && { partition, rows: BatchMeta.runs(rows) }, column && [column]);
+    const forms = rows ? [{ partition, rows: BatchMeta.runs(rows) }, world.metaOf(partition, rows)] : [];
+    await batches.clear(
+      world.pick<Parameters<typeof batches.clear>[0]>(...forms, ...(partition === 'main' ? [rows] : [])),
+      column && [column],
+    );
     model.clear(table, rows, column);
-    if (column === undefined) model.forgetSteps(table, undefined, rows !== undefined);
+    if (column === undefined) model.forgetSteps(table, rows);
   };
 };
 

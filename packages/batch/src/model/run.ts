@@ -1,6 +1,7 @@
 import { deepStrictEqual as same } from 'node:assert';
 import { pause } from '@muster/base';
 import type { BatchClient } from '../client.ts';
+import { BatchMeta } from '../meta.ts';
 import * as consuming from './consuming.ts';
 import * as model from './model.ts';
 import * as producing from './producing.ts';
@@ -70,9 +71,10 @@ const steps: readonly Step[] = (
     [producing.keys, 3],
     [consuming.claim, 8],
     [consuming.sample, 3],
-    [consuming.ranks, 3],
+    [consuming.ranks, 5],
     [consuming.claimPut, 4],
     [consuming.settle, 10],
+    [consuming.unclearRows, 1],
     [consuming.extend, 2],
     [consuming.reset, 3],
     [consuming.retry, 2],
@@ -153,7 +155,7 @@ const clearAll: Step =
   ({ batches, partition, table }) =>
   async () => {
     const rows = [...table.rows.keys()];
-    await batches.clear({ partition, rows: rows.flatMap((row) => [row, 1]) });
+    await batches.clear({ partition, rows: BatchMeta.runs(rows) });
     model.clear(table, rows);
   };
 

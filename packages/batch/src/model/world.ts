@@ -4,7 +4,9 @@ import { virtualClock, type VirtualClock } from '@muster/rexi/testing';
 import type { Claim } from '../claim.ts';
 import { BatchClient } from '../client.ts';
 import { BatchError } from '../errors.ts';
+import { BatchMeta } from '../meta.ts';
 import type { Room } from '../room.ts';
+import type { SomeRows } from '../some-rows.ts';
 import type { BlockStore } from '../storage/block-store.ts';
 import { SimulatedCatalog } from '../testing/simulated-catalog.ts';
 import { numbersFrom } from '../testing/simulation.ts';
@@ -78,6 +80,18 @@ export class World {
 
   some(rows: Iterable<number>): number[] {
     return [...rows].filter(() => this.random() < 0.5);
+  }
+
+  /** A meta of these rows as it is after a journey. */
+  metaOf(partition: string, rows: readonly number[]): BatchMeta {
+    const columns = [{ name: 'a', type: 'value', width: 1, blocks: [0, rows.length] }];
+    return { partition, rows: [...BatchMeta.runs(rows)], columns };
+  }
+
+  /** One of the ways to name some rows. */
+  anyForm(partition: string, rows: readonly number[]): SomeRows {
+    const runs = BatchMeta.runs(rows);
+    return this.pick<SomeRows>(rows, new Set(rows), runs, { rows: runs }, this.metaOf(partition, rows));
   }
 
   /** Mostly numbers. No two cells are the same. */

@@ -63,9 +63,13 @@ export async function draw(
   let most = sampler.needsAll === true ? Number.MAX_SAFE_INTEGER : usualReady;
   for (let seen: number | undefined; ;) {
     const left = Math.max(0, until - link.clock.now());
-    const call = { op: 'draw', partition, task, count: most, step, rank, seen } as const;
+    const call = { op: 'draw', partition, task, count: most, step, rank, seen, fetches: true } as const;
     const drawn = await link.wait(call, { timeout: left, signal, closed: options.closed });
-    if ('claim' in drawn) return drawn;
+    if ('claim' in drawn) {
+      if (drawn.isUnfetched === true)
+        await link.ask({ op: 'fetch', partition, task, step: step ?? '', claim: drawn.claim, rank });
+      return drawn;
+    }
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];
     const located =
@@ -110,6 +114,7 @@ export async function draw(
       lease,
       spares: true,
       keepsOpenSteps: true,
+      fetches: true,
       key: step === undefined ? link.newKey() : undefined,
     });
     if (taken !== 'changed') return taken;

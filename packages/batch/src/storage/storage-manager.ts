@@ -14,6 +14,7 @@ import { shakeHands } from './handshake.ts';
 import { BlockCache } from './block-cache.ts';
 import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
+import { handedOut } from '../some-rows.ts';
 
 export interface PutTarget extends CallBounds {
   readonly partition: string;
@@ -21,11 +22,14 @@ export interface PutTarget extends CallBounds {
   readonly rows?: Runs | undefined;
   /** Makes the put happen once, however often and by whom it is repeated. */
   readonly token?: string | undefined;
+  /** The token stands for a key. */
+  readonly isKey?: boolean | undefined;
   /** The number of the room that is reserved for it. */
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
-  /** The step of that claim. */
+  /** The task and the step of that claim. */
+  readonly task?: string | undefined;
   readonly step?: string | undefined;
   /** The rows of the claim are acknowledged in the same step. */
   readonly acks?: boolean | undefined;
@@ -96,7 +100,7 @@ export class StorageManager {
 
   /** Stores columns and returns where they are. Either all of it becomes visible or nothing. @throws BatchError */
   async putData(columns: Columns, target: PutTarget): Promise<BatchMeta> {
-    return (await this.putOnce(columns, target)).meta;
+    return handedOut((await this.putOnce(columns, target)).meta);
   }
 
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
@@ -114,7 +118,7 @@ export class StorageManager {
   /** `known`: the forms that columns have in the catalog. */
   async #put(
     given: Columns,
-    { partition, rows: existing, token, room, claim, step, acks, check, ...bounds }: PutTarget,
+    { partition, rows: existing, token, isKey = false, room, claim, task, step, acks, check, ...bounds }: PutTarget,
     known: readonly ColumnForm[],
   ): Promise<PutResult> {
     const { link, blockBytes } = this.#options;
@@ -131,7 +135,7 @@ export class StorageManager {
     const columns = Object.fromEntries(laid.map(({ form, column }) => [form.name, column]));
     const blocks = blocksOf(columns, { forms: laid.map(({ stored }) => stored), count, blockBytes });
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
-    const target = { partition, rows: existing, count, token, room };
+    const target = { partition, rows: existing, count, token, room, ...(token !== undefined && { isKey }) };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
     const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
     if (begun.put === 0) {
@@ -139,7 +143,7 @@ export class StorageManager {
       return { meta: await this.#refilled(given, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
     }
     if (existing !== undefined) this.#changed.add(partition, existing, Object.keys(given));
-    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, step, acks, check }, bounds);
+    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, task, step, acks, check }, bounds);
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
@@ -177,7 +181,7 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    { claim, step, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'step' | 'acks' | 'check'>,
+    { claim, task, step, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'task' | 'step' | 'acks' | 'check'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
@@ -194,6 +198,7 @@ export class StorageManager {
           units: this.#version,
           born,
           claim,
+          task,
           step,
           acks,
         } as const;
@@ -364,7 +369,10 @@ export class StorageManager {
 
   async #locate(partition: string, rows: Runs, columns: readonly ColumnForm[]): Promise<BatchMeta> {
     const names = columns.map(({ name }) => name);
-    return { partition, ...(await this.#options.link.ask({ op: 'locate', partition, rows, columns: names })) };
+    return handedOut({
+      partition,
+      ...(await this.#options.link.ask({ op: 'locate', partition, rows, columns: names })),
+    });
   }
 
   /** Undefined: some are missing. */
