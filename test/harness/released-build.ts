@@ -50,7 +50,7 @@ export function lacksRelease(commit: string): boolean {
 /** Builds a released commit from the history, with the tools that are installed here. What was built once is kept. */
 export async function releasedBuild(commit: string): Promise<Build> {
   const folder = join(cache, commit);
-  if (!existsSync(folder)) await build(commit, folder);
+  if (!existsSync(folder)) await build(commit, folder, packages);
   return buildIn(folder, commit, (release) => {
     // Beside its own packages, where the jobs find what they import.
     const file = join(folder, `jobs-${release}.mjs`);
@@ -59,12 +59,19 @@ export async function releasedBuild(commit: string): Promise<Build> {
   });
 }
 
+/** Builds some packages of a released commit, with those that they depend on among them. @returns the folder that has them */
+export async function releasedPackages(commit: string, names: readonly string[]): Promise<string> {
+  const folder = join(cache, [commit, ...names].join('-'));
+  if (!existsSync(folder)) await build(commit, folder, names);
+  return join(folder, 'packages');
+}
+
 function buildIn(folder: string, name: string, jobs: Build['jobs']): Build {
   const dist = join(folder, 'packages/muster/dist');
   return { name, worker: join(dist, 'bin/muster-worker.js'), muster: join(dist, 'index.js'), jobs };
 }
 
-async function build(commit: string, folder: string): Promise<void> {
+async function build(commit: string, folder: string, names: readonly string[]): Promise<void> {
   mkdirSync(cache, { recursive: true });
   const fresh = mkdtempSync(join(cache, 'new-'));
   try {
@@ -73,8 +80,8 @@ async function build(commit: string, folder: string): Promise<void> {
       maxBuffer: 2 ** 28,
     });
     execFileSync('tar', ['-x', '-C', fresh], { input: files });
-    linkDependencies(fresh);
-    await Promise.all(packages.map((name) => bundle(join(fresh, 'packages', name))));
+    linkDependencies(fresh, names);
+    await Promise.all(names.map((name) => bundle(join(fresh, 'packages', name))));
     renameSync(fresh, folder);
   } catch (error) {
     rmSync(fresh, { recursive: true, force: true });
@@ -83,13 +90,13 @@ async function build(commit: string, folder: string): Promise<void> {
 }
 
 /** Its own packages, and those of others as they are installed here. */
-function linkDependencies(folder: string): void {
+function linkDependencies(folder: string, names: readonly string[]): void {
   const [from, to] = [join(root, 'node_modules'), join(folder, 'node_modules')];
   mkdirSync(join(to, '@muster'), { recursive: true });
   for (const name of readdirSync(from))
     if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(relative(to, join(from, name)), join(to, name));
   symlinkSync('../packages/muster', join(to, 'muster'));
-  for (const name of packages) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
+  for (const name of names) symlinkSync(`../../packages/${name}`, join(to, '@muster', name));
 }
 
 /** Modules without their types: to the bundler, a declaration is the sign that a module belongs to the build. */

@@ -2,7 +2,7 @@ import { systemClock } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
 import { objectServer, serverConnector, type ObjectServer } from '@muster/store/server';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { StreamConsumer, StreamProducer } from '../index.ts';
+import { MemoryEvents, StreamConsumer, StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { serverEvents } from './index.ts';
@@ -23,6 +23,26 @@ describe('With an object server,', () => {
       const events = await serverEvents(settings);
       return { publisher: events, subscriber: events };
     },
+  });
+
+  it('delivers an event that is retried after the end, and makes a dead letter of it if its consumer closes first', async () => {
+    const [events, deadLetters] = [await serverEvents(settings), new MemoryEvents()];
+    onTestFinished(() => events.close());
+    const consumer = await StreamConsumer.open({ subscriber: events, topic: 'late', deadLetters });
+    const producer = new StreamProducer({ publisher: events });
+    await Promise.all([producer.send('late', 7), producer.close()]);
+    const first = await consumer.receive();
+    expect(await consumer.receive()).toBeUndefined();
+    await first?.retry();
+    await (await consumer.receive())?.retry();
+    await consumer.close();
+    await using dead = await StreamConsumer.open({
+      subscriber: deadLetters,
+      topic: 'late.dead',
+      group: 'dead-letters',
+    });
+    const letter = await dead.receive(AbortSignal.timeout(1_000));
+    expect([await letter?.get(), letter?.metadata]).toMatchObject([7, { attempts: 2 }]);
   });
 
   it('leaves values in their store for as long as the lease says, since nobody tells who has read them', async () => {
