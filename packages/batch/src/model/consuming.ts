@@ -258,15 +258,17 @@ function compareEnd({ table }: Scene, task: string, got: unknown): void {
   if (!allowed.includes(kind)) same(kind, allowed.join(' or '));
 }
 
+const oldest: Sampler = { choose: ({ rows }, { count }) => ({ shares: [[...rows.keys()].slice(0, count)] }) };
+
 export const stream: Step = (scene) => {
   const { world, batches, partition, table } = scene;
   const [task, leavesAt, aborts] = [anyTask(world), world.pick(-1, -1, 0, 1, 2), world.pick(true, false)];
   const options = { task, size: world.pick(1, 2, 3), claimed: world.pick(2, 5), prefetch: world.below(3) };
-  const columns = model.reads[task];
+  const [columns, sampler] = [model.reads[task], world.pick(undefined, undefined, oldest)];
   return async () => {
     // A claim whose answer is lost while the loop is left returns only when its lease ends.
     if (leavesAt >= 0) world.isRough = false;
-    world.say('stream', options, { leavesAt, aborts });
+    world.say('stream', options, { leavesAt, aborts, sampler });
     table.tasks.add(task);
     const rowsOf = ({ meta, columns: cells }: BatchPart): number[] => {
       const rows = BatchMeta.rows(meta);
@@ -275,7 +277,7 @@ export const stream: Step = (scene) => {
       return rows;
     };
     await untilIdle(world, async (stop) => {
-      const parts = batches.stream(columns, { ...options, partition, signal: stop.signal });
+      const parts = batches.stream(columns, { ...options, partition, sampler, signal: stop.signal });
       const seen: number[] = [];
       const loop = async (): Promise<'left' | undefined> => {
         let at = 0;

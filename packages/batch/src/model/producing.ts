@@ -176,6 +176,7 @@ export const keys: Step = (scene) => {
     } else await set();
     const cells = table.rows.get(find() ?? -1)?.cells;
     same(await rows.get(key), cells && Object.fromEntries(cells));
+    if (cells?.has(name) === true) same(await rows.get(key, [name]), { [name]: cells.get(name) });
     const all = [...table.rows.values()].filter((row) => row.key !== undefined);
     same(await rows.list(), new Map(all.map((row) => [row.key, row.tags])));
   };

@@ -56,6 +56,27 @@ const replaceClient: Step =
     if (site.clients.length > 3) site.clients.shift();
   };
 
+/** Neither changes what anybody reads. */
+const tidy: Step = (scene) => {
+  const call = scene.world.pick('sweep', 'sweep', 'settle');
+  return async () => {
+    scene.world.say(call);
+    await scene.batches[call]();
+    await producing.compareCells(scene, ['a']);
+  };
+};
+
+const closeClient: Step = ({ world, site, partition }) => {
+  let own: BatchClient | undefined;
+  return async () => {
+    world.say('a client is closed');
+    if (own === undefined) await world.addClient(site);
+    own ??= site.clients.pop() as BatchClient;
+    await own.close();
+    await world.expect(['closed'], own.put({ a: [0] }, { partition }));
+  };
+};
+
 /** Each step, and how often it comes. */
 const steps: readonly Step[] = (
   [
@@ -72,7 +93,7 @@ const steps: readonly Step[] = (
     [consuming.claim, 8],
     [consuming.sample, 3],
     [consuming.ranks, 5],
-    [consuming.claimPut, 4],
+    [consuming.claimPut, 6],
     [consuming.settle, 10],
     [consuming.unclearRows, 1],
     [consuming.extend, 2],
@@ -84,6 +105,8 @@ const steps: readonly Step[] = (
     [restore, 2],
     [endLeases, 1],
     [replaceClient, 1],
+    [closeClient, 1],
+    [tidy, 2],
   ] as const
 ).flatMap(([step, weight]) => Array.from({ length: weight }, () => step));
 
