@@ -193,6 +193,18 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     }
   });
 
+  it.for([1, 3])('warn once of replicas on nats-server 2.9, and not of a single copy (%i)', async (replicas) => {
+    const servers = (await prepared(replicas)).map(({ url }) => url);
+    const said: string[] = [];
+    const options = { servers, replicas, timeout: 20_000, report: (text: string) => void said.push(text) };
+    const [store, events] = [await natsLogs(options), await jetStream(options)];
+    onTestFinished(async () => void (await Promise.all([store.close(), events.close()])));
+    const producer = new StreamProducer({ publisher: events });
+    for (const topic of ['first', 'second']) await producer.send(topic, 1);
+    await producer.close();
+    expect(said.filter((text) => text.includes('after it was frozen'))).toHaveLength(replicas === 3 ? 2 : 0);
+  });
+
   it('refuse streams of a cluster that have fewer replicas than asked', async () => {
     const members = await prepared(1);
     for (const open of Object.values(natsSubjects({ servers: members.map(({ url }) => url), replicas: 3 })))

@@ -54,12 +54,16 @@ export function roomIn(
   throw new BackendError('refused', `${limit} is ${most} bytes: raise it to ${2 * headroom} or more`);
 }
 
-/** A warning if the stream can lose what it has acknowledged. `storage`: what the user has asked for. */
-export function riskOf({ config }: StreamInfo, storage: string = 'file'): string | undefined {
+/** A warning if the stream can lose what it has acknowledged. `version`: of the server. `storage`: what the user has asked for. */
+export function riskOf({ config }: StreamInfo, version: string, storage: string = 'file'): string | undefined {
   const { name, discard } = config;
   if (config.storage === 'memory' && storage !== 'memory')
     return `The NATS stream ${name} is in memory, so a restart of its servers empties it. Make it anew with file storage.`;
   const limits = ['max_age', 'max_msgs_per_subject', ...(discard === 'old' ? ['max_msgs', 'max_bytes'] : [])];
   const limit = limits.find((each) => (config[each as keyof StreamConfig] as number) > 0);
-  return limit && `The NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit.`;
+  if (limit) return `The NATS stream ${name} has the limit ${limit}, at which it deletes messages. Remove that limit.`;
+  // Without the stream's name, so that many topics give one warning.
+  if (config.num_replicas > 1 && version.startsWith('2.9.'))
+    return `Replicas on nats-server ${version} can lose acknowledged messages when a server continues after it was frozen. Restart such a server instead, and upgrade NATS.`;
+  return undefined;
 }

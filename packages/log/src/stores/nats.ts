@@ -121,7 +121,7 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
   try {
     nats = await NatsConnection.open('nats log', options);
     const found = await haveStream(nats, wanted);
-    const risk = riskOf(found);
+    const risk = riskOf(found, nats.version);
     if (risk) report(risk);
     nats.reportOutages(`The log store "${name}"`, report);
     const { bytes, limit } = roomIn(nats, found, headroom);

@@ -353,7 +353,7 @@ class JetStream implements Topics {
   async #haveTopic(topic: string): Promise<StreamInfo> {
     const stream = await this.#places.haveTopic(topic);
     const { retention } = stream.config;
-    const risk = riskOf(stream, this.#storage);
+    const risk = riskOf(stream, this.#nats.connection.version, this.#storage);
     if (risk) this.#nats.warn(risk);
     if (!isLog(stream))
       this.#nats.warn(
