@@ -103,9 +103,8 @@ export class RedisConnection {
   async warnIfUnsafe(expires: boolean): Promise<void> {
     const { servers, user } = this.#shared;
     const socket = this.#socket(servers.topology.addressOf(''));
-    const info = await Promise.all(
-      ['memory', 'persistence'].map((part) => socket.send(['INFO', part]).catch(() => '')),
-    );
+    const questions = ['INFO memory', 'INFO persistence', 'CONFIG GET appendfsync'];
+    const info = await Promise.all(questions.map((words) => socket.send(words.split(' ')).catch(() => '')));
     const risks = risksIn(info.join('\n'), expires);
     if (risks.length === 0) return;
     const text = `The ${user.kind} can lose acknowledged data: its Redis ${risks.join(', and ')}.`;

@@ -123,11 +123,15 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     const own = await lab.server('appendonly no', 'maxmemory 1gb', 'maxmemory-policy allkeys-lru');
     const reports: string[] = [];
     const report = (text: string): void => void reports.push(text);
-    await opened({ url: server.url, report });
+    const safe = await lab.server();
+    await opened({ url: safe.url, report });
     await opened({ url: await userFor(own, ['redisLogs']), report });
     expect(reports).toEqual([]);
     await opened({ url: own.url, report });
     expect(reports).toEqual([expect.stringMatching(/allkeys-lru.*appendonly yes/)]);
+    await command(safe, 'CONFIG', 'SET', 'appendfsync', 'everysec');
+    await opened({ url: safe.url, report });
+    expect(reports.slice(1)).toEqual([expect.stringMatching(/appendfsync is everysec; set always/)]);
   });
 
   it('keeps apart names that are the same in UTF-8, and gives the first what an earlier build stored', async () => {

@@ -42,7 +42,7 @@ interface Opened {
 
 /**
  * Stores events in Redis Streams. Works with one server, Sentinel or a cluster, Redis 6.2 or newer. What it has accepted survives a
- * restart as far as Redis itself does: set `appendonly yes`, `appendfsync always` against power loss, and `replicas` against the loss of a machine.
+ * restart as far as Redis itself does: set `appendonly yes` and `appendfsync always` against crashes, and `replicas` against the loss of a machine.
  * @throws ClusterError `bad_options`, also if `@redis/client` is not installed; `unavailable` if no server answers
  */
 export async function redisStreams(options: RedisEventsOptions = {}): Promise<DurablePublisher & Subscriber> {
