@@ -95,6 +95,11 @@ export class AheadFile {
       at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
   }
 
+  async empty(): Promise<void> {
+    await this.#file.truncate(0);
+    this.#end = this.#size = 0;
+  }
+
   async close(): Promise<void> {
     await this.#file.close();
   }

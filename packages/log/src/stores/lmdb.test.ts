@@ -6,9 +6,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import { LmdbConnection } from '@muster/backends/lmdb';
+import { packRecord } from '../backend/record.ts';
 import type { Log } from '../log.ts';
 import { bundledSuite } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
+import { packFrame } from './ahead-file.ts';
 import { lmdbLogs } from './lmdb.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'logs-'));
@@ -129,6 +131,42 @@ describe('A process that has its logs for itself', () => {
     await share('one');
     await share('two');
     expect(await textsOf(directory, 'a')).toEqual(['alone', 'one', 'two']);
+  });
+
+  it('adds nothing to a database that was restored after its close, and refuses one that was restored after its crash', async () => {
+    const directory = place();
+    const live = async (text: string): Promise<string> => {
+      const store = await lmdbLogs({ directory, alone: true });
+      await store.open('a').append([Buffer.from(text)]);
+      const crashed = killed(directory);
+      await store.close();
+      return crashed;
+    };
+    await live('one');
+    const backup = readFileSync(join(directory, 'logs.mdb'));
+    await live('two');
+    const crashed = await live('three');
+    for (const each of [directory, crashed]) writeFileSync(join(each, 'logs.mdb'), backup);
+    expect(await textsOf(directory, 'a')).toEqual(['one']);
+    await expect(textsOf(crashed, 'a')).rejects.toThrow(/ahead-1 .* "a" ends at 1, and they go on at 3.*restore/);
+  });
+
+  it('ignores an entry whose write has failed but reached the disk, if another has taken its position', async () => {
+    const directory = place();
+    await (await lmdbLogs({ directory })).close();
+    const frameOf = (number: number, ...texts: string[]): Buffer =>
+      packFrame({
+        number,
+        log: 'a',
+        record: packRecord(
+          Buffer.alloc(12, number),
+          1,
+          texts.map((text) => Buffer.from(text)),
+        ),
+      });
+    writeFileSync(join(directory, 'ahead-1'), frameOf(1, 'failed', 'too'));
+    writeFileSync(join(directory, 'ahead-2'), frameOf(2, 'acknowledged'));
+    expect(await textsOf(directory, 'a')).toEqual(['acknowledged']);
   });
 
   it('ignores an entry that was not written to its end, and what an older life has left behind it', async () => {

@@ -147,6 +147,7 @@ class LmdbBackend implements LateBackend {
   }
 
   get taken(): number {
+    this.#database.resetReadTxn();
     return this.#database.getEntry(['taken'])?.version ?? 0;
   }
 

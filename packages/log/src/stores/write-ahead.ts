@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { BackendError, flush, isFullDisk, reasonOf } from '@muster/backends';
 import type { Clock, Timer } from '@muster/base';
 import type { LogBackend, Span } from '../backend/backend.ts';
-import { hasId } from '../backend/record.ts';
+import { hasId, readRecord } from '../backend/record.ts';
 import type { LogErrorCode } from '../errors.ts';
 import { AheadFile, unpackFrames, type Frame } from './ahead-file.ts';
 
@@ -17,7 +17,7 @@ export interface LateBackend extends LogBackend {
   /** Whether the record that ends there has this id. No id: true. */
   hasRecord(log: string, last: number, id: Uint8Array | undefined): boolean;
   removeAt(log: string, last: number, id?: Uint8Array): Promise<unknown>;
-  /** The number of the newest frame that it has taken. */
+  /** The number of the newest frame that it has taken. `endOf` answers for the same moment in this turn. */
   readonly taken: number;
   /** Stores all of them or none. None: `after` is given, and `taken` is no longer that number. */
   take(frames: readonly Frame[], after?: number): Promise<void>;
@@ -32,17 +32,46 @@ const [lateMs, mostBytes] = [1_000, 4 * 1024 * 1024];
 
 const fileNames = ['ahead-1', 'ahead-2'];
 
-/** Brings to the database what a process that had it for itself has left in its files. Others may be doing the same. */
+/**
+ * Brings to the database what a process that had it for itself has left in its files. Others may be doing the same.
+ * @throws BackendError `refused` if the files were written for another database, or a later state of this one
+ */
 export async function recover(directory: string, database: LateBackend): Promise<void> {
-  const { taken } = database;
   const read = (name: string): Promise<Buffer> =>
     readFile(join(directory, name)).catch((error: NodeJS.ErrnoException) =>
       error.code === 'ENOENT' ? Buffer.alloc(0) : Promise.reject(error),
     );
   const left = (await Promise.all(fileNames.map(read))).flatMap((bytes) => [...unpackFrames(bytes)]);
-  await database.take(
-    left.filter(({ number }) => number > taken).sort((a, b) => a.number - b.number),
-    taken,
+  const { taken } = database;
+  const frames = withoutFailed(left.filter(({ number }) => number > taken));
+  const ends = new Map<string, number>();
+  for (const { log, record } of frames) {
+    const [{ first, last }, end] = [readRecord(record), ends.get(log) ?? database.endOf(log)];
+    if (first !== end + 1)
+      throw misfit(directory, `the log ${JSON.stringify(log)} ends at ${end}, and they go on at ${first}`);
+    ends.set(log, last);
+  }
+  await database.take(frames, taken);
+}
+
+/** In their order. A write that has failed may have reached its file all the same; a later frame then has its position. */
+function withoutFailed(frames: readonly Frame[]): Frame[] {
+  const next = new Map<string, number>();
+  const newestFirst = frames.toSorted((a, b) => b.number - a.number);
+  const kept = newestFirst.filter(({ log, record }) => {
+    const { first, last } = readRecord(record);
+    if (last >= (next.get(log) ?? Infinity)) return false;
+    next.set(log, first);
+    return true;
+  });
+  return kept.toReversed();
+}
+
+function misfit(directory: string, where: string): BackendError {
+  const what = `the files ${fileNames.join(' and ')} in ${directory} do not belong to its database (${where})`;
+  return new BackendError(
+    'refused',
+    `${what}; restore the whole directory, or remove them to go on without their entries`,
   );
 }
 
@@ -203,7 +232,10 @@ export class WriteAhead implements LogBackend {
     await this.#bringing?.catch(() => undefined);
     if (this.#kept.length > 0) await this.#bring().catch(() => undefined);
     this.#timer?.cancel();
-    await Promise.all([this.#file.close(), this.#other.close()]);
+    // Empty files add nothing to a database that is restored later.
+    const files = [this.#file, this.#other];
+    if (this.#kept.length === 0) await Promise.allSettled(files.map((each) => each.empty()));
+    await Promise.all(files.map((each) => each.close()));
     await this.#database.close();
   }
 
