@@ -169,6 +169,17 @@ it('A database without a whole head is refused by name', async () => {
   }
 });
 
+it.skipIf(lacks('strace')).each(['lmdb', 'unflushed'])(
+  'A thread with another `fsync` shares an open LMDB database, and writes are flushed if either asks (first: %s)',
+  async (feature) => {
+    const trace = join(fresh(), 'trace');
+    const traced = ['strace', '-fy', '--seccomp-bpf', '-o', trace, '-e', 'trace=fsync,fdatasync'];
+    const outcome = await use(traced, feature, fresh(), 'open thread').outcome;
+    expect(outcome).toBe('open: ok, open: ok, write: ok, write: ok, write: ok, close: ok, thread: ok, exit 0');
+    expect(readFileSync(trace, 'utf8').split('/objects.mdb>').length).toBeGreaterThan(3);
+  },
+);
+
 describe.skipIf(lacks('strace'))('Before the first write is acknowledged', () => {
   it.each([
     ['lmdb', 'objects.mdb"'],

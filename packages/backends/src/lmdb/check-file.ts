@@ -17,7 +17,7 @@ export async function checkFile(path: string): Promise<void> {
   if ((await isUsable(path)) || (await isUsable(path))) return;
   throw new BackendError(
     'refused',
-    `${path} is damaged or is no LMDB database; restore it, or remove it to start empty`,
+    `${path} is damaged or is no LMDB database; restore its whole directory, or empty that to start again`,
   );
 }
 

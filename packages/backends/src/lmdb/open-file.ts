@@ -1,4 +1,4 @@
-import { constants } from 'node:os';
+import { constants, platform } from 'node:os';
 import type * as Lmdb from 'lmdb';
 import { retry, systemClock, systemEntropy } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
@@ -27,7 +27,7 @@ export async function openFile(library: typeof Lmdb, options: DatabaseOptions): 
   makeRoom(path);
   // The last process that closes a file destroys its locks, and one that opens it at that moment gets these. The next
   // one that finds the file unused makes new ones.
-  const database = await retry(() => openOnce(library, options), {
+  const database = await retry(() => openLikeOtherThreads(library, options), {
     clock: systemClock,
     entropy: systemEntropy,
     holdsProcess: true,
@@ -44,10 +44,26 @@ export async function openFile(library: typeof Lmdb, options: DatabaseOptions): 
   }
 }
 
+/** Whether the library flushes what it commits, which can differ from what `openFile` was asked for. */
+export function flushesCommits(database: Database): boolean {
+  return Reflect.get(database, 'noSync') !== true;
+}
+
+/** The threads of a process share an open file, with the settings of the first. The library refuses others if they are stated. */
+async function openLikeOtherThreads(library: typeof Lmdb, options: DatabaseOptions): Promise<Database> {
+  try {
+    return await openOnce(library, options);
+  } catch (error) {
+    if (!String(error).includes('on a database that was opened with')) throw error;
+    return openOnce(library, { ...options, fsync: !options.fsync });
+  }
+}
+
 /** In two steps, because the library's `open` keeps the file open for good if the second one fails. */
 async function openOnce(library: typeof Lmdb, options: DatabaseOptions): Promise<Database> {
   const { path, fsync, useVersions = false } = options;
-  const settings = { path, encoding: 'binary', noSync: !fsync, maxReaders, useVersions, isRoot: true } as const;
+  const flushes = { noSync: !fsync, overlappingSync: fsync && platform() !== 'win32' };
+  const settings = { ...flushes, path, encoding: 'binary', maxReaders, useVersions, isRoot: true } as const;
   const Store = library.openAsClass({ ...settings }) as unknown as StoreClass;
   try {
     return new Store(null, settings);

@@ -5,7 +5,7 @@ import { systemClock } from '@muster/base';
 import { checkFile } from './check-file.ts';
 import { openFlags } from './flags.ts';
 import { Gate } from './gate.ts';
-import { openFile, type Database, type DatabaseOptions } from './open-file.ts';
+import { flushesCommits, openFile, type Database, type DatabaseOptions } from './open-file.ts';
 import { Reserve } from './reserve.ts';
 
 /** LMDB's locks belong to the process, so it opens each file only once, under whichever path. */
@@ -14,7 +14,7 @@ export interface SharedDatabase {
   readonly database: Database;
   readonly reserve: Reserve;
   readonly gate: Gate;
-  /** As its first user has asked. */
+  /** As its first user in any thread has asked. */
   readonly fsync: boolean;
   users: number;
 }
@@ -48,13 +48,14 @@ function share(path: string): SharedDatabase | undefined {
 }
 
 async function openAnew(library: typeof Lmdb, options: DatabaseOptions): Promise<SharedDatabase> {
-  const { path, fsync } = options;
+  const { path } = options;
   await checkFile(path);
   const gate = new Gate({ path, clock: systemClock, ...(await openFlags(library, path)) });
   let database: Database | undefined;
   try {
     database = await gate.open(() => openFile(library, options));
     handleLostPromises(database);
+    const fsync = flushesCommits(database);
     const shared = { file: fileAt(path), database, reserve: new Reserve(path, database), gate, fsync, users: 1 };
     open.add(shared);
     return shared;
