@@ -5,11 +5,12 @@ import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
 import { BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
-import { BatchMeta } from './meta.ts';
+import { BatchMeta, ownMeta } from './meta.ts';
+import { boundsIn } from './options.ts';
 import { rowFigures } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
-import { handedOut, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
-import type { PutTarget, StorageManager } from './storage/storage-manager.ts';
+import { handedOut, isOptions, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
+import type { StorageManager } from './storage/storage-manager.ts';
 
 /** The partition that some rows name, if they do. */
 export function partitionOf(rows: SomeRows | undefined): string | undefined {
@@ -17,10 +18,11 @@ export function partitionOf(rows: SomeRows | undefined): string | undefined {
 }
 
 const areRows = (value: unknown): boolean =>
-  typeof value === 'object' &&
-  value !== null &&
-  !(value instanceof Error) &&
-  (Symbol.iterator in value || 'rows' in value);
+  typeof value === 'number' ||
+  (typeof value === 'object' &&
+    value !== null &&
+    !(value instanceof Error) &&
+    (Symbol.iterator in value || 'rows' in value));
 
 /** Characters of the reason for a failure that the catalog keeps. */
 const longestReason = 1_000;
@@ -59,7 +61,7 @@ export class Claim {
   constructor(parts: ClaimParts) {
     const { claim, rows, columns, notes } = parts.claimed;
     this.id = claim;
-    this.meta = handedOut({ partition: parts.partition, rows, columns, ...(notes && { notes }) });
+    this.meta = handedOut({ partition: parts.partition, rows: [...rows], columns, ...(notes && { notes }) });
     this.#parts = parts;
     if (parts.claimed.attempts.length > 0) retries.add(this);
   }
@@ -74,8 +76,8 @@ export class Claim {
   }
 
   /** Reads the cells. @throws BatchError */
-  get(bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return this.#parts.storage.getCurrent(this.meta, bounds);
+  async get(bounds: CallBounds = {}): Promise<Record<string, Column>> {
+    return await this.#parts.storage.getCurrent(ownMeta(this.meta), boundsIn('get', bounds));
   }
 
   /**
@@ -87,9 +89,12 @@ export class Claim {
     some: Iterable<number> | BatchMeta | (CallBounds & { readonly rows?: Iterable<number> | undefined }) = {},
   ): Promise<BatchMeta> {
     const { partition } = this.meta;
-    const { timeout, signal, token } = some as PutTarget;
-    const rows = rowsIn(some) ?? this.meta.rows;
-    const own = rows === this.meta.rows ? undefined : new Set(this);
+    const named = rowsIn(some);
+    const { token, rows: inner } = some as { readonly token?: string; readonly rows?: SomeRows };
+    for (const each of [some as SomeRows, inner]) this.#mustBeHere(each);
+    const { timeout, signal } = isOptions(some) ? boundsIn('put', some as CallBounds) : {};
+    const rows = named ?? [...this.meta.rows];
+    const own = named && new Set(this);
     const check = (): void => {
       if (own === undefined && this.#returned.size === 0) return;
       for (const row of eachOf(rows)) {
@@ -105,7 +110,7 @@ export class Claim {
   /** The rows are done: this task never gets them again. Default: all. @throws BatchError `expired` if the lease is over */
   async ack(rows?: SomeRows): Promise<void> {
     const { link, storage, rank } = this.#parts;
-    await storage.remove(await link.ask({ op: 'ack', claim: this.id, rows: rows && runsFrom(rows), rank }));
+    await storage.remove(await link.ask({ op: 'ack', claim: this.id, rows: this.#runsOf(rows), rank }));
   }
 
   /** The rows have failed. Another consumer gets them, until they have failed too often. Default: all. @throws BatchError */
@@ -119,7 +124,7 @@ export class Claim {
       claim: this.id,
       rows: failed,
       ...(rows instanceof Suspects && { spares: true }),
-      reason: reason && shortened(reasonOf(reason), longestReason),
+      reason: reason === undefined || reason === null ? undefined : shortened(reasonOf(reason), longestReason),
     });
     rowFigures.failed(partition, task, countOf(failed ?? this.meta.rows));
   }
@@ -129,8 +134,20 @@ export class Claim {
     await this.#parts.link.ask({ op: 'nack', claim: this.id, rows: this.#giveBack(rows), isUntried: true });
   }
 
+  #runsOf(some: SomeRows | undefined): Runs | undefined {
+    this.#mustBeHere(some);
+    return some === undefined ? undefined : runsFrom(some);
+  }
+
+  /** Rows of another partition have the same numbers. */
+  #mustBeHere(some: SomeRows | undefined): void {
+    const [named, { partition }] = [partitionOf(some), this.#parts];
+    if (named !== undefined && named !== partition)
+      throw new BatchError('bad_request', `claim ${this.id} has rows of "${partition}", not of ${shown(named)}`);
+  }
+
   #giveBack(some: SomeRows | undefined): Runs | undefined {
-    const rows = some && runsFrom(some);
+    const rows = this.#runsOf(some);
     for (const row of eachOf(rows ?? this.meta.rows)) this.#returned.add(row);
     return rows;
   }

@@ -1,4 +1,4 @@
-import { shown, systemClock } from '@muster/base';
+import { isInteger, isObject, shown, systemClock } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
 import { Claim, partitionOf } from './claim.ts';
@@ -6,12 +6,15 @@ import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
 import { BatchError, reasonOf } from './errors.ts';
 import { CatalogLink, type CallBounds } from './link.ts';
-import type { BatchMeta } from './meta.ts';
+import { ownMeta, type BatchMeta } from './meta.ts';
 import {
+  boundsIn,
   checkCall,
   claimRules,
   clientRules,
   listRules,
+  maybeNames,
+  namesFrom,
   partitionRules,
   putRules,
   reserveRules,
@@ -32,7 +35,7 @@ import type { CheckpointFacts } from './storage/checkpoint.ts';
 import { listCheckpoints, removeCheckpoint, type ListedCheckpoint } from './storage/checkpoint-list.ts';
 import { Stage, type StageCounts, type StageWork } from './stage.ts';
 import { readSetAside, readStatus, retrySetAside } from './status.ts';
-import { handedOut, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
+import { handedOut, mustNameRows, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import { Room } from './room.ts';
 import { rowFigures } from './row-figures.ts';
 import { openStorage, type StorageConfig } from './storage/open-storage.ts';
@@ -67,9 +70,9 @@ export class BatchClient {
     const { blockBytes = 2 ** 20, cacheBytes = 2 ** 26, replacesLostStorage: isReplacement = false } = options;
     const link = CatalogLink.of(catalog, clock);
     const isOwn = 'putMany' in storage;
+    const { kind, name } = storage as StorageConfig;
     const blocks = isOwn ? (storage as BlockStore) : await openStorage(storage);
     try {
-      const { kind, name } = storage as StorageConfig;
       const called = isOwn ? 'a storage of its own' : `${kind}${typeof name === 'string' ? ` "${name}"` : ''}`;
       const closing = new AbortController();
       const sizes = { blockBytes, cacheBytes };
@@ -127,15 +130,15 @@ export class BatchClient {
 
   /** Reads the cells of rows. @throws BatchError `gone`, `storage` */
   async get(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    runsFrom(meta); // Refuses a meta into which somebody has put row numbers.
-    return await this.#storage.getCurrent(meta, bounds);
+    return await this.#storage.getCurrent(ownMeta(meta), boundsIn('get', bounds));
   }
 
   /** The rows that have these columns, without consuming them. Default: all rows that have all columns. */
   async list(columns?: readonly string[], options: BatchListOptions = {}): Promise<BatchMeta> {
     this.#check('list', options, { rules: listRules });
     const { partition = this.#partition, ...bounds } = options;
-    return handedOut({ partition, ...(await this.#link.ask({ op: 'locate', partition, columns }, bounds)) });
+    const call = { op: 'locate', partition, columns: maybeNames(columns) } as const;
+    return handedOut({ partition, ...(await this.#link.ask(call, bounds)) });
   }
 
   /** Removes rows, or only some columns of them. Default: all rows of the partition. Their tokens can be used again. */
@@ -146,8 +149,15 @@ export class BatchClient {
     const meta = some ?? { partition: this.#partition, rows: undefined };
     const named = partitionOf(meta as SomeRows);
     const isAll = named !== undefined && !(Symbol.iterator in meta) && meta.rows === undefined;
+    mustNameRows('clear', meta);
     const [partition, rows] = [named ?? this.#partition, isAll ? undefined : runsFrom(meta as SomeRows)];
-    await this.#storage.clearData({ partition, rows, columns, freesTokens: true, forgetsSteps: true });
+    await this.#storage.clearData({
+      partition,
+      rows,
+      columns: maybeNames(columns),
+      freesTokens: true,
+      forgetsSteps: true,
+    });
   }
 
   /** Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`. */
@@ -166,8 +176,9 @@ export class BatchClient {
     this.#check('stage', options, { rules: stageRules, needed: ['reads'] });
     if (typeof work !== 'function') throw new BatchError('bad_request', `a stage needs a function; got ${shown(work)}`);
     const { reads, size = 32, concurrency = 1, lease = 60_000, partition, signal, onError = warnOnce(task) } = options;
+    const columns = [...reads];
     const claim = (own: AbortSignal): Promise<Claim | undefined> =>
-      this.claim(reads, size, { task, partition, lease, signal: own });
+      this.#claim(columns, size, { task, partition, lease, signal: own }, concurrency > 1);
     return await new Stage({
       clock: this.#link.clock,
       storage: this.#storage,
@@ -185,13 +196,27 @@ export class BatchClient {
    * Returns undefined when the partition is finished and the task has seen everything.
    * @throws BatchError `timeout`
    */
-  async claim(columns: readonly string[], count: number, options: ClaimOptions): Promise<Claim | undefined> {
+  claim(columns: readonly string[], count: number, options: ClaimOptions): Promise<Claim | undefined> {
+    return this.#claim(columns, count, options, false);
+  }
+
+  /** `hasOthers`: the caller holds several claims at a time. */
+  async #claim(
+    names: readonly string[],
+    count: number,
+    options: ClaimOptions,
+    hasOthers: boolean,
+  ): Promise<Claim | undefined> {
     this.#check('claim', options, { rules: claimRules, needed: ['task'] });
+    const columns = namesFrom(names);
+    // A sampler may choose without a limit.
+    if (!isInteger(count, 1) && (count !== Infinity || options.sampler === undefined))
+      throw new BatchError('bad_request', `count of claim cannot be ${shown(count)}; it is a whole number from 1 on`);
     const { task, partition = this.#partition, lease = 60_000, least, ...rest } = options;
     const { sampler, step, ranks = 1, rank = 0, ...limits } = rest;
     const bounds = { ...limits, closed: this.#closing.signal };
     const [link, storage] = [this.#link, this.#storage];
-    const wanted = { partition, task, columns, count, lease } as const;
+    const wanted = { partition, task, columns, count, lease, ...(hasOthers && { hasOthers }) } as const;
     const isDrawn = sampler !== undefined || step !== undefined;
     const drawn = { ...wanted, sampler: sampler ?? inOrder, step: step?.toString(), ranks, rank, ...bounds };
     const claimed = isDrawn
@@ -213,6 +238,7 @@ export class BatchClient {
     this.#check('stream', options, { rules: streamRules, needed: ['task'] });
     if (options.step !== undefined)
       throw new BatchError('bad_request', `a stream would get step ${options.step} for ever; use claim for each step`);
+    const names = namesFrom(columns);
     const { size = 32, claimed = size, prefetch = 1, lease = 60_000, signal, ...rest } = options;
     return new BatchStream({
       clock: this.#link.clock,
@@ -220,7 +246,7 @@ export class BatchClient {
       size,
       prefetch,
       signal,
-      claim: (own) => this.claim(columns, claimed, { ...rest, lease, signal: own }),
+      claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0),
       get: (meta, bounds) => this.#storage.getData(meta, bounds),
       remaining: (meta) => this.#storage.remaining(meta),
     });
@@ -233,8 +259,10 @@ export class BatchClient {
 
   /** Lets a task see rows again that it has done or set aside. Default: all. */
   async reset(task: string, some: { readonly partition?: string; readonly rows?: SomeRows } = {}): Promise<void> {
+    mustNameRows('reset', some);
+    const rows = rowsIn(some);
     const partition = partitionOf(some as SomeRows) ?? partitionOf(some.rows) ?? this.#partition;
-    await this.#link.ask({ op: 'reset', partition, task, rows: rowsIn(some), forgetsSteps: true });
+    await this.#link.ask({ op: 'reset', partition, task, rows, forgetsSteps: true });
   }
 
   /** The rows that a task has set aside, each with its attempts and the last reason. */
@@ -272,8 +300,8 @@ export class BatchClient {
    * `units` names the nodes that all clients use from now on. Returns the number of objects that were moved.
    * @throws BatchError `storage` if a unit did not answer. Call it again when the unit is back.
    */
-  settle(units?: readonly string[]): Promise<number> {
-    return this.#storage.settle(units);
+  async settle(units?: readonly string[]): Promise<number> {
+    return await this.#storage.settle(maybeNames(units, 'units'));
   }
 
   /**
@@ -300,7 +328,7 @@ export class BatchClient {
   }
 
   async #with<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
-    if ('putMany' in place) return work(place as BlockStore);
+    if (isObject(place) && 'putMany' in place) return work(place as BlockStore);
     const opened = await openStorage(place);
     return work(opened).finally(() => opened.close());
   }

@@ -1,8 +1,12 @@
+import { shown } from '@muster/base';
 import type { Keyed } from './catalog/ops.ts';
 import { keyPrefix as prefix } from './catalog/tokens.ts';
 import { copyOf, type TypedArray } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import type { CatalogLink } from './link.ts';
+import { maybeNames } from './options.ts';
+import { isOptions } from './some-rows.ts';
+import { readKeys } from './status.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
 /** The cells of one row. */
@@ -12,6 +16,15 @@ export interface KeyedRowsParts {
   readonly link: CatalogLink;
   readonly storage: StorageManager;
   readonly partition: string;
+}
+
+const noKey = (key: unknown): BatchError => new BatchError('bad_request', `a key must be a text; got ${shown(key)}`);
+
+/** Numbers and the like stand for their text. Most objects would all have the same one. */
+function textOf(key: string): string {
+  const text = typeof key === 'object' && key !== null && !('toString' in key) ? undefined : String(key);
+  if (text === undefined || (typeof key !== 'string' && /\[object \w+\]/.test(text))) throw noKey(key);
+  return text;
 }
 
 /**
@@ -29,9 +42,16 @@ export class KeyedRows {
   }
 
   /** Adds a row, or replaces these cells of it. Tags stay as they are unless they are given. @throws BatchError */
-  async set(key: string, cells: Cells, tags?: unknown): Promise<void> {
+  async set(given: string, cells: Cells, tags?: unknown): Promise<void> {
     const { link, storage, partition } = this.#parts;
-    const columns = Object.fromEntries(Object.entries(cells).map(([name, cell]) => [name, [cell]]));
+    if (given === undefined || given === null || Number.isNaN(given)) throw noKey(given);
+    if (!isOptions(cells) && !Object.hasOwn(Object(cells) as object, 'then'))
+      throw new BatchError(
+        'bad_request',
+        `the cells of a key must be an object, by their columns; got ${shown(cells)}`,
+      );
+    const key = textOf(given);
+    const columns = Object.fromEntries(Object.entries(cells).map(([name, cell]) => [name, [copyOf(cell)]]));
     const [token, own] = [prefix + key, copyOf(tags)];
     for (;;) {
       const [known] = await this.#find([key]);
@@ -53,11 +73,25 @@ export class KeyedRows {
   }
 
   /** Reads cells of a row. Default: all that it has. Undefined: there is no such key. @throws BatchError */
-  async get(key: string, names?: readonly string[]): Promise<Record<string, unknown> | undefined> {
+  async get(given: string, columns?: readonly string[]): Promise<Record<string, unknown> | undefined> {
+    const [key, names] = [textOf(given), maybeNames(columns)];
+    for (let [known] = await this.#find([key]); known !== undefined;) {
+      const { row } = known;
+      try {
+        return await this.#read(row, names);
+      } catch (error) {
+        if (!(error instanceof BatchError && error.code === 'gone')) throw error;
+        [known] = await this.#find([key]); // Somebody may have deleted it meanwhile.
+        if (known?.row === row) throw error;
+      }
+    }
+    return undefined;
+  }
+
+  async #read(row: number, names: readonly string[] | undefined): Promise<Record<string, unknown>> {
     const { link, storage, partition } = this.#parts;
-    const [known] = await this.#find([key]);
-    if (known === undefined) return undefined;
-    const located = await link.ask({ op: 'locate', partition, rows: [known.row, 1], columns: names });
+    const located = await link.ask({ op: 'locate', partition, rows: [row, 1], columns: names, skipsGone: true });
+    if (located.rows.length === 0) throw new BatchError('gone', `row ${row} of "${partition}"`);
     const columns = names === undefined ? located.columns.filter(({ blocks }) => blocks[0] !== 0) : located.columns;
     const found = await storage.getData({ partition, ...located, columns });
     return Object.fromEntries(Object.entries(found).map(([name, column]) => [name, (column as TypedArray)[0]]));
@@ -65,19 +99,24 @@ export class KeyedRows {
 
   /** All keys with their tags. */
   async list(): Promise<Map<string, unknown>> {
-    return new Map((await this.#find()).map(({ token, tags }) => [token.slice(prefix.length), copyOf(tags)]));
+    const { link, partition } = this.#parts;
+    const all = await readKeys(link, { op: 'keys', partition, prefix });
+    return new Map(all.map(({ token, tags }) => [token.slice(prefix.length), copyOf(tags)]));
   }
 
   /** Removes a row. A missing key is no error. */
-  async delete(key: string): Promise<void> {
+  async delete(given: string): Promise<void> {
+    const key = textOf(given);
     const { link, storage, partition } = this.#parts;
     const [known] = await this.#find([key]);
     if (known !== undefined) await storage.clearData({ partition, rows: [known.row, 1] });
     await link.ask({ op: 'forget', partition, token: prefix + key, ifGone: true });
   }
 
-  #find(keys?: readonly string[]): Promise<readonly Keyed[]> {
+  #find(keys: readonly string[]): Promise<readonly Keyed[]> {
     const { link, partition } = this.#parts;
-    return link.ask({ op: 'keys', partition, prefix, tokens: keys?.map((key) => prefix + key) });
+    return link.ask({ op: 'keys', partition, prefix, tokens: keys.map((key) => prefix + key) }) as Promise<
+      readonly Keyed[]
+    >;
   }
 }

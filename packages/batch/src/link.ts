@@ -224,7 +224,10 @@ export class CatalogLink {
 }
 
 /** A claim whose answer was lost may have rows. Other calls have their effect once anyway. */
-const again = <O extends Op>(op: O): O => (op.op === 'claim' || op.op === 'take' ? { ...op, isAgain: true } : op);
+function again<O extends Op>(op: O): O {
+  if (op.op === 'draw') return { ...op, seen: undefined }; // A catalog that restarts counts anew.
+  return op.op === 'claim' || op.op === 'take' ? { ...op, isAgain: true } : op;
+}
 
 function accepted<O extends Op>(answer: unknown): ResultOf<O> {
   if (!isRefused(answer)) return answer as ResultOf<O>;

@@ -1,8 +1,9 @@
-import { isInteger } from '@muster/base';
+import { isInteger, shown } from '@muster/base';
 import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
-import { handedOut } from './some-rows.ts';
+import { namesFrom } from './options.ts';
+import { handedOut, runsFrom } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -37,10 +38,30 @@ function slicePlaces(places: Runs, start: number, end: number): number[] {
   return part;
 }
 
+/** Fractions are cut off, and negative places count from the end. */
+function placeIn({ rows }: BatchMeta, place: number): number {
+  const whole = Math.trunc(place);
+  if (Number.isNaN(whole)) throw wrong(`a place among rows must be a number; got ${shown(place)}`);
+  return whole < 0 ? Math.max(0, countOf(rows) + whole) : whole;
+}
+
 const wrong = (detail: string): BatchError => new BatchError('bad_request', detail);
 
+/** @throws BatchError `bad_request` */
+function checked(meta: BatchMeta, parts: readonly (keyof BatchMeta)[] = ['rows', 'columns']): BatchMeta {
+  if (parts.every((part) => Array.isArray((meta as BatchMeta | undefined)?.[part]))) return meta;
+  throw wrong(`${shown(meta)} is no meta; pass what put or list has returned, or the meta of a claim`);
+}
+
+/** A copy, since callers may change theirs while cells are read. @throws BatchError `bad_request` */
+export function ownMeta(meta: BatchMeta): BatchMeta {
+  const rows = runsFrom(checked(meta));
+  return { ...meta, rows, columns: meta.columns.map((column) => ({ ...column, blocks: [...column.blocks] })) };
+}
+
 function mustShare(metas: readonly BatchMeta[]): BatchMeta {
-  const [first] = metas;
+  if (!Array.isArray(metas)) throw wrong(`metas are joined as one list; got ${shown(metas)}`);
+  const [first] = (metas as readonly BatchMeta[]).map((meta) => checked(meta));
   if (first === undefined) throw wrong('there is nothing to join');
   const other = metas.find(({ partition }) => partition !== first.partition);
   if (other !== undefined) throw wrong(`rows of "${first.partition}" and "${other.partition}" cannot be joined`);
@@ -53,23 +74,25 @@ const notesOf = (metas: readonly BatchMeta[]): Pick<BatchMeta, 'notes'> =>
 /** What can be done with rows without reading them. Nothing changes its arguments. */
 export const BatchMeta = {
   /** The number of rows. */
-  count: ({ rows }: BatchMeta): number => countOf(rows),
+  count: (meta: BatchMeta): number => countOf(checked(meta, ['rows']).rows),
 
   /** The rows, in order. */
-  rows: ({ rows }: BatchMeta): number[] => [...eachOf(rows)],
+  rows: (meta: BatchMeta): number[] => [...eachOf(checked(meta, ['rows']).rows)],
 
   /** Row numbers as a meta has them: `[first, count, …]`. */
-  runs: (rows: Iterable<number>): Runs => handedOut({ rows: runsOf(rows) }).rows,
+  runs: (rows: Iterable<number>): Runs => handedOut({ rows: runsFrom(rows) }).rows,
 
-  /** The rows from `start` to before `end`, counted from 0. */
-  slice(meta: BatchMeta, start: number, end: number = countOf(meta.rows)): BatchMeta {
-    const columns = meta.columns.map((column) => ({ ...column, blocks: slicePlaces(column.blocks, start, end) }));
-    return handedOut({ ...meta, rows: sliceRuns(meta.rows, start, end), columns });
+  /** The rows from `start` to before `end`, counted as `slice` of a list does. */
+  slice(meta: BatchMeta, start: number = 0, end: number = Infinity): BatchMeta {
+    const [from, to] = [placeIn(checked(meta), start), placeIn(meta, end)];
+    const columns = meta.columns.map((column) => ({ ...column, blocks: slicePlaces(column.blocks, from, to) }));
+    return handedOut({ ...meta, rows: sliceRuns(meta.rows, from, to), columns });
   },
 
   /** The same rows with only these columns. @throws BatchError `bad_request` if one is missing */
   select(meta: BatchMeta, names: readonly string[]): BatchMeta {
-    const columns = names.map((name) => {
+    checked(meta);
+    const columns = namesFrom(names).map((name) => {
       const found = meta.columns.find((column) => column.name === name);
       if (found === undefined) throw wrong(`these rows have no column "${name}"`);
       return found;
@@ -80,15 +103,15 @@ export const BatchMeta = {
   /** Cuts the rows into `count` parts whose sizes differ by one at most. */
   chunk(meta: BatchMeta, count: number): BatchMeta[] {
     if (!isInteger(count, 1)) throw wrong(`the number of parts must be 1 or more; got ${count}`);
-    const all = countOf(meta.rows);
+    const all = BatchMeta.count(meta);
     const start = (at: number): number => Math.floor((at * all) / count);
     return Array.from({ length: count }, (_, at) => BatchMeta.slice(meta, start(at), start(at + 1)));
   },
 
   /** Puts rows into another order. `order` names each row by its place in `meta`, once. */
   reorder(meta: BatchMeta, order: readonly number[]): BatchMeta {
-    const rows = [...eachOf(meta.rows)];
-    const isOrder = order.length === rows.length && new Set(order).size === rows.length;
+    const rows = BatchMeta.rows(checked(meta));
+    const isOrder = order?.length === rows.length && new Set(order).size === rows.length;
     if (!isOrder || order.some((at) => rows[at] === undefined)) throw wrong('the order must name each row once');
     const columns = meta.columns.map((column) => {
       const blocks = [...blocksIn(column.blocks)];
@@ -98,8 +121,11 @@ export const BatchMeta = {
   },
 
   /** Joins different rows that have the same columns. */
-  concat(metas: readonly BatchMeta[]): BatchMeta {
-    const first = mustShare(metas);
+  concat(all: readonly BatchMeta[]): BatchMeta {
+    const any = mustShare(all);
+    // A meta without rows may be older than the columns and their types.
+    const metas = all.filter(({ rows }) => rows.length > 0);
+    const [first = any] = metas;
     const columns = first.columns.map((column): ColumnPlaces => {
       const parts = metas.map(({ columns }) => columns.find(({ name }) => name === column.name));
       const whole = parts.filter((part) => part !== undefined);

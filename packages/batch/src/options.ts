@@ -1,20 +1,21 @@
 import {
   anInteger,
-  anObject,
-  anything,
   aText,
   checkOptions,
+  ClusterError,
   isObject,
+  shown,
   type Clock,
   type Rule,
   type Rules,
 } from '@muster/base';
 import type { PartitionOptions } from './catalog/ops.ts';
 import { isColumnType, type ColumnType } from './columns/column.ts';
+import { BatchError } from './errors.ts';
 import type { CallBounds, CatalogHandle } from './link.ts';
 import { Room } from './room.ts';
 import type { Sampler } from './samplers/sampler.ts';
-import type { SomeRows } from './some-rows.ts';
+import { isOptions, type SomeRows } from './some-rows.ts';
 import type { BlockStore } from './storage/block-store.ts';
 import type { StorageConfig } from './storage/open-storage.ts';
 
@@ -47,7 +48,7 @@ export interface StageOptions extends Pick<ClaimOptions, 'partition' | 'lease' |
   /** Calls at the same time. Default: 1. */
   readonly concurrency?: number | undefined;
   /** Hears of each failure. If it throws, the stage ends with that error. Default: the first failure is a warning of the process. */
-  readonly onError?: ((error: unknown, rows: readonly number[]) => void) | undefined;
+  readonly onError?: ((error: unknown, rows: readonly number[]) => unknown) | undefined;
 }
 
 export interface BatchPutOptions extends CallBounds {
@@ -104,8 +105,37 @@ export function checkCall(
   options: object,
   { rules, needed = [] }: { readonly rules: Readonly<Record<string, Rule>>; readonly needed?: readonly string[] },
 ): void {
-  checkOptions({ ...Object.fromEntries(needed.map((name) => [name, null])), ...options }, rules, { of });
+  if (options !== undefined || needed.length === 0) {
+    mustBeOptions(of, options);
+    checkOptions(options, rules, { of });
+  }
+  for (const name of needed)
+    if ((options as Record<string, unknown> | undefined)?.[name] === undefined)
+      checkOptions({ [name]: null }, rules, { of });
 }
+
+function mustBeOptions(of: string, options: unknown): void {
+  if (!isOptions(options))
+    throw new ClusterError('bad_options', `The options of ${of} must be an object; got ${shown(options)}.`);
+}
+
+/** A copy of the bounds in an object that may have more, as the `ctx` of a job. @throws ClusterError `bad_options` */
+export function boundsIn(of: string, options: CallBounds): CallBounds {
+  mustBeOptions(of, options);
+  const own = { timeout: options.timeout ?? undefined, signal: options.signal ?? undefined };
+  checkOptions(own, bounds, { of });
+  return own;
+}
+
+/** A copy of a list of names. @throws BatchError `bad_request` */
+export function namesFrom(names: readonly string[], what = 'columns'): string[] {
+  const own: unknown[] | undefined = Array.isArray(names) ? [...(names as unknown[])] : undefined;
+  if (own?.every((name) => typeof name === 'string') === true) return own;
+  throw new BatchError('bad_request', `${what} must be a list of names; got ${shown(names)}`);
+}
+
+export const maybeNames = (names: readonly string[] | undefined, what?: string): string[] | undefined =>
+  names === undefined ? undefined : namesFrom(names, what);
 
 const positive: Rule = anInteger(1, Number.MAX_SAFE_INTEGER);
 const count: Rule = anInteger(0, Number.MAX_SAFE_INTEGER);
@@ -128,11 +158,11 @@ export const clientRules: Rules<BatchClientOptions> = {
   blockBytes: positive,
   cacheBytes: positive,
   replacesLostStorage: { holds: (value) => typeof value === 'boolean', is: 'true or false' },
-  clock: anything,
+  clock: { holds: (value) => typeof (value as Clock | null)?.after === 'function', is: 'a clock' },
 };
 export const partitionRules: Rules<OpenOptions> = {
   schema: {
-    holds: (value) => isObject(value) && Object.values(value).every(isColumnType),
+    holds: (value) => isOptions(value) && Object.values(value).every(isColumnType),
     is: "an object with the type of each column: 'string', 'value', or like 'Float32Array' or 'Float32Array[]'",
   },
   tokens: count,
@@ -140,7 +170,8 @@ export const partitionRules: Rules<OpenOptions> = {
   bytes: positive,
   attempts: positive,
   removeAfter: {
-    holds: (value) => Array.isArray(value) && value.every((task) => typeof task === 'string'),
+    holds: (value) =>
+      Array.isArray(value) && value.every((task) => aText.holds(task) && (task as string).length <= 1_000),
     is: 'a list of tasks',
   },
 };
@@ -159,10 +190,13 @@ export const claimRules: Rules<ClaimOptions> = {
   partition: aText,
   lease: positive,
   least: positive,
-  sampler: anObject,
+  sampler: {
+    holds: (value) => isObject(value) && typeof (value as Sampler).choose === 'function',
+    is: 'an object with choose(), as groupsOf() makes one',
+  },
   ranks: positive,
   rank: count,
-  step: { holds: (value) => typeof value === 'number' || typeof value === 'string', is: 'a number or a text' },
+  step: { holds: (value) => Number.isFinite(value) || typeof value === 'string', is: 'a number or a text' },
 };
 export const stageRules: Rules<StageOptions> = {
   reads: {

@@ -1,6 +1,6 @@
-import { shown } from '@muster/base';
+import { isInteger, isObject, shown } from '@muster/base';
 import type { Located } from './catalog/ops.ts';
-import { countOf, runsOf, type Runs } from './catalog/runs.ts';
+import { countOf, isRuns, runsOf, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
 
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
@@ -15,8 +15,15 @@ export function handedOut<Some extends Pick<Located, 'rows'>>(some: Some): Some 
   return some;
 }
 
-/** @throws BatchError `bad_request` if nothing tells whether these are row numbers or runs */
+/** A list of the callee's own. @throws BatchError `bad_request` for what are no rows, or may be row numbers as well as runs */
 export function runsFrom(some: SomeRows): Runs {
+  const runs = lentRuns(some);
+  if (isRuns(runs)) return [...runs];
+  const wrong = (runs as unknown[]).filter((part, at) => !isInteger(part, at % 2));
+  throw new BatchError('bad_request', `row numbers are whole, from 0 on; got ${shown(wrong[0])}`);
+}
+
+function lentRuns(some: SomeRows): Runs {
   if (typeof some === 'object' && some !== null) {
     if (knownRuns.has(some)) return some as Runs;
     if (Symbol.iterator in some) return runsOf(some);
@@ -32,11 +39,29 @@ export function runsFrom(some: SomeRows): Runs {
 /** A meta that has travelled is known by its columns, which have a place for each row. */
 function isWhole({ rows, columns }: Pick<Located, 'rows'> & Partial<Located>): boolean {
   const count = countOf(rows);
-  return Array.isArray(columns) && columns.every(({ blocks }) => Array.isArray(blocks) && countOf(blocks) === count);
+  return (
+    Array.isArray(columns) &&
+    columns.every((column) => Array.isArray(column?.blocks) && countOf(column.blocks) === count)
+  );
+}
+
+/** Whether a value can be options. A list or a promise has no names, so it would stand for the defaults. */
+export const isOptions = (value: unknown): value is object =>
+  isObject(value) && !(Symbol.iterator in value) && !('then' in value);
+
+/** For calls whose default is all rows, so that no slip means all. @throws BatchError `bad_request` */
+export function mustNameRows(call: string, some: unknown): void {
+  if (!isOptions(some)) return;
+  if (Array.isArray((some as Located).rows) && isWhole(some as Located)) return;
+  const unknown = Object.keys(some).find((name) => name !== 'partition' && name !== 'rows');
+  if (unknown === undefined) return;
+  const takes = 'it takes row numbers, a whole meta, or { partition, rows }';
+  throw new BatchError('bad_request', `${call} has no option "${unknown}"; ${takes}`);
 }
 
 /** The rows of an argument that is either some rows or options. In options, `rows` has row numbers. */
 export function rowsIn(some: SomeRows | { readonly rows?: SomeRows | undefined }): Runs | undefined {
-  if (typeof some !== 'object' || Symbol.iterator in some || 'columns' in some) return runsFrom(some as SomeRows);
-  return some.rows === undefined ? undefined : runsFrom(some.rows);
+  if (!isOptions(some) || 'columns' in some) return runsFrom(some as SomeRows);
+  const { rows } = some as { readonly rows?: SomeRows | undefined };
+  return rows === undefined ? undefined : runsFrom(rows);
 }

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { BatchClient, memoryCatalog, type CatalogHandle, type Columns } from './index.ts';
+import { BatchClient, BatchError, memoryCatalog, type CatalogHandle, type Columns } from './index.ts';
+import { openStorage } from './storage/open-storage.ts';
 
 async function filled(count: number, catalog: CatalogHandle = memoryCatalog()) {
   const batches = await BatchClient.open({ catalog, storage: { kind: 'memory' } });
@@ -130,3 +131,56 @@ describe('A stage', () => {
     expect(await waiting).toMatchObject({ code });
   });
 });
+
+it.each(['closed', 'storage', 'unavailable', 'timeout'] as const)(
+  'A stage blames no row if a client in its function fails with %s',
+  async (code) => {
+    const { batches } = await filled(4);
+    await batches.open({ attempts: 1 });
+    await expect(batches.stage('copy', quiet, () => Promise.reject(new BatchError(code)))).rejects.toMatchObject({
+      code,
+    });
+    expect(await batches.stage('copy', quiet, () => undefined)).toEqual({ done: 4, dropped: 0, failed: 0 });
+  },
+);
+
+it('A stage ends with the error of an async onError', async () => {
+  const { batches } = await filled(1);
+  const onError = () => Promise.reject(new Error('Stop.'));
+  await expect(batches.stage('fail', { ...quiet, onError }, () => Promise.reject(new Error('Bad.')))).rejects.toThrow(
+    'Stop.',
+  );
+});
+
+it.each(['stage', 'stream'])(
+  'With one attempt, a row that kills a %s costs none in the claims beside it',
+  async (kind) => {
+    const inner = memoryCatalog();
+    const storage = await openStorage({ kind: 'memory' });
+    const batches = await BatchClient.open({ catalog: inner, storage });
+    await batches.put({ n: [0, 1, 2] });
+    await batches.finish();
+    await batches.open({ attempts: 1 });
+    const claims: number[] = [];
+    // This consumer dies when it has three claims.
+    let die!: () => void;
+    const dead = new Promise<void>((resolve) => (die = resolve));
+    const call: CatalogHandle['call'] = async (...args) => {
+      if (claims.length === 3) return new Promise(() => undefined);
+      const answers = (await inner.call(...args)) as { claim?: number }[];
+      for (const answer of answers) if (answer?.claim !== undefined) claims.push(answer.claim);
+      if (claims.length === 3) die();
+      return answers;
+    };
+    const doomed = await BatchClient.open({ catalog: { call }, storage });
+    const never = () => new Promise<void>(() => undefined);
+    if (kind === 'stage') void doomed.stage('read', { ...quiet, size: 1, concurrency: 3 }, never);
+    else void doomed.stream(['n'], { task: 'read', size: 1, prefetch: 2 })[Symbol.asyncIterator]().next();
+    await dead;
+    await inner.call(
+      'ask',
+      claims.map((claim) => ({ op: 'extend', claim, lease: 1 })),
+    );
+    expect(await batches.stage('read', quiet, () => undefined)).toMatchObject({ done: 3 });
+  },
+);

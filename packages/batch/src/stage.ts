@@ -33,7 +33,7 @@ export interface StageParts {
   readonly concurrency: number;
   readonly signal: AbortSignal | undefined;
   readonly work: StageWork;
-  readonly onError: (error: unknown, rows: readonly number[]) => void;
+  readonly onError: (error: unknown, rows: readonly number[]) => unknown;
   claim(signal: AbortSignal): Promise<Claim | undefined>;
 }
 
@@ -96,7 +96,7 @@ export class Stage {
       await before;
       await this.#settle(claim, claim.meta).catch((error: unknown) => {
         if (!hasCode(error, 'expired')) throw error;
-        this.#failed(error, BatchMeta.rows(claim.meta));
+        return this.#failed(error, BatchMeta.rows(claim.meta));
       });
     } catch (error) {
       this.#over.abort(error);
@@ -111,7 +111,7 @@ export class Stage {
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     try {
-      if (count > 0) await this.#save(claim, await this.#make(meta));
+      if (count > 0) await this.#work(claim, meta);
     } catch (error) {
       this.#over.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
@@ -120,12 +120,12 @@ export class Stage {
       if (count > 1) for (const half of BatchMeta.chunk(meta, 2)) await this.#settle(claim, half);
       else {
         await claim.nack(error.message, meta);
-        this.#failed(error.cause, BatchMeta.rows(meta));
+        await this.#failed(error.cause, BatchMeta.rows(meta));
       }
     }
   }
 
-  async #make(meta: BatchMeta): Promise<Made> {
+  async #work(claim: Claim, meta: BatchMeta): Promise<void> {
     const { signal } = this.#over;
     const rows = BatchMeta.rows(meta);
     const cells = await this.#parts.storage.getData(meta, { signal });
@@ -133,11 +133,17 @@ export class Stage {
     const drop = (at: number): void => void dropped.add(at);
     let made: Columns | void;
     try {
-      made = await this.#parts.work(cells, { rows: [...rows], drop, signal });
+      const result = this.#parts.work(cells, { rows: [...rows], drop, signal });
+      // Before the next turn, another call may reuse the arrays that this one has returned.
+      made =
+        typeof (result as Promise<unknown> | undefined)?.then === 'function'
+          ? await result
+          : (result as Columns | void);
     } catch (cause) {
-      throw failedFor(cause);
+      // No row is to blame if a client that the function uses is closed, or its storage or catalog is away.
+      throw hasCode(cause, 'closed', 'storage', 'unavailable', 'timeout') ? cause : failedFor(cause);
     }
-    return madeOf(rows, dropped, made ?? {});
+    await this.#save(claim, madeOf(rows, dropped, made ?? {}));
   }
 
   async #save(claim: Claim, { kept, dropped, columns }: Made): Promise<void> {
@@ -157,9 +163,9 @@ export class Stage {
     this.#counts.dropped += dropped.length;
   }
 
-  #failed(error: unknown, rows: readonly number[]): void {
+  async #failed(error: unknown, rows: readonly number[]): Promise<void> {
     this.#counts.failed += rows.length;
-    this.#parts.onError(error, rows);
+    await this.#parts.onError(error, rows);
   }
 }
 

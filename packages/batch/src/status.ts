@@ -1,7 +1,11 @@
-import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
+import { ClusterError } from '@muster/base';
+import type { CatalogStatus, Keyed, Question, TaskStatus } from './catalog/ops.ts';
 import { runsOf } from './catalog/runs.ts';
+import { values } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
+
+type Keys = Extract<Question, { op: 'keys' }>;
 
 /** Tries for an answer in pieces, whose catalog may restart meanwhile. */
 const tries = 3;
@@ -9,14 +13,14 @@ const tries = 3;
 /** Reads an answer that may be larger than a message. Catalogs of earlier builds give their status at once. */
 async function piecesOf(
   link: CatalogLink,
-  op: 'state' | 'status',
+  call: { readonly op: 'state' | 'status' } | Keys,
   bounds: CallBounds,
-): Promise<Buffer | CatalogStatus> {
+): Promise<unknown> {
   const key = link.newKey();
   let pieces: Uint8Array[] = [];
   for (let [from, tried] = [0, 1]; ;) {
     try {
-      const answer = await link.ask({ op, from, key }, bounds);
+      const answer = await link.ask({ ...call, from, key }, bounds);
       if (!('piece' in answer)) return answer;
       pieces.push(answer.piece);
       from += answer.piece.length;
@@ -30,12 +34,23 @@ async function piecesOf(
 
 /** The packed state of a catalog. */
 export async function readState(link: CatalogLink): Promise<Buffer> {
-  return (await piecesOf(link, 'state', {})) as Buffer;
+  return (await piecesOf(link, { op: 'state' }, {})) as Buffer;
 }
 
 export async function readStatus(link: CatalogLink, bounds: CallBounds = {}): Promise<CatalogStatus> {
-  const answer = await piecesOf(link, 'status', bounds);
-  return Buffer.isBuffer(answer) ? (JSON.parse(answer.toString()) as CatalogStatus) : answer;
+  const answer = await piecesOf(link, { op: 'status' }, bounds);
+  return Buffer.isBuffer(answer) ? (JSON.parse(answer.toString()) as CatalogStatus) : (answer as CatalogStatus);
+}
+
+/** All keys of a partition, also if they are more than a message holds. */
+export async function readKeys(link: CatalogLink, call: Keys): Promise<readonly Keyed[]> {
+  try {
+    return (await link.ask(call)) as readonly Keyed[];
+  } catch (error) {
+    const { cause } = error as Error;
+    if (!(cause instanceof ClusterError && cause.code === 'not_serializable')) throw error;
+    return values.unpack((await piecesOf(link, call, {})) as Buffer) as Keyed[];
+  }
 }
 
 /** The rows that a task has set aside. @throws BatchError `bad_request` if there is no such task */

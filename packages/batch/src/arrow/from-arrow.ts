@@ -1,6 +1,8 @@
 import type { Field, Vector } from 'apache-arrow';
+import { shown } from '@muster/base';
 import { isArray, type Column } from '../columns/column.ts';
 import { withType } from '../columns/source-type.ts';
+import { BatchError } from '../errors.ts';
 import { fieldText } from './field-text.ts';
 import { columnOf, namesOf } from './read-vector.ts';
 
@@ -18,6 +20,8 @@ export interface ArrowTable {
  * @throws BatchError `bad_request` for a column whose values would change
  */
 export function fromArrow(table: ArrowTable): Record<string, Column> {
+  if (typeof (table as ArrowTable | undefined)?.getChild !== 'function' || table.schema === undefined)
+    throw new BatchError('bad_request', `fromArrow needs an Arrow table; got ${shown(table)}`);
   const names = namesOf(table.schema.fields, 'the table');
   const columns = names.map((name, at) => {
     const vector = table.getChild(name) as Vector;

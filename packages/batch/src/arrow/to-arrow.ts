@@ -1,8 +1,9 @@
 import { types } from 'node:util';
 import type { Data, DataType, Field } from 'apache-arrow';
-import { isArray, type Column, type Columns } from '../columns/column.ts';
-import { typeOf } from '../columns/source-type.ts';
+import { copyOf, isArray, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { typeOf, withType } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
+import { isOptions } from '../some-rows.ts';
 import { readField, type Arrow } from './field-text.ts';
 import type { ArrowTable } from './from-arrow.ts';
 import { columnOf } from './read-vector.ts';
@@ -12,25 +13,30 @@ import { fieldOf, itemsOf, typedData } from './typed-data.ts';
  * An Arrow table of columns, as `get` returns them. Columns that came from Arrow get their types back. For others, the cells decide.
  * @example
  * const table = (await toArrow(await batches.get(meta))) as Table;
- * @throws BatchError `bad_request` if `apache-arrow` is not installed, or no Arrow type fits all cells of a column
+ * @throws BatchError `bad_request` if `apache-arrow` is not installed, the columns differ in length, or no Arrow type fits all cells of a column
  */
 export async function toArrow(columns: Columns): Promise<ArrowTable> {
+  const length = isOptions(columns) && Object.keys(columns).length === 0 ? 0 : lengthOf(columns);
+  // The caller may change its columns while the package loads.
+  const own = Object.entries(columns).map(([name, column]) => [name, ownColumn(column)] as const);
   const arrow = await import('apache-arrow').catch((cause: unknown) => {
     const why = 'Arrow tables need the package apache-arrow: npm install apache-arrow';
     throw new BatchError('bad_request', why, { cause });
   });
-  const made = Object.entries(columns).map(([name, column]) => {
+  const made = own.map(([name, column]) => {
     const known = asBefore(arrow, name, column);
     if (known !== undefined) return known;
     const type = guessedType(arrow, column, name);
     return { field: new arrow.Field(name, type, true), data: typedData(arrow, column, type) };
   });
   const [fields, children] = [made.map(({ field }) => field), made.map(({ data }) => data)];
-  const length = Math.max(0, ...children.map((child) => child.length));
   const schema = new arrow.Schema(fields);
   const rows = arrow.makeData({ type: new arrow.Struct(fields), length, nullCount: 0, children });
   return new arrow.Table(schema, [new arrow.RecordBatch(schema, rows)]);
 }
+
+const ownColumn = (column: Column): Column =>
+  withType(isArray(column) ? Uint8Array.prototype.slice.call(column) : copyOf(column), typeOf(column));
 
 /** A column in the type that it came with. Undefined: it has none, or its cells no longer fit. */
 function asBefore(arrow: Arrow, name: string, column: Column): { field: Field; data: Data } | undefined {

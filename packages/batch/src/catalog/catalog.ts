@@ -210,6 +210,8 @@ export class Catalog implements CatalogState {
     if (op.op === 'unused') return { blocks: this.heldUntil > this.now ? [] : this.blocks.unused(op.blocks) };
     // A question changes nothing: a partition that nobody has used stays unknown.
     const partition = this.partitions.get(op.partition) ?? new Partition(op.partition);
+    if (op.op === 'keys' && op.from !== undefined)
+      return this.#pieces.read(op, () => values.pack(partition.keys(op.prefix, op.tokens)));
     if (op.op === 'keys') return partition.keys(op.prefix, op.tokens);
     if (op.op === 'draw') return this.#draw(partition, op);
     if (op.op === 'peek') {
@@ -250,7 +252,7 @@ export class Catalog implements CatalogState {
     if (done !== undefined) return { put: 0, rows: done, block: 0 };
     mustFit(partition, op);
     for (const form of op.columns) partition.checkForm(form);
-    mustHave(partition, op.rows);
+    partition.mustHave(op.rows);
     const room = this.rooms.get(op.room ?? 0);
     if (op.rows === undefined && isEnoughFor(room, op)) takeFrom(room, partition, op);
     else if (!hasRoom(partition, op)) return 'full';
@@ -279,14 +281,12 @@ export class Catalog implements CatalogState {
     const done = put.token === undefined ? undefined : partition.tokens.get(put.token);
     if (done !== undefined) return done; // The caller abandons this one.
     for (const form of put.columns) partition.checkForm(form);
-    mustHave(partition, put.isNew ? undefined : put.rows);
+    partition.mustHave(put.isNew ? undefined : put.rows);
     this.#endPut(id, put);
     for (const form of put.columns) partition.takeForm(form);
     facts.forEach((block, at) => this.#place(partition, put, block, put.block + at));
     const written = new Set(put.columns.map(({ name }) => partition.column(name)));
-    for (const task of partition.tasks.values())
-      if (task.columns.length === 0 ? offersAll === true : task.columns.some((column) => written.has(column)))
-        for (const row of eachOf(put.rows)) if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
+    partition.offerWritten(put, written, { offersAll, now: this.now });
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
     if (put.token !== undefined && put.isKey === true) partition.tags.set(put.token, undefined);
     const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
@@ -350,7 +350,15 @@ export class Catalog implements CatalogState {
     task.take(rows);
     const claim = this.nextId++;
     const until = this.now + lease;
-    this.claims.set(claim, { partition: name, task: taskName, rows, until, key, ...(spares && { spares }) });
+    this.claims.set(claim, {
+      partition: name,
+      task: taskName,
+      rows,
+      until,
+      key,
+      ...(spares && { spares }),
+      ...(op.hasOthers && { hasOthers: true }),
+    });
     this.#deadlines.add(claim, until);
     return this.#handOver(claim, columns);
   }
@@ -387,10 +395,7 @@ export class Catalog implements CatalogState {
     if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
     if (hasShare(this, task, op)) return shareOf(this, partition, task, op.step ?? '', op.rank);
     if (this.mustWait(op)) return 'empty';
-    const { version, offers: seen, state } = task;
-    const rows = partition.locate(task.peek(op.count), task.columns, this.blocks.notes);
-    const last = [...task.failures.keys()].filter((row) => task.isReady(row) && partition.isLast(task, row));
-    return { ...rows, version, seen, last, isOver: this.hasNoMore(op), ...(state !== undefined && { state }) };
+    return { ...partition.drawable(task, op.count, this.blocks.notes), isOver: this.hasNoMore(op) };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */
@@ -429,18 +434,14 @@ export class Catalog implements CatalogState {
     return this.#remove(partition, over);
   }
 
-  #nack({
-    claim: id,
-    rows: some,
-    reason,
-    isUntried = false,
-    spares,
-  }: Omit<Extract<Change, { op: 'nack' }>, 'op'>): null {
+  /** `hasOthers`: the bad row may be in another claim. */
+  #nack(op: Omit<Extract<Change, { op: 'nack' }>, 'op'>, hasOthers = false): null {
+    const { claim: id, rows: some, reason, isUntried = false, spares } = op;
     const claim = this.#claimOf(id);
     if (claim === undefined) return null;
     const { partition, task, rows } = this.#take(id, claim, some);
     giveStepBack(task, id, claim);
-    const most = Math.max(partition.attempts, spares === true && rows.length > 1 ? 2 : 1);
+    const most = Math.max(partition.attempts, spares === true && (rows.length > 1 || hasOthers) ? 2 : 1);
     for (const row of rows)
       if (!isUntried) partition.fail(task, row, { reason, most, now: this.now });
       else {
@@ -546,6 +547,7 @@ export class Catalog implements CatalogState {
       if (partition.isComplete(row, task.columns)) task.offer(row, this.now);
     }
     if (forgetsSteps === true) forgetSteps(this, task, rows);
+    if (task.state !== undefined) task.isStateOld = true;
     if (onlyAside !== true) task.resetAt = this.nextId;
     return null;
   }
@@ -560,7 +562,10 @@ export class Catalog implements CatalogState {
       else if (this.rooms.has(id)) leave(this, id);
       else {
         const claim = this.claims.get(id) as Claim;
-        this.#nack({ claim: id, reason: 'its lease ended', spares: claim.spares, isUntried: isUnfetched(claim) });
+        this.#nack(
+          { claim: id, reason: 'its lease ended', spares: claim.spares, isUntried: isUnfetched(claim) },
+          claim.hasOthers,
+        );
         this.#remember(id);
       }
     }
@@ -572,12 +577,6 @@ export class Catalog implements CatalogState {
     const [puts, garbage] = [this.puts.size, this.garbage.size];
     return { partitions: Object.fromEntries(partitions), puts, garbage, ...(checkpoint && { checkpoint }) };
   }
-}
-
-/** @throws BatchError `gone` */
-function mustHave(partition: Partition, rows: Runs | undefined): void {
-  for (const row of eachOf(rows ?? []))
-    if (!partition.has(row)) throw new BatchError('gone', `row ${row} of "${partition.name}"`);
 }
 
 /** Whether there are as many rows as a claim wants at least. */

@@ -1,4 +1,4 @@
-import { isInteger, isObject } from '@muster/base';
+import { isInteger, isObject, shown } from '@muster/base';
 import { types } from 'node:util';
 import { BatchError } from '../errors.ts';
 import type { Op } from './ops.ts';
@@ -78,6 +78,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     lease: positive,
     key: maybe(whole),
     isAgain: maybe(isSwitch),
+    hasOthers: maybe(isSwitch),
     spares: maybe(isSwitch),
   },
   take: {
@@ -91,7 +92,9 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     lease: positive,
     key: maybe(whole),
     isAgain: maybe(isSwitch),
+    hasOthers: maybe(isSwitch),
     spares: maybe(isSwitch),
+    isAnew: maybe(isSwitch),
     keepsOpenSteps: maybe(isSwitch),
     fetches: maybe(isSwitch),
   },
@@ -137,7 +140,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   state: { from: whole, key: maybe(whole) },
   tag: { partition: text, key: text },
   forget: { partition: text, token: text, ifGone: maybe(isSwitch) },
-  keys: { partition: text, prefix: isText, tokens: maybe(listOf(text)) },
+  keys: { partition: text, prefix: isText, tokens: maybe(listOf(text)), from: maybe(whole), key: maybe(whole) },
   locate: { partition: text, rows: maybe(isRuns), columns: maybe(listOf(text)), skipsGone: maybe(isSwitch) },
   peek: { partition: text, task: text, count: positive },
   blocks: { from: whole, count: positive },
@@ -146,6 +149,15 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   marked: {},
   status: { from: maybe(whole), key: maybe(whole) },
 };
+
+/** JSON would show NaN as null, and cannot show a bigint. */
+function written(value: unknown): string {
+  try {
+    return typeof value === 'object' ? JSON.stringify(value).slice(0, 100) : shown(value);
+  } catch {
+    return shown(value);
+  }
+}
 
 /** Refuses calls that would spoil the catalog. @throws BatchError `bad_request` */
 export function checkOp(op: unknown): asserts op is Op {
@@ -159,8 +171,5 @@ export function checkOp(op: unknown): asserts op is Op {
       throw new BatchError('bad_request', `a ${field} cannot be named "__proto__"; choose another name`);
   for (const [field, holds] of Object.entries(rules[name as Op['op']]))
     if (!holds(values[field]))
-      throw new BatchError(
-        'bad_request',
-        `${field} of ${name} cannot be ${JSON.stringify(values[field])?.slice(0, 100)}`,
-      );
+      throw new BatchError('bad_request', `${field} of ${name} cannot be ${written(values[field])}`);
 }

@@ -152,9 +152,12 @@ export class Desk {
       case 'claim':
         if (catalog.nextDeadline <= at) record({ at, ops: [] }); // Leases that have ended are failures too.
         return run(narrowed(catalog, op));
-      case 'begin':
-        this.#forget(op.partition, (partition) => (lacksCells(partition, op) ? [op.token as string] : []), record);
-        return run(op);
+      case 'begin': {
+        const partition = catalog.partitions.get(op.partition);
+        const lacking = partition && lacksCells(partition, op);
+        if (lacking === 'all') this.#forget(op.partition, () => [op.token as string], record);
+        return run(lacking === 'some' ? { ...op, token: undefined } : op);
+      }
       case 'hold':
         this.#holds.set(op.by, at + op.ms);
         for (const [by, until] of this.#holds) if (until <= at) this.#holds.delete(by);

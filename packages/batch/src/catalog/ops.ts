@@ -129,6 +129,8 @@ export type Change =
       readonly isAgain?: boolean | undefined;
       /** The end of its lease is like a `nack` that spares. */
       readonly spares?: boolean | undefined;
+      /** Its consumer holds several claims at a time, so the end of its lease spares a single row too. */
+      readonly hasOthers?: boolean | undefined;
     }
   | {
       /** Claims rows that a sampler has chosen. */
@@ -150,6 +152,9 @@ export type Change =
       readonly key?: number | undefined;
       readonly isAgain?: boolean | undefined;
       readonly spares?: boolean | undefined;
+      readonly hasOthers?: boolean | undefined;
+      /** The sampler has chosen without its state, after a `reset`. */
+      readonly isAnew?: boolean | undefined;
       /** Old steps are forgotten only when their claims have ended. */
       readonly keepsOpenSteps?: boolean | undefined;
       /** The other ranks say when they `fetch` their shares. Until then, the step is kept for them, also after a `nack`. */
@@ -278,6 +283,9 @@ export type Question =
       readonly partition: string;
       readonly prefix: string;
       readonly tokens?: readonly string[] | undefined;
+      /** With these, the answer comes in pieces, as that of `state`. */
+      readonly from?: number | undefined;
+      readonly key?: number | undefined;
     }
   /** Blocks with cells, from a number on. */
   | { readonly op: 'blocks'; readonly from: number; readonly count: number }
@@ -367,9 +375,11 @@ export interface Keyed {
 /** What a sampler may choose from. */
 export interface Drawn extends Located {
   readonly version: number;
-  /** Changes whenever a row becomes ready. */
+  /** Changes whenever the ready rows or their cells do. */
   readonly seen: number;
   readonly state?: unknown;
+  /** Rows were reset since the sampler began without a state. */
+  readonly isStateOld?: boolean | undefined;
   readonly isOver: boolean;
   /** Rows that have failed, and whose next attempt is their last. */
   readonly last?: readonly number[] | undefined;
@@ -453,7 +463,7 @@ export interface Results {
   readonly state: StatePiece;
   readonly tag: null;
   readonly forget: null;
-  readonly keys: readonly Keyed[];
+  readonly keys: readonly Keyed[] | StatePiece;
   readonly blocks: BlockList;
   readonly unused: BlockList;
   readonly locate: Located;

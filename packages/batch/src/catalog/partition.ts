@@ -4,6 +4,7 @@ import type {
   Change,
   ColumnForm,
   ColumnPlaces,
+  Drawn,
   Keyed,
   Located,
   PartitionOptions,
@@ -129,6 +130,12 @@ export class Partition {
     return page !== undefined && hasBit(page.live, row % pageRows);
   }
 
+  /** @throws BatchError `gone` */
+  mustHave(rows: Runs | undefined): void {
+    for (const row of eachOf(rows ?? []))
+      if (!this.has(row)) throw new BatchError('gone', `row ${row} of "${this.name}"`);
+  }
+
   cell(row: number, column: number): number {
     return this.pages.get(pageOf(row))?.cells[column]?.[row % pageRows] ?? 0;
   }
@@ -245,6 +252,28 @@ export class Partition {
   /** Offers every row that a task has not taken. Without `now`, it could see them before a restart. */
   offerAll(task: Task, now?: number): void {
     for (const row of this.all()) if (this.isComplete(row, task.columns)) task.offer(row, now);
+  }
+
+  /** Tells the tasks of a put that has written these columns. `offersAll`: also those that read none. */
+  offerWritten(
+    { rows, isNew }: { readonly rows: Runs; readonly isNew: boolean },
+    written: ReadonlySet<number>,
+    { offersAll, now }: { readonly offersAll: boolean | undefined; readonly now: number },
+  ): void {
+    for (const task of this.tasks.values()) {
+      // A sampler that waits may choose otherwise with these cells.
+      if (!isNew && task.ready > 0 && [...eachOf(rows)].some((row) => task.isReady(row))) task.offers += 1;
+      if (task.columns.length === 0 ? offersAll === true : task.columns.some((column) => written.has(column)))
+        for (const row of eachOf(rows)) if (this.isComplete(row, task.columns)) task.offer(row, now);
+    }
+  }
+
+  /** What a sampler chooses from: at most `count` rows. */
+  drawable(task: Task, count: number, notes: ReadonlyMap<number, string>): Omit<Drawn, 'isOver'> {
+    const { version, offers: seen, state, isStateOld } = task;
+    const rows = this.locate(task.peek(count), task.columns, notes);
+    const last = [...task.failures.keys()].filter((row) => task.isReady(row) && this.isLast(task, row));
+    return { ...rows, version, seen, last, ...(state !== undefined && { state, isStateOld }) };
   }
 
   /** Counts the rows of pages that came from a snapshot. */

@@ -16,6 +16,7 @@ interface StoredTask {
   readonly version: number;
   readonly resetAt?: number;
   readonly state?: unknown;
+  readonly isStateOld?: boolean;
   readonly steps: readonly (readonly [string, Step])[];
   readonly failures: readonly (readonly [number, number])[];
   readonly setAside: readonly (readonly [number, SetAside])[];
@@ -123,6 +124,7 @@ function storedPartition(partition: Partition): StoredPartition {
       version: task.version,
       resetAt: task.resetAt,
       state: task.state,
+      ...(task.isStateOld && { isStateOld: true }),
       steps: [...task.steps],
       failures: [...task.failures],
       setAside: [...task.setAside],
@@ -179,6 +181,7 @@ function restorePartition(partition: Partition, stored: StoredPartition): void {
     task.version = each.version;
     task.resetAt = each.resetAt ?? 0;
     task.state = each.state;
+    task.isStateOld = each.isStateOld ?? false;
     for (const [key, step] of each.steps) task.steps.set(key, step);
     for (const [row, failures] of each.failures) task.failures.set(row, failures);
     for (const [row, aside] of each.setAside) task.setAside.set(row, aside);

@@ -35,6 +35,8 @@ export interface Claim {
   absent?: readonly number[] | undefined;
   /** The end of its lease is like a `nack` that spares. */
   readonly spares?: boolean | undefined;
+  /** Its consumer holds several claims at a time, so the end of its lease spares a single row too. */
+  readonly hasOthers?: boolean | undefined;
 }
 
 /** Rows and bytes that a producer has reserved before it makes them. */

@@ -19,6 +19,7 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
   if (new Set(rows).size < rows.length) throw new BatchError('bad_request', 'the sampler has chosen a row twice');
   task.version += 1;
   task.state = op.state;
+  if (op.isAnew === true) task.isStateOld = false;
   const until = state.now + lease;
   const isShared = shares.length === 1 && ranks > 1;
   const others = Array.from({ length: ranks }, (_, rank) => rank).filter((rank) => rank !== op.rank);
@@ -28,7 +29,12 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
     const claim = state.nextId++;
     const own = { partition: name, task: taskName, rows: share, until, step, key: op.key, ...(spares && { spares }) };
     const awaited = absent && { absent: absent.filter((rank) => isShared || rank === at) };
-    state.claims.set(claim, { ...own, ...awaited, ...(isShared && { ranks }) });
+    state.claims.set(claim, {
+      ...own,
+      ...awaited,
+      ...(isShared && { ranks }),
+      ...(op.hasOthers && { hasOthers: true }),
+    });
     state.watch(claim, until);
     return claim;
   });

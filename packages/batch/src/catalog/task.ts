@@ -47,7 +47,7 @@ export class Task {
   /** How often rows have failed. Those without a failure are missing. */
   readonly failures: Map<number, number> = new Map();
   readonly setAside: Map<number, SetAside> = new Map();
-  /** Changes with each row that becomes ready. */
+  /** Changes whenever the ready rows or their cells do, so that samplers that wait choose again. */
   offers = 0;
   /** Changes with each choice of a sampler. */
   version = 0;
@@ -55,6 +55,8 @@ export class Task {
   resetAt = 0;
   /** What the sampler has kept. */
   state: unknown;
+  /** Rows were reset since the sampler began without a state. */
+  isStateOld = false;
   /** The claims of the newest steps: one for each rank, or one for all. */
   readonly steps: Map<string, Step> = new Map();
 
@@ -210,6 +212,7 @@ export class Task {
   #lessReady(page: number, seen: Seen, by: number): void {
     seen.count -= by;
     this.ready -= by;
+    this.offers += 1;
     if (seen.count === 0) this.#readyPages.delete(page);
   }
 

@@ -54,12 +54,21 @@ export function oldTokens(partition: Partition): string[] {
   return over.slice(0, Math.max(0, over.length - kept)).map(([token]) => token);
 }
 
-/** Whether columns that this put's token has added to rows were cleared since. Then it stores them again. */
-export function lacksCells(partition: Partition, { token, rows, columns }: Extract<Change, { op: 'begin' }>): boolean {
+/**
+ * Whether a put for existing rows has a known token, and stores cells that its rows lack, as after `clear`. `all`: these
+ * are the rows of the token. `some`: the token has more, and must keep them. For other rows, the client refuses the put.
+ */
+export function lacksCells(
+  partition: Partition,
+  { token, rows, columns }: Extract<Change, { op: 'begin' }>,
+): 'all' | 'some' | undefined {
   const known = rows === undefined || token === undefined ? undefined : partition.tokens.get(token);
-  const numbers = known === undefined ? [] : columns.map(({ name }) => partition.find(name));
-  for (const row of eachOf(known ?? [])) if (partition.has(row) && !partition.isComplete(row, numbers)) return true;
-  return false;
+  if (rows === undefined || known === undefined) return undefined;
+  const [own, meant] = [new Set(eachOf(known)), [...new Set(eachOf(rows))]];
+  if (!meant.every((row) => own.has(row))) return undefined;
+  const numbers = columns.map(({ name }) => partition.find(name));
+  if (!meant.some((row) => partition.has(row) && !partition.isComplete(row, numbers))) return undefined;
+  return meant.length === own.size ? 'all' : 'some';
 }
 
 function overlap(one: Runs, other: Runs): boolean {

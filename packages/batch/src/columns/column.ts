@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { ClusterError, shown } from '@muster/base';
+import { ClusterError, isObject, shown } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { BatchError } from '../errors.ts';
 import type { ColumnForm } from '../catalog/ops.ts';
@@ -143,6 +143,8 @@ export function pick(column: Column, places: readonly number[]): Column {
 
 /** Checks the columns of a put. Returns the number of their rows. @throws BatchError `bad_request` */
 export function lengthOf(columns: Columns): number {
+  if (!isObject(columns))
+    throw new BatchError('bad_request', `columns must be an object with a list for each name; got ${shown(columns)}`);
   const entries = Object.entries(columns);
   const [first] = entries;
   if (first === undefined) throw new BatchError('bad_request', 'a put needs at least one column');

@@ -76,7 +76,7 @@ export const sample: Step = (scene) => {
     const sampler = size === 1 ? newest : groupsOf('group', size);
     const got = await world.outcome(batches.claim(['group'], count, { task, partition, lease, sampler, timeout: 0 }));
     const ready = model.ready(table, task);
-    const whole = size === 1 ? ready.length : size * groups(ready).filter((rows) => rows >= size).length;
+    const whole = size === 1 ? ready.length : groups(ready).reduce((sum, rows) => sum + rows - (rows % size), 0);
     compareKind(scene, task, got, { enough: whole >= count, any: whole > 0 });
     if (typeof got !== 'object') return;
     const rows = [...got];

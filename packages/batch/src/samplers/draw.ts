@@ -5,7 +5,7 @@ import { BatchError } from '../errors.ts';
 import type { CatalogLink, WaitBounds } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
-import { choose, chooseFewer, chooseFewest, type Sampler } from './sampler.ts';
+import { choose, chooseFewest, chooseLast, type Sampler } from './sampler.ts';
 
 export interface DrawOptions extends WaitBounds {
   readonly partition: string;
@@ -17,6 +17,7 @@ export interface DrawOptions extends WaitBounds {
   readonly step: string | undefined;
   readonly ranks: number;
   readonly rank: number;
+  readonly hasOthers?: boolean | undefined;
 }
 
 /** Rows that a sampler gets to see at first. If it finds nothing among them, it gets more. */
@@ -80,12 +81,13 @@ export async function draw(
       continue;
     }
     const hasMore = rows.length === most;
-    const [ready, wanted] = [
-      { rows, columns: cells },
-      { count, ranks, state: drawn.state },
-    ];
-    let choice = rows.length === 0 ? undefined : choose(sampler, ready, wanted);
-    if (drawn.isOver && !hasMore) choice ??= chooseFewer(sampler, ready, wanted);
+    const ready = { rows, columns: cells };
+    const chooser = drawn.isOver && !hasMore ? chooseLast : choose;
+    let wanted = { count, ranks, state: drawn.state };
+    let choice = rows.length === 0 ? undefined : chooser(sampler, ready, wanted);
+    // Its state may say that it has had the rows that were reset.
+    const isAnew = choice === undefined && drawn.isStateOld === true && rows.length > 0 && !hasMore;
+    if (isAnew) choice = chooser(sampler, ready, (wanted = { ...wanted, state: undefined }));
     if (choice === undefined && hasMore) {
       [most, seen] = [4 * most, undefined];
       continue;
@@ -113,6 +115,8 @@ export async function draw(
       state: copyOf(choice.state),
       lease,
       spares: true,
+      hasOthers: options.hasOthers,
+      ...(isAnew && { isAnew }),
       keepsOpenSteps: true,
       fetches: true,
       key: step === undefined ? link.newKey() : undefined,

@@ -1,5 +1,7 @@
-import { createContext, Script } from 'node:vm';
-import { copyOf, type Column } from '../columns/column.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { createContext, Script, type Context } from 'node:vm';
+import { shown } from '@muster/base';
+import { copyOf, isArray, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 
 /** Rows from which a sampler chooses, the oldest first. */
@@ -39,6 +41,12 @@ export interface Sampler<State = unknown> {
 /** Milliseconds for one choice. */
 const mostTime = 1_000;
 const script = new Script('choose()');
+let context: Context | undefined;
+/** Empty choices in a row, each with another state, after which a sampler has ended. */
+const mostEmpty = 1_000;
+
+const hasRows = (choice: Choice<unknown> | undefined): boolean =>
+  choice?.shares.some(({ length }) => length > 0) === true;
 
 /** Runs a sampler, and stops it if it does not end. @throws BatchError `bad_request`; errors of the sampler */
 export function choose<State>(
@@ -46,14 +54,33 @@ export function choose<State>(
   ready: ReadyRows,
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
-  const context = createContext({ choose: () => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) }) });
+  const choice = timed(() => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) })) ?? undefined;
+  if (choice === undefined) return undefined;
+  const { shares, state = wanted.state } = choice;
+  if (!Array.isArray(shares) || !shares.every((share) => Array.isArray(share) || isArray(share)))
+    throw new BatchError(
+      'bad_request',
+      `a sampler returns { shares: [places] } or undefined, at once; got ${shown(choice)}`,
+    );
+  // Nobody would come for these rows.
+  if (hasRows({ shares: choice.shares.slice(wanted.ranks) }))
+    throw new BatchError('bad_request', `the sampler has made ${shares.length} shares, and ranks is ${wanted.ranks}`);
+  // A choice that changes nothing would be made again and again.
+  return hasRows(choice) || !isDeepStrictEqual(state, wanted.state) ? choice : undefined;
+}
+
+function timed<T>(work: () => T): T {
+  context ??= createContext();
   for (let isLast = false; ; isLast = true)
     try {
-      return script.runInContext(context, { timeout: mostTime }) as Choice<State> | undefined;
+      context['choose'] = work;
+      return script.runInContext(context, { timeout: mostTime }) as T;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error;
       // The first time, the process may only have stood still.
       if (isLast) throw new BatchError('bad_request', `the sampler took longer than ${mostTime} ms`, { cause: error });
+    } finally {
+      context['choose'] = undefined;
     }
 }
 
@@ -66,22 +93,28 @@ export function chooseFewest<State>(
   for (let count = sampler.least ?? 1; count < wanted.count; count *= 2)
     try {
       const choice = choose(sampler, ready, { ...wanted, count });
-      if (choice?.shares.some(({ length }) => length > 0) === true) return choice;
+      if (hasRows(choice)) return choice;
     } catch {
       // It has chosen for the whole count, so this one is too small for it.
     }
   return undefined;
 }
 
-/** For the last rows of a task, which are too few for a whole claim: asks for fewer and fewer. */
-export function chooseFewer<State>(
+/** For the last rows of a task. Passes over empty choices, and then asks for fewer and fewer. */
+export function chooseLast<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
+  for (let [state, tried] = [wanted.state, 0]; tried < mostEmpty; tried += 1) {
+    const choice = choose(sampler, ready, { ...wanted, state });
+    if (choice === undefined) break;
+    if (hasRows(choice)) return choice;
+    ({ state } = choice);
+  }
   for (let count = Math.min(wanted.count - 1, ready.rows.length); count > 0; count = Math.floor(count / 2)) {
     const choice = choose(sampler, ready, { ...wanted, count });
-    if (choice?.shares.some(({ length }) => length > 0) === true) return choice;
+    if (hasRows(choice)) return choice;
   }
   return undefined;
 }

@@ -1,5 +1,7 @@
+import { aText, isInteger, shown } from '@muster/base';
 import { interner } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
+import { checkCall } from '../options.ts';
 import type { Sampler } from './sampler.ts';
 
 /** The places of rows by what a column says, in the order in which groups appear. */
@@ -17,17 +19,26 @@ function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
 
 /**
  * Takes only whole groups: rows with the same value in the column `by`, `size` of them. For instance, all answers to one
- * prompt. Groups that are not complete wait.
+ * prompt. Groups that are not complete wait. A claim has several groups of one value only if there are too few other values.
  */
 export function groupsOf(by: string, size: number): Sampler<never> {
+  if (!aText.holds(by) || !isInteger(size, 1))
+    throw new BatchError(
+      'bad_request',
+      `groupsOf needs a column and a size from 1 on; got ${shown(by)} and ${shown(size)}`,
+    );
   return {
     columns: [by],
     least: size,
     choose({ columns }, { count }) {
-      const whole = [...grouped(columns[by] as ArrayLike<unknown>).values()].filter(({ length }) => length >= size);
       const wanted = Math.floor(count / size);
-      if (wanted === 0 || whole.length < wanted) return undefined;
-      return { shares: [whole.slice(0, wanted).flatMap((places) => places.slice(0, size))] };
+      const groups: number[][] = [];
+      let left = [...grouped(columns[by] as ArrayLike<unknown>).values()];
+      for (let end = size; groups.length < wanted && left.length > 0; end += size) {
+        left = left.filter(({ length }) => length >= end);
+        for (const places of left.slice(0, wanted - groups.length)) groups.push(places.slice(end - size, end));
+      }
+      return wanted === 0 || groups.length < wanted ? undefined : { shares: [groups.flat()] };
     },
   };
 }
@@ -43,7 +54,9 @@ export interface BalancedOptions {
  * Gives each rank a share of `count` rows: as many groups as the others, and about the same sum of lengths. Each group
  * goes to the rank with the least so far, the longest group first.
  */
-export function balanced({ by, group }: BalancedOptions): Sampler<never> {
+export function balanced(options: BalancedOptions): Sampler<never> {
+  checkCall('balanced', options, { rules: { by: aText, group: aText }, needed: ['by'] });
+  const { by, group } = options;
   return {
     columns: group === undefined ? [by] : [by, group],
     needsAll: group !== undefined, // No size tells it that a group has further rows.

@@ -1,3 +1,4 @@
+import { anything, aText, checkOptions, ClusterError, shown } from '@muster/base';
 import { isObjectRef, StoreError, type ObjectRef, type Reply } from '@muster/store';
 import type { BlockStore, NamedBlock } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
@@ -41,6 +42,11 @@ const timeout = 15_000;
  * const storage = nodeUnits({ cluster }, ['a', 'b', 'c'], { copies: 2 });
  */
 export function nodeUnits(place: UnitPlace, nodes: readonly string[], options: NodeUnitsOptions = {}): BlockStore {
+  checkOptions(options, { copies: anything, name: aText }, { of: 'nodeUnits' });
+  if (typeof (place as UnitPlace | undefined)?.cluster?.actor !== 'function')
+    throw new ClusterError('bad_options', `nodeUnits needs { cluster } or the ctx of a job; got ${shown(place)}.`);
+  if (!Array.isArray(nodes) || !nodes.every((node) => aText.holds(node)))
+    throw new ClusterError('bad_options', `nodeUnits needs a list of the names of nodes; got ${shown(nodes)}.`);
   const { copies, name = 'cells' } = options;
   const open = (node: string): BlockStore => unitOf(place, name, node);
   return new SpreadBlocks({ units: Object.fromEntries(nodes.map((node) => [node, open(node)])), copies, open });

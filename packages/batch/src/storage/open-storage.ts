@@ -1,4 +1,4 @@
-import { ClusterError, isObject, shown } from '@muster/base';
+import { anything, checkOptions, ClusterError, isObject, shown } from '@muster/base';
 import { openConnector } from '@muster/store';
 import type { BlockStore } from './block-store.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
@@ -19,6 +19,11 @@ const kinds = new Map<string, OpenStorage>([['spread', openSpread]]);
  * @throws ClusterError `bad_options` if the kind exists
  */
 export function registerStorage(kind: string, open: OpenStorage): void {
+  if (typeof kind !== 'string' || typeof open !== 'function')
+    throw new ClusterError(
+      'bad_options',
+      `registerStorage needs a kind and a function; got ${shown(kind)} and ${shown(open)}.`,
+    );
   if (kinds.has(kind)) throw new ClusterError('bad_options', `The kind of storage "${kind}" is registered already.`);
   kinds.set(kind, open);
 }
@@ -33,11 +38,20 @@ export async function openStorage(config: StorageConfig): Promise<BlockStore> {
 }
 
 /** `{ kind: 'spread', units: { a: { kind: 'redis', … }, … }, copies: 2 }` */
-async function openSpread({ units, copies }: StorageConfig): Promise<BlockStore> {
+async function openSpread(options: StorageConfig): Promise<BlockStore> {
+  checkOptions(
+    options,
+    { kind: anything, name: anything, units: anything, copies: anything },
+    { of: 'a spread storage' },
+  );
+  const { units, copies } = options;
   if (!isObject(units)) throw new ClusterError('bad_options', `units must be an object; got ${shown(units)}.`);
   const opened: Record<string, BlockStore> = {};
+  const configs = Object.entries(units).map(
+    ([name, config]) => [name, isObject(config) ? { ...config } : config] as const,
+  );
   try {
-    for (const [name, config] of Object.entries(units)) opened[name] = await openStorage(config as StorageConfig);
+    for (const [name, config] of configs) opened[name] = await openStorage(config as StorageConfig);
     return new SpreadBlocks({ units: opened, copies: copies as number | undefined });
   } catch (error) {
     await Promise.all(Object.values(opened).map((unit) => unit.close()));

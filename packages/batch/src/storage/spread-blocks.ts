@@ -1,4 +1,4 @@
-import { ClusterError, isInteger, systemClock } from '@muster/base';
+import { anObject, anything, checkOptions, ClusterError, isInteger, systemClock } from '@muster/base';
 import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
 import { reasonOf } from '../errors.ts';
@@ -38,7 +38,13 @@ export class SpreadBlocks implements BlockStore {
   readonly #away: Map<string, number> = new Map();
 
   /** @throws ClusterError `bad_options` */
-  constructor({ units, copies = 1, open }: SpreadOptions) {
+  constructor(options: SpreadOptions) {
+    checkOptions(
+      { ...options, units: options?.units ?? null },
+      { units: anObject, copies: anything, open: anything },
+      { of: 'SpreadBlocks' },
+    );
+    const { units, copies = 1, open } = options;
     this.#stores = new Map(Object.entries(units));
     this.#copies = copies;
     this.#open = open;

@@ -37,6 +37,13 @@ export interface PutTarget extends CallBounds {
   readonly check?: (() => void) | undefined;
 }
 
+/** The columns of a put, as it stores them. */
+interface Packed {
+  readonly count: number;
+  readonly forms: readonly ColumnForm[];
+  readonly blocks: readonly Block[];
+}
+
 interface PutResult {
   readonly meta: BatchMeta;
   readonly isRepeated: boolean;
@@ -105,49 +112,59 @@ export class StorageManager {
 
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
   async putOnce(columns: Columns, target: PutTarget): Promise<PutResult> {
+    const packed = this.#pack(columns, target, []); // From here on, the caller may change its columns.
     try {
-      return await this.#put(columns, target, []);
+      return await this.#put(packed, target);
     } catch (error) {
       if (!(error instanceof BatchError && error.code === 'schema')) throw error;
       // Cells look like another type if some are null, or if the first put had nulls and this one has none.
       const { columns: known } = await this.#options.link.ask({ op: 'locate', partition: target.partition, rows: [] });
-      return this.#put(columns, target, known);
+      return this.#put(this.#pack(unpacked(packed), target, known), target);
     }
   }
 
   /** `known`: the forms that columns have in the catalog. */
-  async #put(
-    given: Columns,
-    { partition, rows: existing, token, isKey = false, room, claim, task, step, acks, check, ...bounds }: PutTarget,
-    known: readonly ColumnForm[],
-  ): Promise<PutResult> {
-    const { link, blockBytes } = this.#options;
+  #pack(given: Columns, { rows: existing }: PutTarget, known: readonly ColumnForm[]): Packed {
     const count = lengthOf(given);
     if (existing !== undefined && countOf(existing) !== count)
       throw new BatchError('bad_request', `there are ${countOf(existing)} rows, and columns with ${count} cells`);
     const laid = Object.entries(given).map(([name, column]) => layoutOf(name, column, known));
     const forms = laid.map(({ form, column }) => (typeOf(column) ? { ...form, arrow: typeOf(column) } : form));
+    const columns = Object.fromEntries(laid.map(({ form, column }) => [form.name, column]));
+    const options = { forms: laid.map(({ stored }) => stored), count, blockBytes: this.#options.blockBytes };
+    return { count, forms, blocks: count === 0 ? [] : blocksOf(columns, options) };
+  }
+
+  async #put(
+    packed: Packed,
+    { partition, rows: existing, token, isKey = false, room, claim, task, step, acks, check, ...bounds }: PutTarget,
+  ): Promise<PutResult> {
+    const { link } = this.#options;
+    const { count, forms, blocks } = packed;
     if (count === 0) {
       const columns = forms.map((form) => ({ ...form, blocks: [] }));
       return { meta: { partition, rows: [], columns }, isRepeated: false };
     }
     if (this.#isUnproven) await this.#prove(await link.ask({ op: 'marked' }));
-    const columns = Object.fromEntries(laid.map(({ form, column }) => [form.name, column]));
-    const blocks = blocksOf(columns, { forms: laid.map(({ stored }) => stored), count, blockBytes });
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room, ...(token !== undefined && { isKey }) };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
     const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
     if (begun.put === 0) {
       mustBeSame(token, existing, begun.rows);
-      return { meta: await this.#refilled(given, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
+      return { meta: await this.#refilled(packed, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
     }
-    if (existing !== undefined) this.#changed.add(partition, existing, Object.keys(given));
+    if (existing !== undefined)
+      this.#changed.add(
+        partition,
+        existing,
+        forms.map(({ name }) => name),
+      );
     const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, task, step, acks, check }, bounds);
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
-      const meta = { partition, rows: begun.rows, ...placesOf(forms, blocks, begun.block, notes) };
+      const meta = { partition, rows: [...begun.rows], ...placesOf(forms, blocks, begun.block, notes) };
       return { meta, isRepeated: false };
     }
     await this.#undo(begun.put, notes);
@@ -156,10 +173,11 @@ export class StorageManager {
   }
 
   /** Stores those cells of a repeated put again that were cleared from its rows. */
-  async #refilled(given: Columns, meta: BatchMeta): Promise<BatchMeta> {
+  async #refilled(packed: Packed, meta: BatchMeta): Promise<BatchMeta> {
     const { partition } = meta;
     const lacking = meta.columns.filter(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block === 0));
-    if (lacking.length === 0 || countOf(meta.rows) !== lengthOf(given)) return meta;
+    if (lacking.length === 0 || countOf(meta.rows) !== packed.count) return meta;
+    const given = unpacked(packed);
     const rows = [...eachOf(meta.rows)];
     const call = { op: 'locate', partition, rows: meta.rows, columns: [], skipsGone: true } as const;
     // Rows that were removed stay so.
@@ -172,7 +190,7 @@ export class StorageManager {
       } catch (error) {
         if (!(error instanceof BatchError && error.code === 'gone')) throw error;
         const isFewer = countOf((await this.#options.link.ask(call)).rows) < left.size;
-        return isFewer ? this.#refilled(given, meta) : meta;
+        return isFewer ? this.#refilled(packed, meta) : meta;
       }
     }
     return this.#locate(partition, meta.rows, meta.columns);
@@ -371,7 +389,7 @@ export class StorageManager {
     const names = columns.map(({ name }) => name);
     return handedOut({
       partition,
-      ...(await this.#options.link.ask({ op: 'locate', partition, rows, columns: names })),
+      ...(await this.#options.link.ask({ op: 'locate', partition, rows: [...rows], columns: names })),
     });
   }
 
@@ -408,6 +426,19 @@ export class StorageManager {
 }
 
 const isUnitList = (answer: Runs | UnitList | null): answer is UnitList => answer !== null && 'version' in answer;
+
+/** The columns as they were when they were packed. */
+function unpacked({ count, forms, blocks }: Packed): Columns {
+  const read = new Map(
+    blocks.map(({ bytes, start }, at) => [
+      at,
+      { ...readBlock(bytes, 'of a put'), indexOf: (row: number) => row - start },
+    ]),
+  );
+  const rows = [...eachOf([0, count])];
+  const { columns } = placesOf(forms, blocks, 0, []);
+  return Object.fromEntries(columns.map((places) => [places.name, gathered(places, rows, read)]));
+}
 
 /** @throws BatchError `bad_request` if the token of a put for existing rows is that of other rows */
 function mustBeSame(token: string | undefined, wanted: Runs | undefined, known: Runs): void {
