@@ -70,6 +70,8 @@ export class Store implements Resolver {
   readonly name: string;
   readonly connector: ByteStore;
   readonly clock: Clock;
+  /** @internal It cannot read what `storeCodec` has encoded. */
+  readonly hasOwnCodec: boolean;
   readonly #codec: StoreCodec;
   readonly #unresolved: UnresolvedRefs;
   readonly #compress: CompressOptions | undefined;
@@ -106,6 +108,7 @@ export class Store implements Resolver {
     this.#routed = routed(this, this.#prefix);
     this.#unresolved = new UnresolvedRefs(refHook(this.#routed));
     this.#codec = codec(this.#unresolved.hook);
+    this.hasOwnCodec = codec !== storeCodec;
     this.#compress = compress;
     // Objects in memory end with their process, and are always complete.
     this.#seals = formats >= 2 && (connector as Partial<Connector>).capabilities?.durable === true;

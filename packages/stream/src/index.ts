@@ -1,5 +1,6 @@
 export { StreamProducer } from './producer/stream-producer.ts';
-export type { SendOptions, StreamProducerOptions } from './producer/stream-producer.ts';
+export type { SendOptions } from './producer/stream-producer.ts';
+export type { StreamProducerOptions } from './producer/options.ts';
 export type { Batch } from './producer/outbox.ts';
 export { StreamConsumer } from './consumer/stream-consumer.ts';
 export type { StreamConsumerOptions } from './consumer/stream-consumer.ts';

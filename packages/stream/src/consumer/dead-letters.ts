@@ -1,5 +1,6 @@
 import { ClusterError, Slots, type Clock } from '@muster/base';
 import { findStore, StoreError, storeNameOf, type Store } from '@muster/store';
+import { checkTopic } from '../arguments.ts';
 import { isDurable, type Delivery, type Publisher } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
@@ -13,6 +14,7 @@ export const deadLetterGroup = 'dead-letters';
 
 /** The topic to which events of `topic` go after their last attempt. */
 export function deadLetterTopic(topic: string): string {
+  checkTopic(topic);
   return `${topic}.dead`;
 }
 

@@ -67,7 +67,8 @@ export class Decisions {
   }
 
   bury(event: StreamEvent<unknown>, error: unknown, attempts: number): Promise<void> {
-    return this.#bury(event.arrival, (letters) => letters.add(event, error, attempts, this.#stop.signal));
+    const reason = messageOf(error); // Now, since its owner may change it.
+    return this.#bury(event.arrival, (letters) => letters.add(event, reason, attempts, this.#stop.signal));
   }
 
   /** For a message that is no event. */

@@ -1,10 +1,11 @@
 import {
   aFunction,
   anInteger,
-  anObject,
+  anything,
   aText,
   checkOptions,
   ClusterError,
+  isInteger,
   isObject,
   systemClock,
   type Clock,
@@ -12,7 +13,22 @@ import {
   type Rules,
 } from '@muster/base';
 import { types } from 'node:util';
+import { plainCopy } from '@muster/rexi';
 import { ObjectRef, refHook, storeCodec, StoreError, type Store } from '@muster/store';
+import {
+  aClock,
+  aFlag,
+  amountOf,
+  aPublisher,
+  aSignal,
+  aStore,
+  aSubscriber,
+  checkKnown,
+  checkTopic,
+  mustBe,
+  numberIn,
+  snapshotOf,
+} from '../arguments.ts';
 import { lent } from '../borrowed.ts';
 import {
   isDurable,
@@ -78,18 +94,24 @@ const aStart: Rule = {
   is: "'new', 'oldest', { position } or { time } with a Date",
 };
 const rules: Rules<StreamConsumerOptions> = {
-  subscriber: anObject,
+  subscriber: aSubscriber,
   topic: aText,
   group: aText,
   from: aStart,
-  store: anObject,
+  store: aStore,
   filter: aFunction,
   window: anInteger(1),
   attempts: anInteger(1),
-  deadLetters: anObject,
+  deadLetters: aPublisher,
   producers: anInteger(1),
-  signal: anObject,
-  clock: anObject,
+  signal: aSignal,
+  clock: aClock,
+};
+const closeRules: Rules<CloseOptions> = { removeGroup: aFlag };
+const retryRules: Rules<RetryOptions> = {
+  // A time that has passed means at once.
+  after: { holds: (value) => numberIn(value) < Infinity, is: 'a finite number of milliseconds' },
+  error: anything,
 };
 
 const defaultWindow = 256;
@@ -158,14 +180,19 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   #watched: Promise<void> | undefined;
   readonly #leaving = new AbortController();
   #closing: Promise<void> | undefined;
+  /** Undefined: nobody has asked for the removal of the group, or it has failed. */
+  #removing: Promise<void> | undefined;
 
   /**
    * Subscribes, and resolves when everything that is published from then on will arrive.
    * @throws ClusterError `bad_options`; `cancelled` if `signal` is aborted while the event system does not answer
    */
-  static async open<T = unknown>(options: StreamConsumerOptions): Promise<StreamConsumer<T>> {
-    checkOptions(options, rules, { of: 'a StreamConsumer' });
-    warnOfAsync(options.filter, 'StreamConsumer');
+  static async open<T = unknown>(given: StreamConsumerOptions): Promise<StreamConsumer<T>> {
+    checkOptions(given, rules, { of: 'a StreamConsumer' });
+    mustBe('subscriber', given.subscriber, aSubscriber);
+    checkTopic(given.topic);
+    warnOfAsync(given.filter, 'StreamConsumer');
+    const options = { ...snapshotOf(given, rules), from: plainCopy(given.from) };
     const consumer = new StreamConsumer<T>(options, await subscribed(options));
     const { signal } = options;
     const forget = whenAborted(signal, () => {
@@ -262,6 +289,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
    * consumer was closed, or `signal` aborted. If you hold events then and retry one, call it again.
    */
   async receive(signal?: AbortSignal): Promise<StreamEvent<T> | undefined> {
+    if (signal) mustBe('The argument of receive()', signal, aSignal);
     return this.#checked(await this.#intake.receive(signal));
   }
 
@@ -331,12 +359,21 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   /**
    * Hands out no more events, gives a loop 1 s and the jobs of `dispatch` 5 s to finish, and hands back the rest without counting an
    * attempt. Ends within 20 s, also if broker and store are away. With `removeGroup` nobody will read for this group any more: producers no longer
-   * wait for it, and values that only it needed are removed. May be called twice.
-   * @throws ClusterError if the group could not be removed
+   * wait for it, and values that only it needed are removed. May be called twice; a later call can still remove the group.
+   * @throws ClusterError `bad_options`, or if the group could not be removed
    */
-  close(options: CloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(options);
-    return this.#closing;
+  async close(options: CloseOptions = {}): Promise<void> {
+    checkKnown(options, closeRules, 'close() of a consumer');
+    const earlier = this.#closing;
+    this.#closing ??= this.#close(options.removeGroup ? { removeGroup: true } : {});
+    if (!options.removeGroup || this.group === undefined) return this.#closing;
+    this.#removing ??= (earlier ? (this.#closing = this.#removeGroup(earlier)) : this.#closing).catch(
+      (error: unknown) => {
+        this.#removing = undefined;
+        throw error;
+      },
+    );
+    return this.#removing;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -354,14 +391,30 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     await this.#decisions.close();
     const letters = this.#deadLetters?.close();
     try {
-      await this.#unsubscribe(options, letters);
+      await this.#unsubscribe(this.#subscription.close(options), options, letters);
     } finally {
       await this.#removal.close();
     }
   }
 
-  async #unsubscribe(options: CloseOptions, letters: Promise<void> | undefined): Promise<void> {
-    const closing = this.#subscription.close(options).then((over) => this.#remove(over));
+  /** The subscription has ended and left the group behind, so it takes another one. */
+  async #removeGroup(closed: Promise<void>): Promise<void> {
+    await closed.catch(() => {}); // Its caller has heard that.
+    const { subscriber, topic, group } = this.#options;
+    const options = { removeGroup: true };
+    const leaving = subscriber.subscribe(topic, { group }).then((again) => {
+      again.onAbandoned?.((over) => this.#remove(over, again));
+      return again.close(options);
+    });
+    await this.#unsubscribe(leaving, options).finally(() => this.#removal.close());
+  }
+
+  async #unsubscribe(
+    leaving: Promise<readonly Delivery[]>,
+    options: CloseOptions,
+    letters?: Promise<void>,
+  ): Promise<void> {
+    const closing = leaving.then((over) => this.#remove(over));
     const [isClosed] = await Promise.all([endsWithin(closing, closePatience, this.#clock), letters]);
     if (isClosed) return;
     const silence = `"${this.#options.subscriber.name}" did not answer within ${closePatience} ms`;
@@ -379,9 +432,21 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
       refTo: (key) => lent(this.#ref<T>(key), store, isStored),
       acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
-      retry: (event, options) => this.#retry(this.#owing(this.#asked(event, 'retry'), options), options),
-      reject: (event, error, attempts) => this.#reject(this.#asked(event, 'reject'), error, attempts),
+      retry: (event, options) => this.#retryAsked(this.#asked(event, 'retry'), options),
+      reject: (event, error, attempts) =>
+        this.#reject(this.#asked(event, 'reject'), error, isInteger(attempts) ? attempts : event.attempt),
     };
+  }
+
+  /** With wrong options the event goes back at once. Otherwise a loop would acknowledge it. */
+  #retryAsked(event: StreamEvent<T>, given: RetryOptions | null): Promise<void> {
+    const retry = (options: RetryOptions): Promise<void> => this.#retry(this.#owing(event, options), options);
+    try {
+      checkKnown(given, retryRules, 'retry()');
+    } catch (error) {
+      return retry({ error: given?.error ?? error }).then(() => Promise.reject(error));
+    }
+    return retry({ after: amountOf(given?.after), error: given?.error });
   }
 
   /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
@@ -512,11 +577,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /** Removes the objects of messages that no reader needs any more. */
-  #remove(over: readonly Delivery[]): void {
+  #remove(over: readonly Delivery[], subscription = this.#subscription): void {
     if (over.length === 0) return;
     const keys = over.flatMap(({ bytes }) => keysIn(bytes));
     // Without this word, another reader removes them again.
-    const done = async (): Promise<void> => this.#subscription.removed?.(over).catch(() => {});
+    const done = async (): Promise<void> => subscription.removed?.(over).catch(() => {});
     this.#removal.remove((key) => this.#ref(key), keys, done);
   }
 }

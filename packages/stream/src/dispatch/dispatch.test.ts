@@ -316,8 +316,15 @@ describe('In virtual time, dispatch', () => {
   it('finds another key while the busy one waits for its next attempt', async () => {
     await at.fill(1_000);
     const [stop, key] = [new AbortController(), ({ position }: StreamEvent<number>) => String(position === '1000')];
-    const job = (n: number) => (n === 1_000 ? Promise.resolve(stop.abort()) : Promise.reject(new Error('not yet')));
-    const options = { key, concurrency: 1, backoff: 60_000, signal: stop.signal, clock: at.clock };
+    const job = (n: number) => (n === 1_000 ? Promise.resolve() : Promise.reject(new Error('not yet')));
+    const options = {
+      key,
+      concurrency: 1,
+      backoff: 60_000,
+      signal: stop.signal,
+      onResult: () => stop.abort(),
+      clock: at.clock,
+    };
     expect(await at.within(100, dispatch(await at.consumer(), job, options))).toMatchObject({ done: 1 });
   });
 

@@ -2,7 +2,6 @@ import { setMaxListeners } from 'node:events';
 import {
   aFunction,
   anInteger,
-  anObject,
   backoffDelay,
   checkOptions,
   ClusterError,
@@ -17,6 +16,7 @@ import {
 } from '@muster/base';
 import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
+import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
 import { controlsOf, type Controls, type StreamConsumer } from '../consumer/stream-consumer.ts';
 import type { StreamEvent } from '../consumer/stream-event.ts';
 import { endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
@@ -73,11 +73,11 @@ const rules: Rules<DispatchOptions<unknown, unknown, unknown>> = {
   args: aFunction,
   key: aFunction,
   attempts: anInteger(1),
-  backoff: { holds: (value) => Number(value) >= 0, is: 'a number of milliseconds' },
+  backoff: anAmount('milliseconds'),
   onResult: aFunction,
   onProgress: aFunction,
-  signal: anObject,
-  clock: anObject,
+  signal: aSignal,
+  clock: aClock,
 };
 
 /**
@@ -92,7 +92,8 @@ export async function dispatch<T, Args, Result>(
   options: DispatchOptions<T, Args, Result> = {},
 ): Promise<DispatchProgress> {
   checkOptions(options, rules, { of: 'dispatch' });
-  return new Dispatch(stream, job, options).run();
+  mustBe('The job of dispatch', job, aFunction);
+  return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
 }
 
 const longestPause = 60_000;
@@ -320,8 +321,8 @@ class Dispatch<T, Args, Result> {
       const { state } = event;
       if (signal.aborted || (state.is === 'settled' && state.as !== 'acknowledged')) return 'stopped';
       const result = await this.#job(given, { signal });
-      // The job was deaf to the signal, and its event has been handed back.
-      if (signal.aborted && (event.state.is === 'settled' || this.#controls.closing.aborted)) return 'stopped';
+      // A job may answer its signal by returning, with its work half done.
+      if (signal.aborted) return 'stopped';
       await onResult?.(result, event);
       return 'done';
     } catch (error) {

@@ -1,4 +1,5 @@
-import { ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
+import { aText, ClusterError, onAbort, systemClock, wallClock, type Clock, type Timer } from '@muster/base';
+import { aClock, checkKnown } from '../arguments.ts';
 import { badPosition, limitsOf } from '../brokers.ts';
 import type {
   CloseOptions,
@@ -42,7 +43,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   readonly #expiries = new Map<Topic, Timer>();
   #isClosed = false;
 
-  constructor({ name = 'memory', clock = systemClock }: MemoryEventsOptions = {}) {
+  constructor(options: MemoryEventsOptions = {}) {
+    checkKnown(options, { name: aText, clock: aClock }, 'MemoryEvents');
+    const { name = 'memory', clock = systemClock } = options;
     this.name = name;
     this.#clock = clock;
   }

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { onAbort, type Clock, type Timer } from '@muster/base';
 import { plainCopy } from '@muster/rexi';
+import { ownBytes } from '../arguments.ts';
 import { holding } from '../pause.ts';
 import { cancelledBy } from '../stopping.ts';
 import { notSent } from './outbox.ts';
@@ -48,11 +49,11 @@ export class Aggregation {
   /** Resolves when the event with this value was accepted. */
   add(value: unknown, metadata: unknown, id: string | undefined, signal?: AbortSignal): Promise<void> {
     // The sender may reuse its objects.
-    const copy = plainCopy(value);
+    const copy = plainCopy(value, ownBytes);
     const bytes = this.#options.bytes === Infinity ? 0 : this.#options.sizeOf(copy);
     if ((this.#next?.bytes ?? 0) + bytes > this.#options.bytes) this.flush();
     const together = (this.#next ??= this.#begin());
-    const part: Part = { value: copy, metadata: plainCopy(metadata), id, bytes };
+    const part: Part = { value: copy, metadata: plainCopy(metadata, ownBytes), id, bytes };
     together.parts.add(part);
     together.bytes += bytes;
     const sent = signal ? this.#cancellable(together, part, signal) : together.sent;

@@ -1,7 +1,8 @@
 import type { Clock, Timer } from '@muster/base';
-import type { Store } from '@muster/store';
+import { refHook, storeCodec, type ObjectRef, type PutOptions, type Store } from '@muster/store';
 import type { Draft } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
+import { unbound } from '../unbound.ts';
 
 /** Milliseconds between two signs of life while objects wait for their events. The event system waits for an hour. */
 const beat = 600_000;
@@ -40,7 +41,7 @@ export class Drafts {
       });
     };
     try {
-      const { key } = await store.putEncoded(event.body, { announce, signal });
+      const { key } = await putBody(store, event, { announce, signal });
       return { ...withKey(event, key), draft: number };
     } catch (error) {
       this.#give(number); // The store undoes the put.
@@ -90,6 +91,13 @@ export class Drafts {
     this.#timer = this.#options.clock.after(beat, () => this.#live());
     this.#options.record([]).catch(() => {}); // The next one may arrive.
   }
+}
+
+const codec = storeCodec(refHook(unbound));
+
+/** Stores the value of an event in the encoding that the store reads. */
+export function putBody(store: Store, { body }: PackedEvent, options: PutOptions): Promise<ObjectRef<unknown>> {
+  return store.hasOwnCodec ? store.put(codec.decode(body, true), options) : store.putEncoded(body, options);
 }
 
 /** The event with the key of its value, which the store has. */

@@ -23,7 +23,7 @@ export interface OutboxOptions {
 
 /** An event that was accepted and is not published yet. */
 interface UnpublishedEvent {
-  /** Undefined until its value is in the store; null if it could not be stored, or was withdrawn. */
+  /** Undefined until its value is in the store; null if it could not be stored, was withdrawn, or has left. */
   event: PackedEvent | undefined | null;
   /** What it takes of the room. */
   bytes: number;
@@ -165,6 +165,8 @@ export class Outbox {
     } catch (error) {
       for (const { reject } of left) reject(error);
     }
+    // A signal that is aborted from now on must not take the value of an event that readers may have.
+    for (const waiting of taken) waiting.event = null;
     this.#waiting = this.#waiting.slice(taken.length);
     for (const { bytes } of taken) this.#bytes -= bytes;
     this.#urgent = Math.max(0, this.#urgent - taken.length);

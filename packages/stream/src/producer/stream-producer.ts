@@ -1,31 +1,10 @@
-import {
-  aFunction,
-  anInteger,
-  anObject,
-  aText,
-  checkOptions,
-  ClusterError,
-  retry,
-  shown,
-  systemClock,
-  systemEntropy,
-  type Clock,
-  type Entropy,
-  type Rule,
-  type Rules,
-  type Timer,
-} from '@muster/base';
+import { anything, ClusterError, retry, shown, systemClock, systemEntropy } from '@muster/base';
+import type { Clock, Rules, Timer } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
+import { aFlag, aSignal, checkKnown, checkTopic } from '../arguments.ts';
 import { Borrowed } from '../borrowed.ts';
 import { signsOfLife } from '../brokers.ts';
-import {
-  isDurable,
-  type Draft,
-  type Message,
-  type Publisher,
-  type PublishOptions,
-  type TopicSettings,
-} from '../events.ts';
+import { isDurable, type Draft, type Message, type PublishOptions } from '../events.ts';
 import { encodeFrame, eventBytes, frameBytes, keysOf, type Frame, type PackedEvent } from '../frame.ts';
 import { idWithName } from '../heard-producers.ts';
 import { holding, isRetryable } from '../pause.ts';
@@ -33,51 +12,11 @@ import { Removal } from '../removal.ts';
 import { cancelledBy, endsWithin, Pending, untilAborted, whenAborted } from '../stopping.ts';
 import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
-import { messageOf, warn, warnOfAsync } from '../warning.ts';
+import { messageOf, warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
-import { Drafts, withKey } from './drafts.ts';
+import { Drafts, putBody, withKey } from './drafts.ts';
+import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
-
-export interface StreamProducerOptions extends TopicSettings {
-  /** The event system. It stays open when the producer is closed. */
-  readonly publisher: Publisher;
-  /**
-   * The producer succeeds the last one with this name, which then no longer keeps a topic open. Default: it succeeds one without a name
-   * that has left, or has been dead for 30 s.
-   */
-  readonly name?: string | undefined;
-  /** Keeps the values that are too large for an event. Without a store all values travel in events. */
-  readonly store?: Store | undefined;
-  /** Stores of single topics, instead of `store`. */
-  readonly stores?: Readonly<Record<string, Store>> | undefined;
-  /** Bytes up to which a value travels in its event; larger ones go to the store. Default 16,384. */
-  readonly inlineUpTo?: number | undefined;
-  /** Events leave together: when there are `count` (1,000) or `bytes` (1 MiB) of them, or `ms` after the first (0, the end of the turn). */
-  readonly batch?: Partial<Batch> | undefined;
-  /** Size limit of the events of a topic that wait to be published, in bytes. Default 64 MiB. */
-  readonly room?: number | undefined;
-  /**
-   * Milliseconds for which events are published again while the event system is away. Afterwards `send` fails; whether the event was
-   * accepted is then unknown. `close` gives up when no event was accepted for so long, or for 5 s if that is more. Default 60,000.
-   */
-  readonly patience?: number | undefined;
-  /**
-   * Milliseconds after which a value is removed from its store if the event system stores no events: nobody knows then who has read it.
-   * `close` waits for that. With `Infinity` the values are left to the `ttl` of their store. Default 60,000.
-   */
-  readonly lease?: number | undefined;
-  /** Sends only the values for which this returns true. Nothing is stored of the others. */
-  readonly filter?: ((value: unknown, metadata: unknown, topic: string) => boolean) | undefined;
-  /**
-   * Makes one value of those that leave together, as `batch` says; `bytes` counts only if it is given. It gets copies of plain
-   * data. Its result is one value: if that cannot be sent, the `send` of each of them fails. Their metadata is merged; of a field that
-   * several have, the last counts. Metadata without fields, such as a string or a list, replaces what came before. The event has the
-   * `id` of its only value, or a hash of the ids if each of its values has one; otherwise a unique id.
-   */
-  readonly aggregate?: ((values: readonly unknown[], topic: string) => unknown) | undefined;
-  readonly clock?: Clock | undefined;
-  readonly entropy?: Entropy | undefined;
-}
 
 export interface SendOptions {
   /** Small data that consumers see without fetching the value. */
@@ -93,39 +32,8 @@ interface ClosingOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const someBytes: Rule = { holds: (value) => Number(value) >= 0, is: 'a number of bytes' };
-const aTime: Rule = { holds: (value) => Number(value) >= 0, is: 'a number of milliseconds' };
-const texts: Rule = {
-  holds: (value) => Array.isArray(value) && value.every((each) => aText.holds(each)),
-  is: 'a list of names',
-};
-
-const rules: Rules<StreamProducerOptions> = {
-  publisher: anObject,
-  name: aText,
-  store: anObject,
-  stores: anObject,
-  inlineUpTo: someBytes,
-  batch: anObject,
-  room: someBytes,
-  patience: aTime,
-  lease: aTime,
-  filter: aFunction,
-  aggregate: aFunction,
-  groups: texts,
-  behind: anInteger(1),
-  keep: anObject,
-  clock: anObject,
-  entropy: anObject,
-};
-const batchRules: Rules<Batch> = {
-  count: anInteger(1),
-  bytes: anInteger(1),
-  ms: aTime,
-};
-
-const aLimit: Rule = { holds: (value) => typeof value === 'number' && value >= 0, is: 'a number that is 0 or more' };
-const keepRules: Rules<NonNullable<TopicSettings['keep']>> = { ms: aLimit, bytes: aLimit };
+const sendRules: Rules<SendOptions> = { metadata: anything, id: anything, signal: aSignal };
+const closingRules: Rules<ClosingOptions> = { signal: aSignal };
 
 /** Milliseconds for which `close` waits at least for the next accepted event, and at most for the word that it has left. */
 const closePatience = 5_000;
@@ -182,14 +90,9 @@ export class StreamProducer implements AsyncDisposable {
   #isClosed = false;
 
   /** @throws ClusterError `bad_options` */
-  constructor(options: StreamProducerOptions) {
-    checkOptions(options, rules, { of: 'a StreamProducer' });
+  constructor(given: StreamProducerOptions) {
+    const options = checked(given);
     const { publisher, clock = systemClock, entropy = systemEntropy, batch = {}, inlineUpTo = 16_384 } = options;
-    checkOptions(batch, batchRules, { of: 'a StreamProducer', within: 'batch.' });
-    checkOptions(options.keep ?? {}, keepRules, { of: 'a StreamProducer', within: 'keep.' });
-    if (options.keep && options.keep.ms === undefined && options.keep.bytes === undefined)
-      throw new ClusterError('bad_options', 'keep of a StreamProducer needs ms, bytes or both; got neither.');
-    warnOfAsync(options.filter, 'StreamProducer');
     this.#options = options;
     this.#clock = clock;
     this.#borrowed = new Borrowed(refs, isDurable(publisher));
@@ -214,13 +117,13 @@ export class StreamProducer implements AsyncDisposable {
 
   /**
    * Sends a value. Resolves when the event system has accepted the event, and waits while consumers are too far behind. Events of a
-   * topic keep their order. Do not change bytes and typed arrays afterwards.
-   * @throws ClusterError `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
+   * topic keep their order. The value is copied at once, so you may use its objects and bytes again.
+   * @throws ClusterError `bad_options`, `closed`, `cancelled`, `not_serializable`, `overloaded` when too much waits; StoreError when the value cannot be stored
    */
   send(topic: string, value: unknown, options?: SendOptions): Promise<void> {
     try {
+      checkKnown(options, sendRules, 'send()');
       const signal = options?.signal;
-      checkSignal(signal);
       if (signal?.aborted) throw notSent(signal);
       const sending = this.#topic(topic);
       if (sending.closing || this.#isClosed) throw closed(topic);
@@ -242,8 +145,8 @@ export class StreamProducer implements AsyncDisposable {
   #sendOne(topic: string, sending: Sending, value: unknown, options: SendOptions | undefined): Promise<void> {
     try {
       this.#borrowed.take(); // Those of values that were only measured, or were refused.
-      const { metadata, id } = options === undefined ? unlabelled : this.#labels(options);
-      const body = this.#unresolved.encodeWhole(this.#codec, value);
+      const { metadata, id } = options ? this.#labels(options) : unlabelled;
+      const body = unshared(this.#unresolved.encodeWhole(this.#codec, value), value);
       const borrowed = this.#borrowed.take();
       if (body instanceof Promise || borrowed) {
         if (body instanceof Promise) body.catch(() => {}); // The send may be refused first.
@@ -282,13 +185,15 @@ export class StreamProducer implements AsyncDisposable {
 
   /** Publishes what waits for its batch, of one topic or of all. Failures are told by each `send`. */
   async flush(topic?: string): Promise<void> {
+    if (topic !== undefined) checkTopic(topic);
     const chosen = [...this.#topics].filter(([name]) => topic === undefined || name === topic);
     await Promise.all(chosen.map(([, sending]) => flushed(sending)));
   }
 
   /** Publishes what waits, and ends the topic for this producer. May be called twice. @throws as `close` does */
-  async closeTopic(topic: string, { signal }: ClosingOptions = {}): Promise<void> {
-    checkSignal(signal);
+  async closeTopic(topic: string, options: ClosingOptions = {}): Promise<void> {
+    checkKnown(options, closingRules, 'closeTopic()');
+    const { signal } = options;
     const sending = this.#topic(topic);
     sending.closing ??= this.#end(topic, sending);
     await this.#closed(sending, sending.closing, signal);
@@ -299,8 +204,9 @@ export class StreamProducer implements AsyncDisposable {
    * called twice.
    * @throws ClusterError `timeout` when no event was accepted for `patience`, `cancelled`. The topic stays open then.
    */
-  async close({ end = true, signal }: ClosingOptions & { readonly end?: boolean } = {}): Promise<void> {
-    checkSignal(signal);
+  async close(options: ClosingOptions & { readonly end?: boolean } = {}): Promise<void> {
+    checkKnown(options, { end: aFlag, ...closingRules }, 'close() of a producer');
+    const { end = true, signal } = options;
     this.#isClosed = true;
     const closings = [...this.#topics].map(([topic, sending]) =>
       end
@@ -324,7 +230,7 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   #labels({ metadata, id }: SendOptions): Pick<PackedEvent, 'id' | 'metadata'> {
-    return { metadata: metadata === undefined ? undefined : this.#codec.encode(metadata), id };
+    return { metadata: metadata === undefined ? undefined : unshared(this.#codec.encode(metadata), metadata), id };
   }
 
   /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
@@ -352,6 +258,7 @@ export class StreamProducer implements AsyncDisposable {
   #topic(name: string): Sending {
     const known = this.#topics.get(name);
     if (known) return known;
+    checkTopic(name);
     if (this.#isClosed) throw closed(name);
     const { publisher, groups, behind, keep, room = 64 * 2 ** 20 } = this.#options;
     const settings = { groups, behind, keep, producer: this.#id, name: this.#options.name };
@@ -571,9 +478,10 @@ export class StreamProducer implements AsyncDisposable {
   }
 }
 
-function checkSignal(signal: AbortSignal | undefined): void {
-  if (signal !== undefined && typeof signal?.addEventListener !== 'function')
-    throw new ClusterError('bad_options', `signal must be an AbortSignal; got ${shown(signal)}.`);
+/** The codec passes bytes on as they are, and the sender may fill them again before they have left. */
+function unshared<Encoded>(encoded: Encoded, value: unknown): Encoded | Uint8Array {
+  const isShared = ArrayBuffer.isView(value) && encoded instanceof Uint8Array && encoded.buffer === value.buffer;
+  return isShared ? Buffer.from(encoded) : encoded;
 }
 
 function flushed({ aggregation, outbox }: Sending): Promise<void> {
@@ -582,7 +490,7 @@ function flushed({ aggregation, outbox }: Sending): Promise<void> {
 }
 
 async function kept(store: Store, event: PackedEvent, signal: AbortSignal): Promise<PackedEvent> {
-  return withKey(event, (await store.putEncoded(event.body, { signal })).key);
+  return withKey(event, (await putBody(store, event, { signal })).key);
 }
 
 function closed(topic: string): ClusterError {

@@ -284,7 +284,7 @@ function startOf(from: From): string {
 }
 
 function fenced(topic: string): ClusterError {
-  const text = `This producer was not heard for an hour, so values for the topic "${topic}" were removed before their events came: send them again.`;
+  const text = `Redis has lost its data, or has not heard this producer for an hour. It no longer knows the stored values of events for "${topic}": send them again.`;
   return new ClusterError('fenced', text, { detail: topic });
 }
 

@@ -4,7 +4,8 @@ import { deadLetterGroup, deadLetterTopic, type DeadLetter } from '../consumer/d
 import { StreamConsumer, type StreamConsumerOptions } from '../consumer/stream-consumer.ts';
 import type { Subscription } from '../events.ts';
 import { MemoryEvents } from '../memory/memory-events.ts';
-import { StreamProducer, type StreamProducerOptions } from '../producer/stream-producer.ts';
+import type { StreamProducerOptions } from '../producer/options.ts';
+import { StreamProducer } from '../producer/stream-producer.ts';
 
 export const never = (): Promise<never> => new Promise(() => {});
 
