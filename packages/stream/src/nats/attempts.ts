@@ -17,6 +17,8 @@ export interface Note extends Sent {
   readonly isSuspect: boolean;
   /** It went back without a delay, so it comes before later messages. */
   readonly isDue: boolean;
+  /** The deliveries that its consumer had made when it went back, as far as the reader knew. */
+  readonly count?: number;
 }
 
 /** What a delivery means. A delivery that no note explains follows a reader that has vanished. */
@@ -59,14 +61,12 @@ export class Attempts {
     return stored && stored.deliveries > (own?.deliveries ?? 0) ? stored : (own ?? stored);
   }
 
-  /** The places of messages that went back without a delay. They may have been delivered or acknowledged since. */
-  async due(): Promise<number[]> {
+  /** The notes of messages that went back without a delay. They may have been delivered or acknowledged since. */
+  async due(): Promise<Note[]> {
     const names = await this.#names();
     const records = await Promise.all(names.map((name) => this.#places.recorded(this.#topic, name)));
     const notes = [...records.flatMap((record) => record?.json<Note>() ?? []), ...this.#own.values()];
-    return [...new Map(notes.map((note) => [note.place, note])).values()].flatMap(({ place, isDue }) =>
-      isDue ? place : [],
-    );
+    return [...new Map(notes.map((note) => [note.place, note])).values()].filter(({ isDue }) => isDue);
   }
 
   /** @throws ClusterError `unavailable` */

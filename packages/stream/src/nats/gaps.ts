@@ -31,6 +31,11 @@ export class Gaps {
     return (this.#since?.length ?? 0) > 0;
   }
 
+  /** Whether this reader has its group for itself, and has heard all that was delivered by then. */
+  isAloneUpTo({ consumer_seq: count }: Delivered): boolean {
+    return !this.isOpen && this.#inRow >= alone && (this.#last?.consumer_seq ?? 0) >= count;
+  }
+
   expect(more: number): void {
     this.#expected = Math.max(0, this.#expected + more);
   }

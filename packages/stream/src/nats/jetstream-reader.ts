@@ -11,6 +11,7 @@ import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
 import { ackWait, hasLeader, isLog, trusted, type Places } from './places.ts';
 import { Producers } from './producers.ts';
+import { Reminders } from './reminders.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
@@ -46,6 +47,7 @@ export class JetStreamReader implements Subscription {
   #waiting: Held[] = [];
   readonly #attempts: Attempts;
   readonly #gaps = new Gaps();
+  readonly #reminders: Reminders;
   /** Redeliveries in `waiting` whose attempts are not known yet. */
   readonly #unjudged = new Set<Held>();
   /** The places of held messages that are being acknowledged or given back. */
@@ -97,6 +99,9 @@ export class JetStreamReader implements Subscription {
     this.#last = consumer.delivered.stream_seq;
     this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
+    const reminded = (): void => void ([this.#mayGather, this.#isLastFresh] = [true, false]);
+    const known = { attempts: this.#attempts, gaps: this.#gaps, held: this.#held };
+    this.#reminders = new Reminders({ nats, places, topic, group, ...known, reminded });
     const trimming = { nats, places, topic, group, remover: () => this.#remove };
     this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
   }
@@ -119,6 +124,7 @@ export class JetStreamReader implements Subscription {
       this.#trimmer?.forget();
       this.#attempts.doubt();
       this.#gaps.broke();
+      this.#reminders.doubt();
       this.#doubt();
     };
     const denied = ({ detail }: { readonly detail: string }, subject: string): void => {
@@ -131,13 +137,15 @@ export class JetStreamReader implements Subscription {
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {
     while (!this.#closing) {
-      if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !this.#mayGather && !this.#gaps.isOvertaken) {
+      const mayOvertake = this.#mayGather || this.#gaps.isOvertaken || this.#reminders.mustCheck;
+      if (this.#waiting.length > 0 && this.#unjudged.size === 0 && !mayOvertake) {
         const found = this.#waiting.slice(0, most);
         this.#waiting = this.#waiting.slice(found.length);
         return found;
       }
       try {
-        if (this.#gaps.isOpen) await this.#closeGap();
+        if (this.#gaps.isOpen) await this.#reminders.closeGap();
+        if (this.#reminders.mustCheck) await this.#reminders.check();
         if (this.#unjudged.size > 0) await this.#judge();
         if (this.#mayGather) await this.#gather();
         if (this.#waiting.length > 0) continue;
@@ -156,31 +164,6 @@ export class JetStreamReader implements Subscription {
       }
     }
     return undefined;
-  }
-
-  /** Has the server send again what was lost with the connection, before later messages are handed out. */
-  async #closeGap(): Promise<void> {
-    const { places, topic, group } = this.#options;
-    const info = await places.consumer(topic, group);
-    await this.#remind(info);
-    const { delivered = { consumer_seq: 0, stream_seq: 0 } } = info ?? {};
-    await this.#askAgain(this.#gaps.close(delivered), delivered.consumer_seq);
-  }
-
-  /**
-   * A server that restarts, or becomes the leader, does not know which messages were given back. It would send them after `ackWait`,
-   * behind later ones. Until it has delivered something, it names no time of the last delivery.
-   */
-  async #remind(info: ConsumerInfo | undefined): Promise<void> {
-    if (info !== undefined && info.num_ack_pending > 0 && !info.delivered.last_active)
-      await this.#askAgain(await this.#attempts.due(), info.delivered.consumer_seq);
-  }
-
-  async #askAgain(all: readonly number[], count: number): Promise<void> {
-    const lost = all.filter((place) => !this.#held.has(`${place}`)).sort((a, b) => a - b);
-    const replies = lost.map((place) => ({ reply: replyTo(this.#options, place, count) }));
-    await answerAll(this.#options.nats, replies, nakAfter(0));
-    if (lost.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
 
   /** Finds out which attempts the redeliveries are, and puts them in their order. */
@@ -321,7 +304,8 @@ export class JetStreamReader implements Subscription {
     const { nats } = this.#options;
     const all = some.toSorted((a, b) => a.place - b.place);
     const known = all.filter(({ reply }) => reply !== '');
-    const noted = Promise.all(known.map((held) => this.#retrying(() => this.#attempts.write(noteOf(held, step, ms)))));
+    const notes = known.map((held) => ({ ...noteOf(held, step, ms), count: this.#reminders.count }));
+    const noted = Promise.all(notes.map((note) => this.#retrying(() => this.#attempts.write(note))));
     if (this.#closing) return nakInTime(nats, known, ms, noted);
     await noted;
     for (const held of all) {
@@ -387,10 +371,14 @@ export class JetStreamReader implements Subscription {
     const { nats, places, topic, group } = this.#options;
     // Messages that are on their way must go back too, and none may come back to this reader.
     await this.#retrying(() => nats.flush());
+    const isAlone = await this.#reminders.hearOut(() => this.#asked);
     await this.#drain?.().catch(() => {}); // Nothing is on its way on a broken connection.
     // This question makes the server drop the requests that nobody hears any more. If a server of 2.9 finds only such a request for a
     // redelivery, it puts that off for `ackWait`, and delivers its newest message again as if for the first time.
-    await this.#retrying(() => places.consumer(topic, group));
+    const info = await this.#retrying(() => places.consumer(topic, group));
+    if (info) this.#reminders.count = info.delivered.consumer_seq;
+    if (this.#reminders.mustCheck) await this.#reminders.check().catch(nats.warnOfRefusal);
+    if (info && isAlone) await this.#reminders.recover(info).catch(nats.warnOfRefusal);
     await this.#judge();
     await this.#giveBack(
       [...this.#held.values()].filter(({ place, reply }) => reply !== '' && !this.#settling.has(place)),
@@ -429,7 +417,7 @@ export class JetStreamReader implements Subscription {
     await places.claim(topic);
     await places.claim(topic, group);
     const info = await places.consumer(topic, group);
-    await this.#remind(info);
+    await this.#reminders.remind(info);
     this.#config = info?.config;
     if (this.#config === undefined) return this.#restore();
     this.#missing = undefined;
@@ -506,6 +494,7 @@ export class JetStreamReader implements Subscription {
     this.#size = Math.max(data.length, 0.95 * this.#size);
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
+    this.#reminders.hear(count, deliveries);
     this.#last = Math.max(this.#last, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
@@ -565,6 +554,7 @@ export class JetStreamReader implements Subscription {
 
   /** Nothing is on its way, and the consumer must be looked at. */
   #doubt(failure?: unknown): void {
+    if (this.#asked > 0 || failure !== undefined) this.#reminders.doubt();
     this.#config = undefined;
     this.#failure ??= failure;
     this.#look(Infinity);

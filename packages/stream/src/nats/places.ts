@@ -24,6 +24,9 @@ export const trusted = 1_000;
 /** Milliseconds of silence after which the drafts of a producer are abandoned. */
 export const draftLife = 3_600_000;
 
+/** Records that are removed side by side, where no purge can be used. */
+const dropsAtOnce = 256;
+
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
 const spent = '=spent';
 
@@ -415,13 +418,15 @@ export class Places {
     // A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all records.
     if (!isInCluster || !version.startsWith('2.9.'))
       return ((await this.asked(({ streams }) => streams.purge(this.#registry, { filter })))?.purged ?? 0) > 0;
+    const drop = async (one: string): Promise<boolean> => {
+      const found = await this.recorded(topic, one);
+      return found !== undefined && this.dropRecord(found.seq);
+    };
+    const names = /[*>]/.test(name) ? await this.records(topic, name) : [name];
     let hadAny = false;
-    for (let seq = 1; ; seq += 1) {
-      const query = { seq, next_by_subj: filter };
-      const found = await this.asked(({ streams }) => streams.getMessage(this.#registry, query));
-      if (!found) return hadAny;
-      hadAny = (await this.dropRecord((seq = found.seq))) || hadAny;
-    }
+    for (let at = 0; at < names.length; at += dropsAtOnce)
+      hadAny = (await Promise.all(names.slice(at, at + dropsAtOnce).map(drop))).includes(true) || hadAny;
+    return hadAny;
   }
 
   /** Removes a record unless it was written again. Returns whether it has. */
