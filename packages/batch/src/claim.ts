@@ -36,6 +36,12 @@ export class Suspects {
   }
 }
 
+const tasks = new WeakMap<object, string>();
+
+/** The task of a claim, or of its `meta`. */
+export const taskOf = (rows: SomeRows | undefined): string | undefined =>
+  rows && tasks.get(rows instanceof Claim ? rows.meta : rows);
+
 const retries = new WeakSet<Claim>();
 
 export interface ClaimParts {
@@ -63,6 +69,7 @@ export class Claim {
     this.id = claim;
     this.meta = handedOut({ partition: parts.partition, rows: [...rows], columns, ...(notes && { notes }) });
     this.#parts = parts;
+    tasks.set(this.meta, parts.task);
     if (parts.claimed.attempts.length > 0) retries.add(this);
   }
 

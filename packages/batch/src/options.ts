@@ -123,7 +123,7 @@ function mustBeOptions(of: string, options: unknown): void {
 export function boundsIn(of: string, options: CallBounds): CallBounds {
   mustBeOptions(of, options);
   const own = { timeout: options.timeout ?? undefined, signal: options.signal ?? undefined };
-  checkOptions(own, bounds, { of });
+  if ((own.timeout ?? own.signal) !== undefined) checkOptions(own, bounds, { of });
   return own;
 }
 

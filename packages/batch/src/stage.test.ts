@@ -184,3 +184,14 @@ it.each(['stage', 'stream'])(
     expect(await batches.stage('read', quiet, () => undefined)).toMatchObject({ done: 3 });
   },
 );
+
+it('A stage does not wait for a task that only held a row while another one wrote it', async () => {
+  const { batches } = await filled(2);
+  await batches.open({ attempts: 1 });
+  const beside = await batches.claim(['n'], 1, { task: 'look' });
+  const claim = await batches.claim(['n'], 1, { task: 'write' });
+  await batches.put({ y: [0] }, { rows: claim });
+  await Promise.all([claim?.ack(), beside?.ack()]);
+  await (await batches.claim(['n'], 1, { task: 'write' }))?.nack('bad');
+  expect(await batches.stage('read', { reads: ['y'] }, () => undefined)).toMatchObject({ done: 1 });
+});

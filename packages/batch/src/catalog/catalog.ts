@@ -271,7 +271,8 @@ export class Catalog implements CatalogState {
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */
-  #publish({ put: id, blocks: facts, claim = 0, acks, offersAll }: Extract<Change, { op: 'publish' }>): Runs | null {
+  #publish(op: Extract<Change, { op: 'publish' }>): Runs | null {
+    const { put: id, blocks: facts, claim = 0, acks, offersAll } = op;
     const put = this.puts.get(id);
     if (put === undefined) {
       if (id < this.nextId && !this.failed.has(id)) return null; // The answer to the first publication was lost.
@@ -289,8 +290,8 @@ export class Catalog implements CatalogState {
     partition.offerWritten(put, written, { offersAll, now: this.now });
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
     if (put.token !== undefined && put.isKey === true) partition.tags.set(put.token, undefined);
-    const writer = partition.tasks.get(this.claims.get(claim)?.task ?? '');
-    // A put without a claim is taken for one of the tasks that have its rows.
+    const writer = partition.tasks.get((claim === 0 ? op.task : this.claims.get(claim)?.task) ?? '');
+    // Any other put is taken for one of the tasks that have its rows.
     const holders = [...partition.tasks.values()].filter((task) => !put.isNew && task.isClaimed(put.rows[0] as number));
     for (const task of writer ? [writer] : holders) for (const column of written) task.writes.add(column);
     if (acks === true && writer !== undefined) this.#ack({ op: 'ack', claim, rows: put.rows });
@@ -382,12 +383,9 @@ export class Catalog implements CatalogState {
     const { partition: name, task: taskName, rows, until } = this.claims.get(claim) as Claim;
     const partition = this.partition(name);
     const task = partition.tasks.get(taskName) as Task;
-    return {
-      claim,
-      lease: until - this.now,
-      attempts: task.attemptsOf(rows),
-      ...partition.locate(rows, columns?.map((each) => partition.column(each)) ?? task.columns, this.blocks.notes),
-    };
+    const numbers = columns?.map((each) => partition.column(each)) ?? task.columns;
+    const located = partition.locate(rows, numbers, this.blocks.notes);
+    return { claim, lease: until - this.now, attempts: task.attemptsOf(rows), ...located };
   }
 
   #draw(partition: Partition, op: Extract<Question, { op: 'draw' }>): Drawn | Claimed | 'empty' {

@@ -104,7 +104,7 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
-      /** The task of that claim, which may have been reset. */
+      /** The task of that claim, which may have been reset. Without a claim, it only says who writes these columns. */
       readonly task?: string | undefined;
       /** The step of that claim, whose rows another rank may have given back. */
       readonly step?: string | undefined;

@@ -28,7 +28,7 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
-  /** The task and the step of that claim. */
+  /** The task and the step of that claim. A task without a claim only says who writes these columns. */
   readonly task?: string | undefined;
   readonly step?: string | undefined;
   /** The rows of the claim are acknowledged in the same step. */
