@@ -58,6 +58,24 @@ it('An append whose answer was lost is not repeated when its position has been t
   expect(await log.end()).toBe(2);
 });
 
+it.each([
+  ['spares a log that was begun since', true, 2],
+  ['is repeated if it has not arrived, also for a log that has grown since', false, 0],
+])('A removal without an answer %s', async (_, hasArrived, end) => {
+  const backend = new MemoryBackend();
+  const store = new BackedLogs({ name: 'memory', reach: 'process', backend, timeout: 10_000 });
+  await store.open('a').append([Buffer.from('old')]);
+  const remove = backend.remove.bind(backend);
+  backend.remove = async (log) => {
+    backend.remove = remove;
+    if (hasArrived) await remove(log);
+    await store.open('a').append([Buffer.from('new'), Buffer.from('too')]);
+    throw new Error('no answer');
+  };
+  await store.remove('a');
+  expect(await store.open('a').end()).toBe(end);
+});
+
 it('An append fails if its store takes nothing behind its own end', async () => {
   const clock = virtualClock();
   const backend = new MemoryBackend();

@@ -124,8 +124,10 @@ export class BackedLog implements Log {
   async trim(upTo: number): Promise<void> {
     checkPosition('upTo', upTo);
     await this.#call(async () => {
-      if (this.#appends.isGuarded && (await this.#ownEnd()) === undefined) return;
-      await this.#options.backend.trim(this.name, upTo);
+      const { backend, ids } = this.#options;
+      const writer = this.#appends.isGuarded ? ids.writer : undefined;
+      // Backends of users may not know `writer`.
+      if (writer === undefined || (await this.#ownEnd()) !== undefined) await backend.trim(this.name, upTo, writer);
     });
   }
 

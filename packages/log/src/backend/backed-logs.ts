@@ -7,7 +7,8 @@ import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';
 import { checkName } from './check.ts';
 import { RecordIds } from './record.ts';
-import { backOff, isPassing, patiently, within } from './waiting.ts';
+import { removeOnce } from './remove-once.ts';
+import { backOff, isPassing, within } from './waiting.ts';
 
 /** What a store takes from its process rather than from its configuration. */
 export interface LogSeams {
@@ -94,7 +95,7 @@ export class BackedLogs implements LogStore {
     const over = this.#begin();
     const errorOf = (error: unknown): LogError => this.#errorOf(error, name);
     const patience = { clock: this.#clock, timeout: this.#timeout, errorOf, answers: this.#backend.answers };
-    const removal = patiently(async () => this.#backend.remove(name), patience).finally(over);
+    const removal = removeOnce(this.#backend, name, patience).finally(over);
     this.#removals.add(removal);
     await removal.finally(() => this.#removals.delete(removal));
   }

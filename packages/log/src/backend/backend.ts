@@ -27,8 +27,8 @@ export interface LogBackend {
    * a store that can lose records fails with `conflict` if the log no longer goes on from that one.
    */
   read(log: string, after: number, seen?: Uint8Array, signal?: AbortSignal): AsyncIterable<readonly Uint8Array[]>;
-  /** Removes records that end at `upTo` or before; never the newest one. */
-  trim(log: string, upTo: number): Promise<unknown>;
+  /** Removes records that end at `upTo` or before; never the newest one. With `writer`, only if the id of that one begins so. */
+  trim(log: string, upTo: number, writer?: Uint8Array): Promise<unknown>;
   remove(log: string): Promise<unknown>;
   /** Removes the log if its newest record ends at `last`, and has this id if one is given. */
   removeAt?(log: string, last: number, id?: Uint8Array): Promise<unknown>;

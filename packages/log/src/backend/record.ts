@@ -70,9 +70,9 @@ export function headOf(record: Uint8Array): Uint8Array {
   return record.subarray(0, headBytes);
 }
 
-/** Whether a record, or its head, has this id. No id: any record has it. */
+/** Whether a record, or its head, has this id, or one that begins so. No id: any record has it. */
 export function hasId(record: Uint8Array | undefined, id: Uint8Array | undefined): boolean {
-  return id === undefined || (record !== undefined && Buffer.compare(idOf(record), id) === 0);
+  return id === undefined || (record !== undefined && Buffer.compare(idOf(record).subarray(0, id.length), id) === 0);
 }
 
 export function idOf(record: Uint8Array): Uint8Array {
@@ -111,22 +111,23 @@ export function readRecord(from: Uint8Array): LogRecord {
 
 /** Gives each record of one writer an id of its own. */
 export class RecordIds {
-  readonly #writer: Uint8Array;
+  /** How its ids begin. */
+  readonly writer: Uint8Array;
   #number = 0;
 
   /** `writer`: 8 random bytes. */
   constructor(writer: Uint8Array) {
-    this.#writer = writer;
+    this.writer = writer;
   }
 
   /** Whether this writer has made the record. */
   hasMade(record: Uint8Array | undefined): boolean {
-    return record !== undefined && Buffer.compare(idOf(record).subarray(0, 8), this.#writer) === 0;
+    return hasId(record, this.writer);
   }
 
   next(): Uint8Array {
     const id = Buffer.alloc(idBytes);
-    id.set(this.#writer);
+    id.set(this.writer);
     id.writeUInt32BE((this.#number = (this.#number + 1) % 2 ** 32), 8);
     return id;
   }

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import { LmdbConnection } from '@muster/backends/lmdb';
 import { packRecord } from '../backend/record.ts';
-import type { Log } from '../log.ts';
+import type { Log, LogFence } from '../log.ts';
 import { bundledSuite } from '../testing/bundled-suite.ts';
 import { logSuite } from '../testing/index.ts';
 import { packFrame } from './ahead-file.ts';
@@ -281,13 +281,38 @@ it('An LMDB log is removed although a writer overtakes each listing of its recor
   await store.close();
 });
 
-it.each([false, true])('acknowledges no append after its directory was removed (alone: %s)', async (alone) => {
+it.each([
+  ['append', (log: Log) => log.append([Buffer.from('late')], { after: 2 }).catch(() => undefined)],
+  ['trim', (log: Log) => log.trim(1)],
+  ['removal', (_: Log, fence?: LogFence) => fence?.removeAt(2)],
+])('The %s of a fenced writer spares a log that is written anew just before the commit', async (_, act) => {
+  const store = await lmdbLogs({ directory: place(), fsync: false });
+  const [old, anew] = [store.open('a'), store.open('a')];
+  const fence = old.fence?.();
+  for (const after of [0, 1]) await old.append([Buffer.from('old')], { after });
+  const spy = vi.spyOn(LmdbConnection.prototype, 'commit');
+  spy.mockImplementation(async function (this: LmdbConnection, ...args) {
+    spy.mockRestore();
+    await store.remove('a');
+    for (const text of ['x', 'y']) await anew.append([Buffer.from(text)]);
+    return this.commit(...args);
+  });
+  await act(old, fence);
+  expect(await textsIn(anew)).toEqual(['x', 'y']);
+  await store.close();
+});
+
+it.each([false, true])('neither writes nor reads after its directory was removed (alone: %s)', async (alone) => {
   const directory = place();
   const store = await lmdbLogs({ directory, alone });
   const log = store.open('a');
   await log.append([Buffer.from('1')]);
+  const follower = log.follow()[Symbol.asyncIterator]();
+  await follower.next();
+  const waiting = follower.next();
   rmSync(directory, { recursive: true });
-  await expect(log.append([Buffer.from('2')])).rejects.toThrow(/logs\.mdb was removed or replaced/);
+  const calls = [waiting, log.append([Buffer.from('2')]), log.end(), store.list?.(''), store.remove('a')];
+  await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/logs\.mdb was removed or replaced/)));
   await store.close();
 });
 

@@ -8,7 +8,7 @@ import { privateDirectory } from '@muster/rexi';
 import type { Span } from '../backend/backend.ts';
 import type { LogSeams } from '../backend/backed-logs.ts';
 import { BackedLogs } from '../backend/backed-logs.ts';
-import { checkSeen, hasId, headOf, readRecord } from '../backend/record.ts';
+import { checkSeen, hasId, headOf, idOf, readRecord } from '../backend/record.ts';
 import { Watchers } from '../backend/watchers.ts';
 import { LogError, type LogErrorCode } from '../errors.ts';
 import type { LogStore } from '../log.ts';
@@ -76,6 +76,12 @@ export async function lmdbLogs(options: LmdbLogsOptions): Promise<LmdbLogs> {
   }
 }
 
+/** The random part of the record's id, and its count. */
+function lifeOf(first: Uint8Array): number {
+  const id = Buffer.from(idOf(first));
+  return id.readUIntBE(0, 6) + id.readUInt32BE(8);
+}
+
 function isFull(error: unknown): boolean {
   return error instanceof BackendError ? error.code === 'full' : isFullDisk(error);
 }
@@ -83,7 +89,8 @@ function isFull(error: unknown): boolean {
 /**
  * Each log has an entry for its end, whose version is the last position: a write is made only if that version is the expected one, which
  * the database checks in the transaction. Records lie behind it by their last position, which is their version too. The
- * entry `cut` has the head of the record that was trimmed last, by which a follower at that position knows its log.
+ * entry `cut` has the head of the record that was trimmed last, by which a follower at that position knows its log. The version of
+ * `life` follows from the first record: positions begin anew after a removal, so they do not tell whether it is still the same log.
  */
 class LmdbBackend implements LateBackend {
   readonly #connection: LmdbConnection;
@@ -103,8 +110,7 @@ class LmdbBackend implements LateBackend {
   }
 
   names(): string[] {
-    this.#database.resetReadTxn();
-    const ends = this.#database.getRange({ start: ['end'], end: ['ene'] });
+    const ends = this.#current().getRange({ start: ['end'], end: ['ene'] });
     return Array.from(ends, ({ key, value }) => nameOf((key as string[])[1] as string, value));
   }
 
@@ -112,11 +118,12 @@ class LmdbBackend implements LateBackend {
     this.checkFile();
     if (!this.hasRecord(log, first - 1, behind)) return false;
     const database = this.#database;
-    const write = (): void => this.#put(log, record, last);
+    const write = (): void => this.#put(log, record, { first, last });
     const end = ['end', keyOf(log)];
-    const isWritten = await this.#connection.commit({ entries: 2, bytes: record.length }, () =>
-      first === 1 ? database.ifNoExists(end, write) : database.ifVersion(end, first - 1, write),
-    );
+    const ifNext = (): Promise<boolean> =>
+      first === 1 ? database.ifNoExists(end, write) : database.ifVersion(end, first - 1, write);
+    const change = { entries: first === 1 ? 3 : 2, bytes: record.length };
+    const isWritten = await this.#connection.commit(change, behind ? this.#inThisLife(log, ifNext) : ifNext);
     if (isWritten) this.#watchers.wake(log);
     return isWritten;
   }
@@ -126,8 +133,31 @@ class LmdbBackend implements LateBackend {
     throw new LogError('corrupt', { detail: `${this.#connection.path} was removed or replaced while it was open` });
   }
 
-  #put(log: string, record: Uint8Array, last: number): void {
+  /** The database with all that other processes have acknowledged, also since this turn first read. */
+  #current(): LmdbConnection['database'] {
+    this.checkFile();
+    this.#database.resetReadTxn();
+    return this.#database;
+  }
+
+  /** Makes a conditional write depend on the log being the one that this turn reads. */
+  #inThisLife(log: string, write: () => Promise<boolean>): () => Promise<boolean> {
+    const [database, key] = [this.#database, ['life', keyOf(log)]];
+    const life = database.getEntry(key)?.version;
+    return async () => {
+      let inner: Promise<boolean> | undefined;
+      // If the commit fails, the outer promise tells of it.
+      const block = (): void => void (inner = write().catch(() => false));
+      const isSame = await (life === undefined
+        ? database.ifNoExists(key, block)
+        : database.ifVersion(key, life, block));
+      return isSame && (await inner) === true;
+    };
+  }
+
+  #put(log: string, record: Uint8Array, { first, last }: Span): void {
     const key = keyOf(log);
+    if (first === 1) void this.#database.put(['life', key], nothing, lifeOf(record));
     void this.#database.put(['end', key], labelOf(log), last);
     void this.#database.put(['log', key, last], record, last);
   }
@@ -158,19 +188,22 @@ class LmdbBackend implements LateBackend {
     const database = this.#database;
     const bytes = frames.reduce((sum, { record }) => sum + record.length, 0);
     const write = (): void => {
-      for (const { log, record } of frames) this.#put(log, record, readRecord(record).last);
+      for (const { log, record } of frames) this.#put(log, record, readRecord(record));
       void database.put(['taken'], nothing, newest.number);
     };
-    await this.#connection.commit({ entries: 2 * frames.length, bytes }, () => {
-      if (after === undefined) return database.batch(write);
-      return after === 0 ? database.ifNoExists(['taken'], write) : database.ifVersion(['taken'], after, write);
-    });
+    await this.#connection.commit(
+      { entries: 2 * frames.length + frames.filter(({ record }) => readRecord(record).first === 1).length, bytes },
+      () => {
+        if (after === undefined) return database.batch(write);
+        return after === 0 ? database.ifNoExists(['taken'], write) : database.ifVersion(['taken'], after, write);
+      },
+    );
     // Otherwise this turn goes on to read what was there before.
     database.resetReadTxn();
   }
 
   keepRoom(bytes: number): () => void {
-    return this.#connection.keepRoom({ entries: 2, bytes });
+    return this.#connection.keepRoom({ entries: 3, bytes });
   }
 
   wake(log: string): void {
@@ -178,21 +211,19 @@ class LmdbBackend implements LateBackend {
   }
 
   async newest(log: string): Promise<Uint8Array | undefined> {
-    // Another process may have acknowledged an append since this turn first read.
-    this.#database.resetReadTxn();
     const key = keyOf(log);
     const [start, end] = [
       ['log', key, Infinity],
       ['log', key, 0],
     ];
-    const [newest] = this.#database.getRange({ start, end, reverse: true, limit: 1 });
+    const [newest] = this.#current().getRange({ start, end, reverse: true, limit: 1 });
     return newest?.value;
   }
 
   async *read(log: string, after: number, seen?: Uint8Array): AsyncGenerator<readonly Uint8Array[]> {
     const key = keyOf(log);
     for (let at = after, last = seen; ;) {
-      this.#database.resetReadTxn();
+      this.#current();
       if (last !== undefined) this.#checkSeen(key, last, at);
       const page: Uint8Array[] = [];
       let bytes = 0;
@@ -229,10 +260,10 @@ class LmdbBackend implements LateBackend {
    * Others may write between the listing and the commit, so trimming and removing are conditional. A callback in the transaction
    * would hold the lock of all processes while it waits for this thread, and `process.exit` would never end.
    */
-  async trim(log: string, upTo: number): Promise<void> {
-    const database = this.#database;
-    database.resetReadTxn();
+  async trim(log: string, upTo: number, writer?: Uint8Array): Promise<void> {
+    const database = this.#current();
     const end = this.endOf(log);
+    if (!hasId(this.#headAt(keyOf(log), end), writer)) return;
     const keys = this.#recordsBefore(log, Math.min(upTo + 1, end));
     const newest = keys.at(-1) as [string, string, number] | undefined;
     if (newest === undefined) return;
@@ -244,7 +275,10 @@ class LmdbBackend implements LateBackend {
     };
     // A log that was written anew may end at `last`. If the commit fails, the outer promise tells of it.
     const unlessShorter = (): void => void database.ifVersion(['log', key, end], end, write).catch(() => {});
-    await this.#connection.commit({ entries: keys.length + 1 }, () => database.ifVersion(newest, last, unlessShorter));
+    await this.#connection.commit(
+      { entries: keys.length + 1 },
+      this.#inThisLife(log, () => database.ifVersion(newest, last, unlessShorter)),
+    );
     database.resetReadTxn();
   }
 
@@ -257,18 +291,20 @@ class LmdbBackend implements LateBackend {
   }
 
   async #removeIf(log: string, fits: (end: number) => boolean): Promise<void> {
-    const database = this.#database;
+    const database = this.#current();
     const key = keyOf(log);
-    const keysOfLog = (): Key[] => [['end', key], ['cut', key], ...this.#recordsBefore(log, Infinity)];
-    database.resetReadTxn();
+    const keysOfLog = (): Key[] => [['end', key], ['cut', key], ['life', key], ...this.#recordsBefore(log, Infinity)];
     const end = this.endOf(log);
     if (!fits(end)) return;
     const keys = keysOfLog();
     const write = (): void => {
       for (const each of keys) void database.remove(each);
     };
-    const isRemoved = await this.#connection.commit({ entries: keys.length }, () =>
-      end === 0 ? database.ifNoExists(['end', key], write) : database.ifVersion(['end', key], end, write),
+    const isRemoved = await this.#connection.commit(
+      { entries: keys.length },
+      this.#inThisLife(log, () =>
+        end === 0 ? database.ifNoExists(['end', key], write) : database.ifVersion(['end', key], end, write),
+      ),
     );
     database.resetReadTxn();
     // A busy writer would overtake every further listing. This holds the lock meanwhile, and blocks this thread.

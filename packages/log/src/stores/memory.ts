@@ -47,8 +47,9 @@ export class MemoryBackend implements LogBackend {
     yield records.slice(index).map(({ record }) => record);
   }
 
-  async trim(log: string, upTo: number): Promise<void> {
+  async trim(log: string, upTo: number, writer?: Uint8Array): Promise<void> {
     const records = this.#logs.get(log) ?? [];
+    if (!hasId(records.at(-1)?.record, writer)) return;
     const gone = records.splice(0, Math.min(indexBehind(records, upTo), records.length - 1)).at(-1);
     if (gone) this.#trimmed.set(log, { ...gone, record: Uint8Array.from(headOf(gone.record)) });
   }

@@ -39,6 +39,12 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     await expect(natsLogs(options)).rejects.toMatchObject({ code: 'bad_options' });
   });
 
+  it('takes a timeout that is longer than the timers of Node can be', async () => {
+    const store = await natsLogs({ servers: [server.url], stream: 'PATIENT', timeout: 2 ** 31 });
+    expect(await store.open('a').append([Buffer.from('x')])).toBe(1);
+    await store.close();
+  });
+
   it('lets followers catch up over a slow link, and appends meanwhile', async () => {
     expect(
       await sharesSlowLink(server.port, (port) =>

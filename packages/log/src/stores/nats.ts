@@ -290,12 +290,13 @@ class NatsBackend implements LogBackend {
     return Math.min(from, newest);
   }
 
-  async trim(log: string, upTo: number): Promise<void> {
+  async trim(log: string, upTo: number, writer?: Uint8Array): Promise<void> {
     const newest = await this.#newest(log);
-    if (newest === undefined || upTo === 0) return;
+    if (newest === undefined || upTo === 0 || !hasId(newest.data, writer)) return;
     const isAll = readRecord(newest.data).last <= upTo;
     const kept = isAll ? newest : await this.#behindMark(log, upTo);
-    const seq = kept?.sequence ?? (await this.#find(log, upTo, newest.sequence));
+    // What lies behind the newest record may be of a log that was written anew meanwhile.
+    const seq = Math.min(kept?.sequence ?? (await this.#find(log, upTo, newest.sequence)), newest.sequence);
     // To the server, 0 and 1 mean that everything goes.
     if (seq > 1) await this.#purge({ filter: this.#subject(log), seq });
   }

@@ -87,10 +87,10 @@ call('UNLINK', KEYS[1])
 call('SET', KEYS[1], '')
 call('UNLINK', KEYS[1])`);
 
-/** Takes the first position that stays. The newest record stays too, also of a log that was just written anew. */
+/** Takes the first position that stays, and how the id of the newest record must begin. The newest record stays too, also of a log that was just written anew. */
 const trim = redisScript(`
 local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
-if not newest then return end
+if not newest or newest[2][2]:sub(2, 1 + #ARGV[2]) ~= ARGV[2] then return end
 local last = string.match(newest[1], '^%d+')
 call('XTRIM', KEYS[1], 'MINID', tonumber(ARGV[1]) < tonumber(last) and ARGV[1] or last)`);
 
@@ -189,8 +189,8 @@ class RedisBackend implements LogBackend {
     }
   }
 
-  async trim(log: string, upTo: number): Promise<void> {
-    await this.#connection.run(trim, [await this.#key(log)], `${upTo + 1}`);
+  async trim(log: string, upTo: number, writer?: Uint8Array): Promise<void> {
+    await this.#connection.run(trim, [await this.#key(log)], `${upTo + 1}`, Buffer.from(writer ?? []));
   }
 
   async remove(log: string): Promise<void> {

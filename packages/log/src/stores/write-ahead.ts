@@ -184,9 +184,9 @@ export class WriteAhead implements LogBackend {
     yield* this.#database.read(log, after, seen);
   }
 
-  async trim(log: string, upTo: number): Promise<void> {
+  async trim(log: string, upTo: number, writer?: Uint8Array): Promise<void> {
     await this.#settle(log);
-    await this.#database.trim(log, upTo);
+    await this.#database.trim(log, upTo, writer);
   }
 
   async *list(): AsyncGenerator<readonly string[]> {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { once } from 'node:events';
 import { systemClock } from '@muster/base';
+import { RecordIds } from '../backend/record.ts';
 import type { LogError } from '../errors.ts';
 import type { Log, LogEntry, LogStore } from '../log.ts';
 import type { LogSuiteOptions, TestTools } from './log-suite.ts';
@@ -105,6 +106,21 @@ export function bundledSuite({ describe, it }: TestTools, name: string, { open }
       await fence?.removeAt(3);
       assert.equal(await textOf(anew), 'xyz');
     });
+    check(
+      'lets a fenced writer trim nothing of a log that is written anew right after it has looked',
+      async (log, store) => {
+        log.fence?.();
+        await write(log, 'abc');
+        await store.remove('a');
+        const anew = store.open('a');
+        await write(anew, 'xyz');
+        const hasMade = Reflect.get(RecordIds.prototype, 'hasMade');
+        // As if it had looked a moment earlier.
+        RecordIds.prototype.hasMade = () => true;
+        await log.trim(2).finally(() => (RecordIds.prototype.hasMade = hasMade));
+        assert.equal(await textOf(anew), 'xyz');
+      },
+    );
     check('removes a log at a position only if it ends there', async (log) => {
       const fence = log.fence?.();
       assert.equal(await fence?.newest(), undefined);
