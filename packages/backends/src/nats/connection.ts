@@ -6,6 +6,7 @@ import { backoffDelay, holdProcess, systemClock, type Clock, type Timer } from '
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
+import { timeoutOf } from '../timeout.ts';
 import { dial, filesOf, type DialOptions } from './dial.ts';
 import { failureOf, refusalOf, type ApiError } from './errors.ts';
 import type { NatsOptions } from './options.ts';
@@ -92,7 +93,8 @@ export class NatsConnection {
     options: NatsOptions & { readonly clock?: Clock | undefined },
     needsJetStream: boolean = true,
   ): Promise<NatsConnection> {
-    const { servers = ['nats://127.0.0.1:4222'], timeout = 10_000, clock = systemClock } = options;
+    const { servers = ['nats://127.0.0.1:4222'], clock = systemClock } = options;
+    const timeout = timeoutOf(options);
     const transport = await importPeer(feature, '@nats-io/transport-node', () => import('@nats-io/transport-node'));
     const library = needsJetStream
       ? await importPeer(feature, '@nats-io/jetstream', () => import('@nats-io/jetstream'))

@@ -2,6 +2,7 @@ import { backoffDelay, pause, Slots, systemClock, systemEntropy, type Clock, typ
 import { BackendError } from '../backend-error.ts';
 import { importPeer } from '../import-peer.ts';
 import { Outage } from '../outage.ts';
+import { timeoutOf } from '../timeout.ts';
 import { checkCombination, type RedisOptions } from './options.ts';
 import { isRefusal } from './refusals.ts';
 import { risksIn } from './safety.ts';
@@ -84,7 +85,7 @@ export class RedisConnection {
    */
   static async open(options: RedisOptions, user: RedisUser): Promise<RedisConnection> {
     checkCombination(options);
-    const { timeout = 10_000, replicas = 0 } = options;
+    const [timeout, replicas] = [timeoutOf(options), options.replicas ?? 0];
     const { kind, report = warn, clock = systemClock, linger = 0 } = user;
     const library = await importPeer(kind, '@redis/client', () => import('@redis/client'));
     const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger }), new Lane()];

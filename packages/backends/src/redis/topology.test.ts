@@ -1,5 +1,5 @@
 import { systemClock } from '@muster/base';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { BackendError } from '../backend-error.ts';
 import { topologyOf, type Topology } from './topology.ts';
 
@@ -75,10 +75,30 @@ it('keeps its primary while no sentinel answers, but does not vouch for it', asy
 it('asks another member of a cluster than the one that has failed', async () => {
   let now = 0;
   const asked: string[] = [];
-  const ask = async (address: string): Promise<unknown> => (asked.push(address), []);
+  const ask = async (address: string): Promise<unknown> => (
+    asked.push(address),
+    [[0, 16_383, ['host', 1], ['host', 2]]]
+  );
   const topology = topologyOf({ cluster: [old, next] }, { ask, clock: { now: () => (now += 1_000) } } as never);
   await topology.open();
   topology.doubt(old);
   topology.doubt(old);
   expect(asked.slice(2)).toEqual([next, next]);
+});
+
+it('leaves a member that was removed from its cluster, and does not take its empty answer for the truth', async () => {
+  let [now, isRemoved] = [0, false];
+  const left: string[] = [];
+  const ask = async (address: string): Promise<unknown> =>
+    isRemoved && address === old ? [] : [[0, 16_383, ['host', isRemoved ? 2 : 1], ['host', 2]]];
+  const asking = { ask, leave: (address: string) => left.push(address), clock: { now: () => now } };
+  const topology = topologyOf({ cluster: [old] }, asking as never);
+  await topology.open();
+  isRemoved = true;
+  await vi.waitFor(() => {
+    now += 2_000;
+    expect(topology.addressOf('channel')).toBe(next);
+  });
+  expect(left).toEqual([old]);
+  await expect(topologyOf({ cluster: [old] }, asking as never).open()).rejects.toThrow(/knows no slots/);
 });

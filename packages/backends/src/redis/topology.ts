@@ -1,4 +1,4 @@
-import type { Clock } from '@muster/base';
+import { withoutSecrets, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { RedisOptions } from './options.ts';
 import { slotCount, slotOf } from './slot.ts';
@@ -37,6 +37,9 @@ export interface Asking {
 const leastPause = 100;
 /** Milliseconds after which the sentinels are asked before the next request, and for which each of them is waited for. */
 const [staleMs, patienceMs] = [300, 500];
+
+/** Milliseconds after which a cluster that is in use is asked again: a member that was removed goes on serving its own channels. */
+const membersMs = 2_000;
 
 export function topologyOf(options: RedisOptions, asking: Asking): Topology {
   const { url = 'redis://127.0.0.1:6379', cluster, sentinel } = options;
@@ -147,7 +150,9 @@ class Cluster implements Topology {
   readonly #seeds: readonly string[];
   readonly #asking: Asking;
   readonly #owners: (string | undefined)[] = Array.from({ length: slotCount });
+  /** Whom to ask, and those of them that the cluster has named. */
   #members: readonly string[] = [];
+  #named: Set<string> = new Set();
   #turn = 0;
   #asked = -Infinity;
 
@@ -161,6 +166,7 @@ class Cluster implements Topology {
   }
 
   addressOf(key: Argument): string {
+    if (this.#asking.clock.now() - this.#asked >= membersMs) this.doubt('');
     return this.#owners[slotOf(key)] ?? this.#next();
   }
 
@@ -178,6 +184,7 @@ class Cluster implements Topology {
   moved(key: Argument, to: string, from: string, isForGood: boolean): string {
     const colon = to.lastIndexOf(':');
     const address = addressAt(to.slice(0, colon), to.slice(colon + 1), from);
+    this.#named.add(address);
     if (isForGood) this.#owners[slotOf(key)] = address;
     return address;
   }
@@ -190,13 +197,22 @@ class Cluster implements Topology {
 
   async #ask(member: string): Promise<void> {
     this.#asked = this.#asking.clock.now();
-    const members = new Set(this.#seeds);
-    for (const [first, last, ...own] of await this.#asking.ask<SlotRange[]>(member, 'CLUSTER', 'SLOTS')) {
+    const ranges = await this.#asking.ask<SlotRange[]>(member, 'CLUSTER', 'SLOTS');
+    if (ranges.length === 0)
+      throw new BackendError(
+        'unreachable',
+        `the server at ${withoutSecrets(member)} knows no slots: it was removed from its cluster, or that is not set up`,
+      );
+    const named = new Set<string>();
+    for (const [first, last, ...own] of ranges) {
       const addresses = own.map(([host, port]) => addressAt(String(host ?? ''), `${port}`, member));
       this.#owners.fill(addresses[0], first, last + 1);
-      for (const address of addresses) members.add(address);
+      for (const address of addresses) named.add(address);
     }
-    this.#members = [...members];
+    const gone = [...this.#named].filter((address) => !named.has(address));
+    [this.#named, this.#members] = [named, [...new Set([...this.#seeds, ...named])]];
+    for (const address of gone)
+      this.#asking.leave(address, new BackendError('unreachable', 'a member has left the cluster'));
   }
 }
 
