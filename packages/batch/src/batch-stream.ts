@@ -1,12 +1,13 @@
 import { onAbort, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
-import { isRetry, renew, Suspects, withoutGone, type Claim } from './claim.ts';
+import { beginRetry, isRetry, renew, Suspects, taskOf, turns, withoutGone, type Claim } from './claim.ts';
 import { fitted, type Column } from './columns/column.ts';
 import { typeOf, withType } from './columns/source-type.ts';
 import { BatchError } from './errors.ts';
 import type { CallBounds } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { SeenRows, type Remaining } from './seen-rows.ts';
+import { handedOut } from './some-rows.ts';
 
 export interface StreamSource {
   readonly clock: Clock;
@@ -59,7 +60,9 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const acks: Promise<void>[] = [];
     let claiming: Promise<Claim | undefined> | undefined;
     let inHand: { readonly claim: Claim; readonly meta: BatchMeta } | undefined;
+    const turn = turns(this.#source.clock);
     const readOn = (): void => {
+      const before = claiming;
       // One after the other: if a later claim got the last rows, an earlier one would wait for their end.
       const claim = async (earlier: Claim | undefined): Promise<Claim | undefined> => {
         // Rows that have failed may kill this process, so no others are claimed beside them.
@@ -67,7 +70,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         return earlier && this.#source.claim(over.signal);
       };
       claiming = claiming?.then(claim) ?? this.#source.claim(over.signal);
-      const next = this.#read(claiming, over.signal);
+      const next = this.#read(claiming, before, over.signal);
       next.catch(() => undefined); // It is awaited when its turn comes.
       ahead.push(next);
     };
@@ -79,8 +82,9 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         const { claim, columns } = read;
         const count = BatchMeta.count(read.meta);
         for (let at = 0; at < count; at += size) {
+          await turn();
           mustGoOn(signal);
-          const meta = BatchMeta.slice(read.meta, at, at + size);
+          const meta = handedOut(BatchMeta.slice(read.meta, at, at + size), taskOf(claim));
           const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
           inHand = { claim, meta };
           yield { meta, columns: Object.fromEntries(part) as BatchPart['columns'] };
@@ -113,12 +117,22 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     }
   }
 
-  async #read(claiming: Promise<Claim | undefined>, signal: AbortSignal): Promise<Read | undefined> {
+  /** `before`: the claim that the loop gets before this one. */
+  async #read(
+    claiming: Promise<Claim | undefined>,
+    before: Promise<Claim | undefined> | undefined,
+    signal: AbortSignal,
+  ): Promise<Read | undefined> {
     const claim = await claiming;
     if (claim === undefined) return undefined;
     const renewal = renew(claim, this.#source);
     const end = (): void => (renewal.end(), endOf(claim).resolve());
     try {
+      if (isRetry(claim)) {
+        // Reading them may be what kills the process, so they are not read ahead.
+        await before?.then((earlier) => earlier && endOf(earlier).promise);
+        await beginRetry(claim, this.#source.lease);
+      }
       return { claim, ...(await this.#cells(claim, claim.meta, signal)), end };
     } catch (error) {
       await release({ claim, end });

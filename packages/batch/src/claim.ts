@@ -9,12 +9,15 @@ import { BatchMeta, ownMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
 import { rowFigures } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
-import { handedOut, isOptions, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
+import { handedOut, isOptions, originOf, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
 /** The partition that some rows name, if they do. */
 export function partitionOf(rows: SomeRows | undefined): string | undefined {
-  return (rows instanceof Claim ? rows.meta : (rows as Partial<BatchMeta> | undefined))?.partition;
+  return (
+    (rows instanceof Claim ? rows.meta : (rows as Partial<BatchMeta> | undefined))?.partition ??
+    originOf(rows)?.partition
+  );
 }
 
 const areRows = (value: unknown): boolean =>
@@ -32,17 +35,16 @@ export class Suspects {
   readonly rows: Runs;
 
   constructor(meta: BatchMeta) {
-    this.rows = handedOut(meta).rows;
+    this.rows = handedOut({ rows: [...meta.rows] }).rows;
   }
 }
 
-const tasks = new WeakMap<object, string>();
-
-/** The task of a claim, or of its `meta`. */
+/** The task of a claim, or of rows that came from one. */
 export const taskOf = (rows: SomeRows | undefined): string | undefined =>
-  rows && tasks.get(rows instanceof Claim ? rows.meta : rows);
+  originOf(rows instanceof Claim ? rows.meta : rows)?.task;
 
-const retries = new WeakSet<Claim>();
+/** Claims with rows that have failed before. */
+const retries = new WeakMap<Claim, CatalogLink>();
 
 export interface ClaimParts {
   readonly partition: string;
@@ -67,10 +69,12 @@ export class Claim {
   constructor(parts: ClaimParts) {
     const { claim, rows, columns, notes } = parts.claimed;
     this.id = claim;
-    this.meta = handedOut({ partition: parts.partition, rows: [...rows], columns, ...(notes && { notes }) });
+    this.meta = handedOut(
+      { partition: parts.partition, rows: [...rows], columns, ...(notes && { notes }) },
+      parts.task,
+    );
     this.#parts = parts;
-    tasks.set(this.meta, parts.task);
-    if (parts.claimed.attempts.length > 0) retries.add(this);
+    if (parts.claimed.attempts.length > 0) retries.set(this, parts.link);
   }
 
   get count(): number {
@@ -173,6 +177,11 @@ export class Claim {
 /** Whether some of its rows have failed before. */
 export const isRetry = (claim: Claim): boolean => retries.has(claim);
 
+/** Says that the work on rows that have failed before begins. While they only wait for their turn, they lose no attempt. */
+export async function beginRetry(claim: Claim, lease: number): Promise<void> {
+  await retries.get(claim)?.ask({ op: 'extend', claim: claim.id, lease, begins: true });
+}
+
 /** Gives those of these rows back that others have removed, or whose cells. Returns the rest. @throws `error` if there are none */
 export async function withoutGone(
   claim: Claim,
@@ -186,6 +195,27 @@ export async function withoutGone(
   if (gone.length === 0) throw error;
   await claim.release(gone);
   return rest;
+}
+
+/** Milliseconds of work after which timers and messages get a turn. */
+const turnMs = 10;
+
+/**
+ * Returns what a loop awaits between its parts. If these never wait for anything, no lease would be extended, and no signal aborted.
+ */
+export function turns(clock: Clock): () => Promise<void> | undefined {
+  /** When the timer should run. Infinity: it has. */
+  let due = Infinity;
+  let timer: Timer | undefined;
+  const plan = (): undefined => {
+    timer?.cancel();
+    due = clock.now() + turnMs;
+    timer = clock.after(turnMs, () => (due = Infinity));
+  };
+  return () => {
+    if (due === Infinity) return plan();
+    return clock.now() <= due ? undefined : new Promise<void>((resolve) => clock.soon(resolve)).then(plan);
+  };
 }
 
 /** Extends the lease of a claim again and again, until `end`. */

@@ -3,7 +3,7 @@ import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
 import { namesFrom } from './options.ts';
-import { handedOut, runsFrom } from './some-rows.ts';
+import { handedOut, originOf, runsFrom } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -86,7 +86,7 @@ export const BatchMeta = {
   slice(meta: BatchMeta, start: number = 0, end: number = Infinity): BatchMeta {
     const [from, to] = [placeIn(checked(meta), start), placeIn(meta, end)];
     const columns = meta.columns.map((column) => ({ ...column, blocks: slicePlaces(column.blocks, from, to) }));
-    return handedOut({ ...meta, rows: sliceRuns(meta.rows, from, to), columns });
+    return handedOut({ ...meta, rows: sliceRuns(meta.rows, from, to), columns }, originOf(meta)?.task);
   },
 
   /** The same rows with only these columns. @throws BatchError `bad_request` if one is missing */
@@ -117,7 +117,7 @@ export const BatchMeta = {
       const blocks = [...blocksIn(column.blocks)];
       return { ...column, blocks: placesOf(order.map((at) => blocks[at] as number)) };
     });
-    return handedOut({ ...meta, rows: runsOf(order.map((at) => rows[at] as number)), columns });
+    return handedOut({ ...meta, rows: runsOf(order.map((at) => rows[at] as number)), columns }, originOf(meta)?.task);
   },
 
   /** Joins different rows that have the same columns. */
@@ -126,15 +126,18 @@ export const BatchMeta = {
     // A meta without rows may be older than the columns and their types.
     const metas = all.filter(({ rows }) => rows.length > 0);
     const [first = any] = metas;
-    const columns = first.columns.map((column): ColumnPlaces => {
+    const isNew = ({ name }: ColumnPlaces): boolean => !first.columns.some((column) => column.name === name);
+    const more = metas.flatMap(({ columns }) => columns.filter(isNew));
+    const columns = [...first.columns, ...more].map((column): ColumnPlaces => {
       const parts = metas.map(({ columns }) => columns.find(({ name }) => name === column.name));
       const whole = parts.filter((part) => part !== undefined);
       if (whole.length < parts.length) throw wrong(`some of these rows have no column "${column.name}"`);
       const width = whole.every((part) => part.width === column.width) ? column.width : -1;
       return { ...column, width, blocks: placesOf(whole.flatMap(({ blocks }) => [...blocksIn(blocks)])) };
     });
+    const tasks = new Set(metas.map((meta) => originOf(meta)?.task));
     const rows = runsOf(metas.flatMap((meta) => [...eachOf(meta.rows)]));
-    return handedOut({ ...first, rows, columns, ...notesOf(metas) });
+    return handedOut({ ...first, rows, columns, ...notesOf(metas) }, tasks.size === 1 ? [...tasks][0] : undefined);
   },
 
   /** Joins different columns of the same rows. If a column is in several, the last one counts. */

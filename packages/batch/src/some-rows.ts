@@ -6,13 +6,37 @@ import { BatchError } from './errors.ts';
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<Located, 'rows'>;
 
-/** `[4, 7]` may be two rows, or seven from row 4 on. So lists that callers get as runs are remembered. */
-const knownRuns = new WeakSet<object>();
+/** What a list of rows does not say by itself. */
+interface Origin {
+  /** `[4, 7]` may be two rows, or seven from row 4 on. */
+  readonly areRuns: boolean;
+  readonly partition: string | undefined;
+  /** The task that has claimed them. */
+  readonly task: string | undefined;
+}
 
-/** Notes that a caller gets these `rows` as runs. */
-export function handedOut<Some extends Pick<Located, 'rows'>>(some: Some): Some {
-  knownRuns.add(some.rows);
+/** Of the lists that callers get. */
+const origins = new WeakMap<object, Origin>();
+
+const areRuns = (list: object): boolean => origins.get(list)?.areRuns === true;
+
+/** Of a list of rows, or of the `rows` of an object. */
+export const originOf = (some: SomeRows | undefined): Origin | undefined =>
+  origins.get(some as object) ?? origins.get((some as Located | undefined)?.rows as object);
+
+/** Notes that a caller gets these `rows` as runs. `task`: who has claimed them. */
+export function handedOut<Some extends Pick<Located, 'rows'> & { readonly partition?: string }>(
+  some: Some,
+  task?: string,
+): Some {
+  origins.set(some.rows, { areRuns: true, partition: some.partition, task });
   return some;
+}
+
+/** Notes that a caller gets these row numbers of a task. */
+export function numbersFor(rows: number[], partition: string, task: string | undefined): number[] {
+  origins.set(rows, { areRuns: false, partition, task });
+  return rows;
 }
 
 /** A list of the callee's own. @throws BatchError `bad_request` for what are no rows, or may be row numbers as well as runs */
@@ -25,10 +49,9 @@ export function runsFrom(some: SomeRows): Runs {
 
 function lentRuns(some: SomeRows): Runs {
   if (typeof some === 'object' && some !== null) {
-    if (knownRuns.has(some)) return some as Runs;
+    if (areRuns(some)) return some as Runs;
     if (Symbol.iterator in some) return runsOf(some);
-    if (Array.isArray(some.rows) && (knownRuns.has(some.rows) || some.rows.length === 0 || isWhole(some)))
-      return some.rows;
+    if (Array.isArray(some.rows) && (areRuns(some.rows) || some.rows.length === 0 || isWhole(some))) return some.rows;
   }
   throw new BatchError(
     'bad_request',

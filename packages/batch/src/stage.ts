@@ -1,8 +1,9 @@
 import { onAbort, shown, Slots, type Clock } from '@muster/base';
-import { isRetry, renew, withoutGone, type Claim } from './claim.ts';
+import { beginRetry, isRetry, renew, taskOf, turns, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import { BatchMeta } from './meta.ts';
+import { numbersFor } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
 /** What the function of a stage gets beside its columns. */
@@ -56,8 +57,10 @@ export class Stage {
   readonly #counts: StageCounts = { done: 0, dropped: 0, failed: 0 };
   /** Its reason is the first error that is no failure of rows. */
   readonly #over: AbortController = new AbortController();
+  readonly #turn: () => Promise<void> | undefined;
 
   constructor(parts: StageParts) {
+    this.#turn = turns(parts.clock);
     this.#parts = parts;
   }
 
@@ -94,10 +97,13 @@ export class Stage {
     const renewal = renew(claim, this.#parts);
     try {
       await before;
-      await this.#settle(claim, claim.meta).catch((error: unknown) => {
-        if (!hasCode(error, 'expired')) throw error;
-        return this.#failed(error, BatchMeta.rows(claim.meta));
-      });
+      const begun = beginRetry(claim, this.#parts.lease);
+      await begun
+        .then(() => this.#settle(claim, claim.meta))
+        .catch((error: unknown) => {
+          if (!hasCode(error, 'expired')) throw error;
+          return this.#failed(error, BatchMeta.rows(claim.meta));
+        });
     } catch (error) {
       this.#over.abort(error);
       await claim.release().catch(() => undefined); // Otherwise they return when the lease ends.
@@ -108,6 +114,7 @@ export class Stage {
 
   /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
   async #settle(claim: Claim, meta: BatchMeta): Promise<void> {
+    await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     try {
@@ -133,7 +140,11 @@ export class Stage {
     const drop = (at: number): void => void dropped.add(at);
     let made: Columns | void;
     try {
-      const result = this.#parts.work(cells, { rows: [...rows], drop, signal });
+      const result = this.#parts.work(cells, {
+        rows: numbersFor([...rows], meta.partition, taskOf(claim)),
+        drop,
+        signal,
+      });
       // Before the next turn, another call may reuse the arrays that this one has returned.
       made =
         typeof (result as Promise<unknown> | undefined)?.then === 'function'

@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import type { Data, DataType, Field } from 'apache-arrow';
-import { copyOf, isArray, lengthOf, type Column, type Columns } from '../columns/column.ts';
+import { copyOf, isArray, isWhole, lengthOf, type Column, type Columns } from '../columns/column.ts';
 import { typeOf, withType } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
 import { isOptions } from '../some-rows.ts';
@@ -80,6 +80,8 @@ function guessedType(arrow: Arrow, column: Column, path: string): DataType {
     new arrow.Field(name, guessedType(arrow, items, of), nullable);
   switch (kind) {
     case 'string':
+      if (!cells.every((cell) => isWhole(cell as string)))
+        throw unfit('half of a surrogate pair; call toWellFormed() on such texts');
       return new arrow.Utf8();
     case 'number':
       return new arrow.Float64();
@@ -104,6 +106,7 @@ function guessedType(arrow: Arrow, column: Column, path: string): DataType {
     case 'Map': {
       const entries = cells.flatMap((map) => [...(map as Map<unknown, unknown>)]);
       const [keys, values] = [entries.map(([key]) => key), entries.map(([, value]) => value)];
+      if (keys.includes(null) || keys.includes(undefined)) throw unfit('a map with null as a key');
       const pair = new arrow.Struct([field('key', keys, false), field('value', values)]);
       return new arrow.Map_(new arrow.Field('entries', pair, false));
     }

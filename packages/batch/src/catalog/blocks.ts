@@ -1,3 +1,4 @@
+import type { BlockList } from './ops.ts';
 import { eachOf, runsOf, type Runs } from './runs.ts';
 
 /** Blocks whose figures are together in one array. */
@@ -60,6 +61,16 @@ export class Blocks {
         if (found.push(block) === count) return found;
       }
     return found;
+  }
+
+  /** These blocks with their notes. */
+  listed(blocks: readonly number[]): BlockList {
+    const notes: Record<string, string> = {};
+    for (const block of blocks) {
+      const note = this.notes.get(block);
+      if (note !== undefined) notes[block] = note;
+    }
+    return { blocks: runsOf(blocks), ...(Object.keys(notes).length > 0 && { notes }) };
   }
 
   /** Number, cells and bytes of each block: three numbers each. */

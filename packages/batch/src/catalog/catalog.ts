@@ -8,7 +8,6 @@ import type {
   OpOutcome,
   Begun,
   BlockFacts,
-  CatalogStatus,
   Change,
   Claimed,
   Drawn,
@@ -22,12 +21,23 @@ import type {
 import { Partition } from './partition.ts';
 import { hasRoom, isAdding, isEnoughFor, leave, mustFit, reserve, takeFrom, tooLarge } from './room.ts';
 import type { Adding } from './room.ts';
-import { append, countOf, eachOf, runsOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
+import { append, countOf, eachOf, sliceRuns, splitRuns, type Runs } from './runs.ts';
 import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
-import { fetched, forgetSteps, giveStepBack, halfDone, hasShare, isUnfetched, shareOf, takeDrawn } from './steps.ts';
-import type { Task } from './task.ts';
+import {
+  fetched,
+  forgetSteps,
+  giveStepBack,
+  halfDone,
+  hasShare,
+  isUnfetched,
+  passOver,
+  shareOf,
+  takeDrawn,
+} from './steps.ts';
+import { statusOf } from './status.ts';
+import { isEnough, type Task } from './task.ts';
 import { join, marked, newerUnits, settled, spread } from './units.ts';
 
 /** A call with its time, as the log keeps it. */
@@ -174,7 +184,9 @@ export class Catalog implements CatalogState {
       case 'nack':
         return this.#nack(op);
       case 'extend':
-        return this.#extend(op.claim, op.lease);
+        return this.#extend(op.claim, op.lease, op.begins);
+      case 'pass':
+        return passOver(this, op);
       case 'clear':
         return this.#clear(op);
       case 'reset':
@@ -201,12 +213,12 @@ export class Catalog implements CatalogState {
   }
 
   #answer(op: Question, now: number): ResultOf<Question> {
-    if (op.op === 'status' && op.from === undefined) return this.#status(now);
-    if (op.op === 'status') return this.#pieces.read(op, () => Buffer.from(JSON.stringify(this.#status(now))));
+    if (op.op === 'status' && op.from === undefined) return statusOf(this, now);
+    if (op.op === 'status') return this.#pieces.read(op, () => Buffer.from(JSON.stringify(statusOf(this, now))));
     if (op.op === 'marked') return this.mark ?? null;
     if (op.op === 'units') return this.units ?? null;
     if (op.op === 'state') return this.#pieces.read(op, () => values.pack(snapshotOf(this)));
-    if (op.op === 'blocks') return this.#listed(this.blocks.list(op.from, op.count));
+    if (op.op === 'blocks') return this.blocks.listed(this.blocks.list(op.from, op.count));
     if (op.op === 'unused') return { blocks: this.heldUntil > this.now ? [] : this.blocks.unused(op.blocks) };
     // A question changes nothing: a partition that nobody has used stays unknown.
     const partition = this.partitions.get(op.partition) ?? new Partition(op.partition);
@@ -358,7 +370,7 @@ export class Catalog implements CatalogState {
       until,
       key,
       ...(spares && { spares }),
-      ...(op.hasOthers && { hasOthers: true }),
+      ...(op.hasOthers && { hasOthers: true, isAhead: task.attemptsOf(rows).length > 0 }),
     });
     this.#deadlines.add(claim, until);
     return this.#handOver(claim, columns);
@@ -449,13 +461,14 @@ export class Catalog implements CatalogState {
     return null;
   }
 
-  #extend(id: number, lease: number): null {
+  #extend(id: number, lease: number, begins = false): null {
     const claim = this.#claimOf(id);
     if (claim === undefined) return null;
     const until = this.now + lease;
     // A later time is looked up when the earlier one is over, so that an extension costs nothing.
     if (until < claim.until) this.#deadlines.add(id, until);
     claim.until = until;
+    if (begins) claim.isAhead = false;
     return null;
   }
 
@@ -498,16 +511,7 @@ export class Catalog implements CatalogState {
     const isHeld = this.heldUntil > this.now;
     for (const block of dead) this.garbage.set(block, isHeld ? this.heldUntil : this.now + lease);
     if (isHeld) return { blocks: [] };
-    return this.#listed(dead.toSorted((a, b) => a - b));
-  }
-
-  #listed(blocks: readonly number[]): BlockList {
-    const notes: Record<string, string> = {};
-    for (const block of blocks) {
-      const note = this.blocks.notes.get(block);
-      if (note !== undefined) notes[block] = note;
-    }
-    return { blocks: runsOf(blocks), ...(Object.keys(notes).length > 0 && { notes }) };
+    return this.blocks.listed(dead.toSorted((a, b) => a - b));
   }
 
   /** What has become garbage during a checkpoint can be deleted now. */
@@ -561,23 +565,16 @@ export class Catalog implements CatalogState {
       else {
         const claim = this.claims.get(id) as Claim;
         this.#nack(
-          { claim: id, reason: 'its lease ended', spares: claim.spares, isUntried: isUnfetched(claim) },
+          {
+            claim: id,
+            reason: 'its lease ended',
+            spares: claim.spares,
+            isUntried: claim.isAhead === true || isUnfetched(claim),
+          },
           claim.hasOthers,
         );
         this.#remember(id);
       }
     }
   }
-
-  #status(now: number): CatalogStatus {
-    const partitions = [...this.partitions].map(([name, partition]) => [name, partition.status(now)] as const);
-    const checkpoint = this.saved && { name: this.saved.name, age: Math.max(0, now - this.saved.at) };
-    const [puts, garbage] = [this.puts.size, this.garbage.size];
-    return { partitions: Object.fromEntries(partitions), puts, garbage, ...(checkpoint && { checkpoint }) };
-  }
-}
-
-/** Whether there are as many rows as a claim wants at least. */
-function isEnough({ ready }: Task, { count, least = 1 }: Extract<Change, { op: 'claim' }>): boolean {
-  return ready >= Math.min(count, least);
 }

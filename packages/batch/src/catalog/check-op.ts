@@ -117,7 +117,8 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     isUntried: maybe(isSwitch),
     spares: maybe(isSwitch),
   },
-  extend: { claim: positive, lease: positive },
+  extend: { claim: positive, lease: positive, begins: maybe(isSwitch) },
+  pass: { partition: text, task: text, version: whole, count: positive },
   clear: {
     partition: text,
     rows: maybe(isRuns),

@@ -188,7 +188,21 @@ export type Change =
       /** Nobody knows which row is the bad one. If there are several, none is set aside at its first failure. */
       readonly spares?: boolean | undefined;
     }
-  | { readonly op: 'extend'; readonly claim: number; readonly lease: number }
+  | {
+      readonly op: 'extend';
+      readonly claim: number;
+      readonly lease: number;
+      /** The claim no longer waits for its consumer's others. */
+      readonly begins?: boolean | undefined;
+    }
+  /** A sampler has ended, and chosen none of the `count` rows that were ready at this `version`. */
+  | {
+      readonly op: 'pass';
+      readonly partition: string;
+      readonly task: string;
+      readonly version: number;
+      readonly count: number;
+    }
   | {
       readonly op: 'clear';
       readonly partition: string;
@@ -448,6 +462,7 @@ export interface Results {
   readonly ack: BlockList;
   readonly nack: null;
   readonly extend: null;
+  readonly pass: null;
   readonly clear: BlockList;
   readonly reset: null;
   readonly sweep: BlockList;

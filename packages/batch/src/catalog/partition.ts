@@ -222,16 +222,31 @@ export class Partition {
     return names.length === columns.length && names.every((name) => columns.includes(this.find(name)));
   }
 
-  /** Whether a task will get nothing more than what is ready. Rows that another task has set aside may never be complete. */
+  /** Whether a task will get nothing more than what is ready. Rows that others have given up may never be complete. */
   isOver(task: Task): boolean {
     if (!this.isFinished || this.writing > 0 || task.claimed > 0) return false;
     const left = this.rows - task.done - task.setAside.size - task.ready;
     if (left === 0) return true;
-    const dead = new Set([...this.tasks.values()].flatMap((other) => [...other.setAside.keys()]));
-    return [...dead].filter((row) => !task.isTaken(row) && !task.isReady(row)).length === left;
+    return this.#givenUp(task).length === left;
   }
 
-  /** Whether a row that some task has set aside is still on its way to this one, through others. */
+  /** Rows that a task lacks, and that some task has set aside, or that a sampler on their way to it has left. */
+  #givenUp(task: Task): number[] {
+    const tasks = [...this.tasks.values()];
+    const isCutOff = (reader: Task, row: number, path: readonly Task[]): boolean =>
+      tasks.some(
+        (writer) =>
+          !path.includes(writer) &&
+          reader.columns.some((column) => writer.writes.has(column) && this.cell(row, column) === 0) &&
+          (writer.hasLeft(row) || isCutOff(writer, row, [...path, writer])),
+      );
+    const aside = tasks.flatMap(({ setAside }) => [...setAside.keys()]);
+    const left = tasks.flatMap((other) => (other.hasPassed ? [...eachOf(other.peek(other.ready))] : []));
+    const rows = new Set([...aside, ...left.filter((row) => isCutOff(task, row, [task]))]);
+    return [...rows].filter((row) => !task.isTaken(row) && !task.isReady(row));
+  }
+
+  /** Whether a row that some task has given up is still on its way to this one, through others. */
   awaitsOthers(task: Task): boolean {
     const tasks = [...this.tasks.values()];
     const mayReach = (reader: Task, row: number, path: readonly Task[]): boolean =>
@@ -242,11 +257,13 @@ export class Partition {
         if (writers.length === 0) return tasks.some((other) => other.isClaimed(row));
         const mayWrite = (writer: Task): boolean =>
           writer.isClaimed(row) ||
-          (!writer.isTaken(row) && !path.includes(writer) && mayReach(writer, row, [...path, writer]));
+          (!writer.isTaken(row) &&
+            !writer.hasLeft(row) &&
+            !path.includes(writer) &&
+            mayReach(writer, row, [...path, writer]));
         return writers.some(mayWrite);
       });
-    const isAwaited = (row: number): boolean => !task.isTaken(row) && !task.isReady(row) && mayReach(task, row, [task]);
-    return tasks.some(({ setAside }) => [...setAside.keys()].some(isAwaited));
+    return this.#givenUp(task).some((row) => mayReach(task, row, [task]));
   }
 
   /** Offers every row that a task has not taken. Without `now`, it could see them before a restart. */

@@ -17,6 +17,7 @@ interface StoredTask {
   readonly resetAt?: number;
   readonly state?: unknown;
   readonly isStateOld?: boolean;
+  readonly hasPassed?: boolean;
   readonly steps: readonly (readonly [string, Step])[];
   readonly failures: readonly (readonly [number, number])[];
   readonly setAside: readonly (readonly [number, SetAside])[];
@@ -125,6 +126,7 @@ function storedPartition(partition: Partition): StoredPartition {
       resetAt: task.resetAt,
       state: task.state,
       ...(task.isStateOld && { isStateOld: true }),
+      ...(task.hasPassed && { hasPassed: true }),
       steps: [...task.steps],
       failures: [...task.failures],
       setAside: [...task.setAside],
@@ -187,5 +189,6 @@ function restorePartition(partition: Partition, stored: StoredPartition): void {
     for (const [row, aside] of each.setAside) task.setAside.set(row, aside);
     partition.tasks.set(task.name, task);
     partition.offerAll(task);
+    task.hasPassed = each.hasPassed ?? false;
   }
 }

@@ -37,6 +37,8 @@ export interface Claim {
   readonly spares?: boolean | undefined;
   /** Its consumer holds several claims at a time, so the end of its lease spares a single row too. */
   readonly hasOthers?: boolean | undefined;
+  /** It has rows that have failed before, and waits for those others. The end of its lease costs no attempt. */
+  isAhead?: boolean | undefined;
 }
 
 /** Rows and bytes that a producer has reserved before it makes them. */

@@ -33,7 +33,7 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
       ...own,
       ...awaited,
       ...(isShared && { ranks }),
-      ...(op.hasOthers && { hasOthers: true }),
+      ...(op.hasOthers && { hasOthers: true, isAhead: task.attemptsOf(share).length > 0 }),
     });
     state.watch(claim, until);
     return claim;
@@ -50,6 +50,13 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
     task.steps.delete(old);
   }
   return mine;
+}
+
+/** The rows that a sampler has not chosen in the end stay, unless they have changed since it saw them. */
+export function passOver(state: CatalogState, op: Extract<Change, { op: 'pass' }>): null {
+  const task = state.partitions.get(op.partition)?.tasks.get(op.task);
+  if (task?.version === op.version && task.ready === op.count) task.hasPassed = true;
+  return null;
 }
 
 /** Whether a rank gets rows that were drawn before. Otherwise it draws for the step. */

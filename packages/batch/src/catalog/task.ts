@@ -1,4 +1,5 @@
 import { clearBit, hasBit, lowestBit, LowestFirst, pageOf, pageRows, pageWords, setBit } from './bits.ts';
+import type { Change } from './ops.ts';
 import { append, eachOf, type Runs } from './runs.ts';
 
 /** What one task has seen of the rows of a page: a bit for each row in each set. */
@@ -57,6 +58,8 @@ export class Task {
   state: unknown;
   /** Rows were reset since the sampler began without a state. */
   isStateOld = false;
+  /** Its sampler has ended without choosing the rows that are ready. */
+  hasPassed = false;
   /** The claims of the newest steps: one for each rank, or one for all. */
   readonly steps: Map<string, Step> = new Map();
 
@@ -89,6 +92,11 @@ export class Task {
     return seen !== undefined && hasBit(seen.ready, row % pageRows);
   }
 
+  /** Whether its sampler has ended without this row. */
+  hasLeft(row: number): boolean {
+    return this.hasPassed && this.isReady(row);
+  }
+
   /** Milliseconds for which rows are ready, to the accuracy of a page. */
   waited(now: number): number {
     const page = this.#readyPages.next();
@@ -102,6 +110,7 @@ export class Task {
     const bit = row % pageRows;
     if (hasBit(seen.taken, bit) || hasBit(seen.ready, bit)) return;
     setBit(seen.ready, bit);
+    this.hasPassed = false;
     this.ready += 1;
     this.offers += 1;
     seen.count += 1;
@@ -144,6 +153,7 @@ export class Task {
 
   /** Takes ready rows for a claim. */
   take(rows: Runs): void {
+    this.hasPassed = false;
     for (const row of eachOf(rows)) {
       const page = pageOf(row);
       const seen = this.#pages.get(page) as Seen;
@@ -225,4 +235,9 @@ export class Task {
     this.#pages.set(page, seen);
     return seen;
   }
+}
+
+/** Whether there are as many rows as a claim wants at least. */
+export function isEnough({ ready }: Task, { count, least = 1 }: Extract<Change, { op: 'claim' }>): boolean {
+  return ready >= Math.min(count, least);
 }

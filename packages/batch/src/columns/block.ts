@@ -165,12 +165,14 @@ function isSound({ count, rows, columns }: Header, room: number): boolean {
   return isSize(count) && (rows === undefined || (isRuns(rows) && countOf(rows) === count)) && columns.every(fits);
 }
 
+/** If a put has named a row twice, its last cell counts. */
 function indexIn(rows: Runs, row: number): number {
   let passed = 0;
+  let index = -1;
   for (let at = 0; at < rows.length; at += 2) {
     const [first, count] = [rows[at] as number, rows[at + 1] as number];
-    if (row >= first && row < first + count) return passed + row - first;
+    if (row >= first && row < first + count) index = passed + row - first;
     passed += count;
   }
-  return -1;
+  return index;
 }

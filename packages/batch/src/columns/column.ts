@@ -207,7 +207,7 @@ function textParts(cells: readonly string[]): Uint8Array[] {
 }
 
 const halves = /\p{Surrogate}/u;
-const isWhole = (text: string): boolean => !halves.test(text);
+export const isWhole = (text: string): boolean => !halves.test(text);
 
 /** The cells of a column in one block. */
 export interface Cells {

@@ -78,6 +78,7 @@ export const sample: Step = (scene) => {
     const ready = model.ready(table, task);
     const whole = size === 1 ? ready.length : groups(ready).reduce((sum, rows) => sum + rows - (rows % size), 0);
     compareKind(scene, task, got, { enough: whole >= count, any: whole > 0 });
+    if (got === undefined) table.left = ready;
     if (typeof got !== 'object') return;
     const rows = [...got];
     ok(rows.length > 0 && rows.every((row) => ready.includes(row)), 'the rows were ready');

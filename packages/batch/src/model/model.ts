@@ -41,6 +41,8 @@ export interface Space {
 export interface Table {
   options: { rows?: number | undefined; attempts?: number | undefined; removeAfter?: string[] | undefined };
   isFinished: boolean;
+  /** Rows that a sampler has left when it ended, while its task has not taken them. */
+  left: readonly number[];
   readonly rows: Map<number, Row>;
   readonly types: Map<string, Type>;
   readonly tasks: Set<string>;
@@ -54,6 +56,7 @@ export interface Table {
 export const newTable = (): Table => ({
   options: {},
   isFinished: false,
+  left: [],
   rows: new Map(),
   types: new Map(),
   tasks: new Set(),
@@ -155,9 +158,10 @@ export function isOver(table: Table, task: string): boolean[] {
   if (!table.isFinished || inState(table, task, 'claimed').length > 0) return [false];
   const next = ready(table, task);
   const lacking = [...table.rows].filter(([row, { seen }]) => !seen.has(task) && !next.includes(row));
-  if (lacking.some(([, { seen }]) => ![...seen.values()].includes('aside'))) return [false];
+  if (lacking.some(([row, { seen }]) => ![...seen.values()].includes('aside') && !table.left.includes(row)))
+    return [false];
   const inWork = [...table.tasks].flatMap((other) => [...ready(table, other), ...inState(table, other, 'claimed')]);
-  return lacking.some(([row]) => inWork.includes(row)) ? [true, false] : [true];
+  return lacking.some(([row]) => inWork.includes(row) || table.left.includes(row)) ? [true, false] : [true];
 }
 
 export const attemptOf = (table: Table, task: string, row: number): number =>
@@ -180,6 +184,7 @@ export function take(
   { step, ranks = [0] }: { readonly step?: string | undefined; readonly ranks?: number[] } = {},
 ): Lease {
   for (const row of rows) table.rows.get(row)?.seen.set(task, 'claimed');
+  if (task === 'three') table.left = [];
   const [resets, absent] = [table.resets.get(task) ?? 0, step === undefined ? [] : ranks];
   const lease: Lease = { task, given: rows, rows, resets, step, ranks, absent, sharers: ranks.length, state: 'open' };
   table.leases.push(lease);

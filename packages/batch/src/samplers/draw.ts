@@ -93,7 +93,11 @@ export async function draw(
       continue;
     }
     if (choice === undefined) {
-      if (drawn.isOver) return 'over';
+      if (drawn.isOver) {
+        if (rows.length > 0)
+          await link.ask({ op: 'pass', partition, task, version: drawn.version, count: rows.length }).catch(ifUnknown);
+        return 'over';
+      }
       seen = drawn.seen;
       continue;
     }
@@ -124,6 +128,11 @@ export async function draw(
     if (taken !== 'changed') return taken;
     seen = undefined;
   }
+}
+
+/** Catalogs of earlier builds do not know each call. */
+function ifUnknown(error: unknown): void {
+  if (!(error instanceof BatchError && error.code === 'bad_request')) throw error;
 }
 
 function rowAt(rows: readonly number[], at: number): number {

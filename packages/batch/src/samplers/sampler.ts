@@ -66,8 +66,13 @@ export function choose<State>(
   if (hasRows({ shares: choice.shares.slice(wanted.ranks) }))
     throw new BatchError('bad_request', `the sampler has made ${shares.length} shares, and ranks is ${wanted.ranks}`);
   // A choice that changes nothing would be made again and again.
-  return hasRows(choice) || !isDeepStrictEqual(state, wanted.state) ? choice : undefined;
+  return hasRows(choice) || !isDeepStrictEqual(state, wanted.state)
+    ? { ...choice, shares: choice.shares.map(listOf) }
+    : undefined;
 }
+
+/** A typed array may have no room for the numbers of its rows. */
+const listOf = (share: readonly number[]): readonly number[] => (isArray(share) ? Array.from(share) : share);
 
 function timed<T>(work: () => T): T {
   context ??= createContext();
