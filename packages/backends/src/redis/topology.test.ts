@@ -6,6 +6,8 @@ import { topologyOf, type Topology } from './topology.ts';
 interface Sentinel {
   /** The port of the primary that it names. */
   names: number;
+  /** Default: the same number. */
+  epoch?: number;
   state?: string;
   fault?: 'away' | 'silent';
 }
@@ -19,11 +21,11 @@ async function watched(): Promise<{ topology: Topology; a: Sentinel; b: Sentinel
   let now = 0;
   const after = (_: number, fire: () => void): object => (timers.push(fire), { cancel: () => {} });
   const ask = async (address: string, _: string, question: string): Promise<unknown> => {
-    const { names, state, fault } = address === 'redis://a' ? a : b;
+    const { names, epoch = names, state, fault } = address === 'redis://a' ? a : b;
     if (fault === 'away') throw new BackendError('unreachable', 'nobody is there');
     if (fault === 'silent') await new Promise(() => {});
     if (question !== 'MASTER') return ['host', names];
-    return ['ip', 'host', 'port', 1, 'config-epoch', names, ...(state ? ['failover-state', state] : [])];
+    return ['ip', 'host', 'port', 1, 'config-epoch', epoch, ...(state ? ['failover-state', state] : [])];
   };
   const asking = { ask, leave: () => {}, clock: { ...systemClock, now: () => now, after } };
   const topology = topologyOf({ sentinel: { name: 'main', addresses: ['redis://a', 'redis://b'] } }, asking as never);
@@ -61,6 +63,27 @@ it('waits for a silent sentinel only once', async () => {
   pass();
   await first;
   await expect(topology.vouch?.(old)).resolves.toBeUndefined();
+});
+
+it('asks a sentinel again that was away, also if requests are rare', async () => {
+  const { topology, a, pass } = await watched();
+  a.fault = 'away';
+  pass();
+  await topology.catchingUp?.();
+  delete a.fault;
+  a.state = 'wait_promotion';
+  pass();
+  await topology.catchingUp?.();
+  await expect(topology.vouch?.(old)).rejects.toMatchObject({ code: 'unconfirmed' });
+});
+
+it('follows sentinels that were all set up anew, but not one that knows only an earlier failover', async () => {
+  const { topology, a, b, pass } = await watched();
+  const primary = async (): Promise<string> => (pass(), await topology.catchingUp?.(), topology.addressOf(''));
+  Object.assign(a, { names: 2, epoch: 5 });
+  expect(await primary()).toBe(next);
+  for (const sentinel of [a, b]) Object.assign(sentinel, { names: 1, epoch: 1 });
+  expect(await primary()).toBe(old);
 });
 
 it('keeps its primary while no sentinel answers, but does not vouch for it', async () => {

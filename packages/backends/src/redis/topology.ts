@@ -56,10 +56,12 @@ class Sentinels implements Topology {
   readonly #pending = new Set<string>();
   /** The sentinels that answer, each with the primary that it is replacing. */
   readonly #present = new Map<string, string | undefined>();
+  /** Nobody waits for these until they have answered. */
+  readonly #late = new Set<string>();
+  /** The number of the last failover, by sentinel. One that is cut off knows only an earlier one; those that were set up anew count from 0. */
+  readonly #epochs = new Map<string, number>();
   #catchingUp: Promise<void> | undefined;
   #primary = '';
-  /** The number of the last failover. A sentinel that is cut off knows only an earlier one. */
-  #epoch = -1;
   #asked = -Infinity;
 
   constructor(name: string, addresses: readonly string[], asking: Asking) {
@@ -75,10 +77,10 @@ class Sentinels implements Topology {
 
   addressOf(): string {
     const now = this.#asking.clock.now();
+    if (now - this.#asked < leastPause) return this.#primary;
     if (now - this.#asked >= staleMs) this.#catchingUp ??= this.#catchUp();
-    else if (now - this.#asked >= leastPause)
-      for (const address of this.#addresses) if (!this.#pending.has(address)) this.#ask(address).catch(() => {});
-    if (now - this.#asked >= leastPause) this.#asked = now;
+    for (const address of this.#addresses) if (!this.#pending.has(address)) this.#ask(address).catch(() => {});
+    this.#asked = now;
     return this.#primary;
   }
 
@@ -89,7 +91,7 @@ class Sentinels implements Topology {
 
   /** The other replicas go on confirming writes after one was promoted. Only the sentinel that leads the failover knows of it. */
   async vouch(address: string): Promise<void> {
-    const questions = this.#askAll();
+    const questions = this.#askAll(this.#addresses.filter((one) => this.#present.has(one) || this.#pending.has(one)));
     await Promise.all([this.#briefly(questions), firstOf([...questions.values()])]).catch((cause: BackendError) => {
       throw new BackendError('unconfirmed', `no sentinel confirms the primary: ${cause.detail}`, { cause });
     });
@@ -97,30 +99,38 @@ class Sentinels implements Topology {
       throw new BackendError('unconfirmed', 'the sentinels are replacing the primary that has taken the write');
   }
 
-  /** Sentinels that were set up anew count from 0. */
+  /** The sentinels that have named it may be gone for good. */
   doubt(address: string): void {
-    if (address === this.#primary) this.#epoch = -1;
+    if (address === this.#primary) this.#epochs.clear();
   }
 
   async #catchUp(): Promise<void> {
-    await this.#briefly(this.#askAll());
+    await this.#briefly(this.#askAll(this.#addresses));
     this.#catchingUp = undefined;
   }
 
-  #askAll(): Map<string, Promise<void>> {
-    const sentinels = this.#present.size > 0 ? [...this.#present.keys()] : this.#addresses;
+  #askAll(some: readonly string[]): Map<string, Promise<void>> {
+    const timely = some.filter((sentinel) => !this.#late.has(sentinel));
+    const sentinels = timely.length > 0 ? timely : this.#addresses;
     return new Map(sentinels.map((sentinel) => [sentinel, this.#ask(sentinel)]));
   }
 
-  /** Waits for the answers, but not for long. Nobody waits for a late sentinel again until it has answered. */
+  /** Waits for the answers, but not for long. */
   async #briefly(questions: ReadonlyMap<string, Promise<void>>): Promise<void> {
+    const { clock } = this.#asking;
     const late = new Set(questions.keys());
     await new Promise<void>((resolve) => {
-      const timer = this.#asking.clock.after(patienceMs, resolve);
-      const answers = [...questions].map(([sentinel, question]) => question.then(() => late.delete(sentinel)));
+      // The answers may have waited while this process was busy.
+      const timer = clock.after(patienceMs, () => clock.soon(resolve));
+      const answers = [...questions].map(([sentinel, question]) =>
+        question.catch(() => this.#present.delete(sentinel)).then(() => late.delete(sentinel)),
+      );
       void Promise.allSettled(answers).then(() => (timer.cancel(), resolve()));
     });
-    for (const sentinel of late) this.#present.delete(sentinel);
+    for (const sentinel of late) {
+      this.#present.delete(sentinel);
+      this.#late.add(sentinel);
+    }
   }
 
   async #ask(sentinel: string): Promise<void> {
@@ -137,9 +147,11 @@ class Sentinels implements Topology {
     const isReplacing = !['', 'wait_start'].includes(fact('failover-state'));
     this.#present.set(sentinel, isReplacing ? addressAt(fact('ip'), fact('port'), sentinel) : undefined);
     const epoch = Number(fact('config-epoch'));
-    if (epoch < this.#epoch) return;
+    this.#late.delete(sentinel);
+    this.#epochs.set(sentinel, epoch);
+    if (epoch < Math.max(...this.#epochs.values())) return;
     const before = this.#primary;
-    [this.#primary, this.#epoch] = [addressAt(String(host), String(port), sentinel), epoch];
+    this.#primary = addressAt(String(host), String(port), sentinel);
     if (before !== this.#primary) leave(before, new BackendError('unreachable', 'the sentinels name another primary'));
   }
 }
