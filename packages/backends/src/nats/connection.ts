@@ -197,8 +197,12 @@ export class NatsConnection {
   }
 
   /** Like `store`. Undefined: the stream has another message with the same `Nats-Msg-Id`, and has not stored this one. */
-  async storeNew(subject: string, data: Uint8Array, headers: MsgHdrs): Promise<number | undefined> {
-    const { seq, duplicate } = acknowledgementIn(await this.request(subject, data, { headers }), subject);
+  async storeNew(
+    subject: string,
+    data: Uint8Array,
+    options: Patience & { headers: MsgHdrs },
+  ): Promise<number | undefined> {
+    const { seq, duplicate } = acknowledgementIn(await this.request(subject, data, options), subject);
     return duplicate ? undefined : seq;
   }
 

@@ -86,6 +86,10 @@ export class Leader {
     return this.resending((copy) => (copy === 0 ? send() : dropped()));
   }
 
+  /** For a late write: NATS tells that no stream has taken it only if nobody else subscribes to its subject. Rejects if the stream is missing. */
+  readonly checkStream = (): Promise<unknown> =>
+    this.#info().catch((error: unknown) => (isAnswer(error, 'noStream') ? Promise.reject(error) : undefined));
+
   /** All late requests share one question. */
   #info(): Promise<StreamInfo> {
     const at = this.#nats.clock.now();

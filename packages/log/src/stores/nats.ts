@@ -446,7 +446,8 @@ class NatsBackend implements LogBackend {
     // With replicas, a server of 2.9 checks that before it orders the messages, so two can pass. It checks ids afterwards.
     if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
       headers.set('Nats-Msg-Id', `behind-${behind}`);
-    const stored = this.#messages.leader.once(() => this.#nats.storeNew(subject, data, headers));
+    const { leader } = this.#messages;
+    const stored = leader.once(() => this.#nats.storeNew(subject, data, { headers, check: leader.checkStream }));
     return stored.catch((error: unknown) => (isAnswer(error, 'wrongSequence') ? undefined : this.#mend(error)));
   }
 

@@ -171,9 +171,9 @@ class NatsBackend implements Backend {
   async #publish(id: string, bytes: Uint8Array, signal: AbortSignal, isNew: boolean): Promise<unknown> {
     if (this.#replicas.isDue) await this.#replicas.run();
     signal.throwIfAborted();
-    const chunk = this.#chunk;
+    const [chunk, check] = [this.#chunk, this.#messages.leader.checkStream];
     const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
-      const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, signal });
+      const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, signal, check });
       // The late copy of a `set` could replace a later one.
       return isNew ? this.#messages.leader.resending(send, signal) : send();
     };

@@ -1,5 +1,5 @@
 import { reasonOf, type JetStreamOptions } from '@muster/backends';
-import { haveStream, isAnswer, isUnheard, type WantedStream } from '@muster/backends/nats';
+import { haveStream, isAnswer, isUnheard, Leader, type WantedStream } from '@muster/backends/nats';
 import { encodeName, wallClock } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
@@ -82,6 +82,7 @@ export class Places {
   readonly #nats: Nats;
   readonly #kept: Kept;
   readonly #owners = new KeyOwners();
+  readonly #checkRegistry: () => Promise<unknown>;
 
   readonly #only: string | undefined;
 
@@ -90,6 +91,7 @@ export class Places {
     this.#only = only;
     this.#nats = nats;
     this.#kept = kept;
+    this.#checkRegistry = new Leader(nats.connection, this.#registry).checkStream;
     if (only === undefined) nats.connection.observe({ lost: () => this.#owners.doubt() });
   }
 
@@ -510,9 +512,11 @@ export class Places {
   /** Stores a message in the stream of producers, which the server may have lost. */
   async #store(subject: string, data?: Uint8Array | string, headers?: MsgHdrs): Promise<number> {
     const store = (): Promise<number> =>
-      this.#nats.call((connection) => connection.store(subject, data, headers && { headers }));
+      this.#nats.call((connection) =>
+        connection.store(subject, data, { ...(headers && { headers }), check: this.#checkRegistry }),
+      );
     return store().catch((error: unknown) =>
-      isUnheard(error) ? this.haveProducers().then(store) : Promise.reject(error),
+      isUnheard(error) || isAnswer(error, 'noStream') ? this.haveProducers().then(store) : Promise.reject(error),
     );
   }
 

@@ -1,0 +1,24 @@
+import { connect } from '@nats-io/transport-node';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import { natsLogs } from '../../packages/log/src/stores/nats.ts';
+import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { jetStream } from '../../packages/stream/src/nats/index.ts';
+
+describe.skipIf(lacks('nats-server'))('While another client subscribes to all of NATS,', { timeout: 60_000 }, () => {
+  it('connector, log and event system make a lost stream again', async () => {
+    const options = { servers: [(await natsServer()).url] };
+    const all = await Promise.all([natsConnector(options), natsLogs(options), jetStream(options), connect(options)]);
+    onTestFinished(async () => void (await Promise.all(all.map((one) => one.close()))));
+    const [connector, logs, events, watcher] = all;
+    const [log, value] = [logs.open('a'), Buffer.from('x')];
+    await log.append([value]);
+    watcher.subscribe('>', { callback: () => {} });
+    for (const stream of ['MUSTER', 'MUSTER_LOG', 'muster-producers'])
+      await watcher.request(`$JS.API.STREAM.DELETE.${stream}`, '', { timeout: 10_000 });
+    const opening = events.open('topic', { producer: 'one' });
+    const [key, position] = await Promise.all([connector.put(value), log.append([value]), opening]);
+    expect([await connector.exists(key), position]).toEqual([true, 1]);
+  });
+});
