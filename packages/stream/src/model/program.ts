@@ -40,7 +40,7 @@ export type Step =
   | { readonly do: 'end second producer' }
   | ({ readonly do: 'consume' } & Reading)
   | { readonly do: 'stop consumer'; readonly which: number; readonly how: Stop }
-  | { readonly do: 'ask behind'; readonly which: number }
+  | { readonly do: 'ask behind' | 'ask groups'; readonly which: number }
   | { readonly do: 'stop broker'; readonly which: number; readonly how: Outage }
   | { readonly do: 'stop store' }
   | { readonly do: 'bring back' }
@@ -53,6 +53,10 @@ export interface Program extends Settings {
   readonly batch: { readonly count?: number; readonly ms?: number; readonly bytes?: number };
   /** The places whose producers make one event of several values. */
   readonly aggregating: readonly number[];
+  /** The places whose producers name their store in `stores`. */
+  readonly choosing: readonly number[];
+  /** Groups name another event system in `deadLetters`. */
+  readonly buriesElsewhere: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -89,7 +93,10 @@ export function programOf(seed: number): Program {
     place: dice.below(2),
     how: deaths ? dice.pick('leave', 'die') : 'leave',
   });
-  const ask = (): Step => ({ do: 'ask behind', which: dice.below(60) });
+  const ask = (): Step => {
+    const which = dice.below(60);
+    return { do: which < 20 ? 'ask groups' : 'ask behind', which };
+  };
   const usual = (): Step => dice.pick(send, send, send, consume, consume, stop, stop, wait, wait, replace, ask)();
   const during = (fault: Step): Step[] => [
     fault,
@@ -114,5 +121,7 @@ export function programOf(seed: number): Program {
     batch: dice.pick({}, {}, { count: 3 }, { ms: 10 }, { bytes: 20_000, ms: 10 }),
     steps: [send(), ...steps.flat()],
     aggregating: dice.pick([], [], [0], [1], [0, 1]),
+    choosing: dice.pick([], [0], [1], [0, 1]),
+    buriesElsewhere: dice.below(3) === 0,
   };
 }

@@ -1,15 +1,16 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { StoreError } from '@muster/store';
-import { deadLetterGroup, deadLetterTopic, StreamConsumer, StreamProducer } from '../index.ts';
-import type { DeadLetter, From } from '../index.ts';
+import { MemoryConnector, Store, StoreError } from '@muster/store';
+import { consumerGroups, deadLetterGroup, deadLetterTopic, StreamConsumer, StreamProducer } from '../index.ts';
+import type { ConsumerGroup, DeadLetter, From } from '../index.ts';
 import { Aggregates, labelOf, type Label } from './aggregates.ts';
 import { codeOf, Member } from './member.ts';
 import { Model, type Start } from './model.ts';
 import type { Program, Reading, Step, Stop } from './program.ts';
 import { insist, isRetryable, numberIn, valueOf, World, type Kind, type Process } from './world.ts';
 
-const topic = 't';
+/** Programs run side by side, and `consumerGroups` tells them apart only by their topics. */
+let topics = 0;
 /** Milliseconds. Only for what hangs: a broker may need a minute to forget a reader. */
 const patience = { silence: 150_000, removal: 90_000, lag: 5_000, producer: 600_000 };
 /** Lines of history. A program that has more goes round in circles. */
@@ -57,6 +58,11 @@ interface Reader {
 }
 
 class Run {
+  readonly #topic = `t${(topics += 1)}`;
+  /** The `store` of producers that name another one in `stores`. */
+  readonly #unused = new MemoryConnector();
+  /** Consumers that have been told to stop, and may still be open. */
+  #stopping = 0;
   readonly #program: Program;
   readonly #model: Model;
   readonly #aggregates: Aggregates;
@@ -134,11 +140,14 @@ class Run {
       case 'stop consumer': {
         // The broker would need a minute to forget a reader without a group.
         if (reader === undefined || (world.isBrokerAway && reader.reading.group === undefined)) return;
-        const stopped = this.#watch(this.#stop(reader, step.how));
+        this.#stopping += 1;
+        const stopped = this.#watch(this.#stop(reader, step.how).finally(() => (this.#stopping -= 1)));
         return world.isBrokerAway || world.isStoreAway ? undefined : stopped;
       }
       case 'ask behind':
         return reader && !world.isBrokerAway ? this.#askBehind(reader) : undefined;
+      case 'ask groups':
+        return reader && !world.isBrokerAway ? this.#askGroups(reader) : undefined;
       case 'stop broker':
         if (world.kind === 'memory') return;
         this.#changes += 1;
@@ -164,13 +173,14 @@ class Run {
 
   /** The first place has a name, and the second has none. */
   async #sender(place: number): Promise<Sender> {
-    const { groups, behind, keeps, batch, aggregating } = this.#program;
+    const { groups, behind, keeps, batch, aggregating, choosing } = this.#program;
     const [name, isAggregating] = [this.#name('p'), aggregating.includes(place)];
     const process = await this.#world.spawn('producer');
     const { events: publisher, store, clock } = process;
+    const unused = new Store({ name: 'unused', connector: this.#unused });
     const producer = new StreamProducer({
       publisher,
-      store,
+      ...(choosing.includes(place) ? { store: unused, stores: { [this.#topic]: store, other: unused } } : { store }),
       clock,
       groups,
       behind,
@@ -181,7 +191,7 @@ class Run {
       filter: (_, metadata) => metadata !== undefined,
       aggregate: isAggregating ? (values) => this.#aggregate(name, values as Buffer[]) : undefined,
     });
-    await producer.open(topic);
+    await producer.open(this.#topic);
     return { name, process, producer, sent: [], isAggregating };
   }
 
@@ -200,7 +210,7 @@ class Run {
       this.#log(`${name} sends ${n}`);
       const metadata = also === 'filter out' ? undefined : labelOf(n, size);
       if (isAggregating && metadata) aggregates.giving(name, n, size);
-      const sending = producer.send(topic, valueOf(n, size), { metadata, id: `id-${n}`, signal: stop.signal });
+      const sending = producer.send(this.#topic, valueOf(n, size), { metadata, id: `id-${n}`, signal: stop.signal });
       const failed = (error: unknown): void => {
         this.#log(`the send of ${n} fails: ${String(error)}`);
         const isCancelled = stop.signal.aborted && codeOf(error) === 'cancelled';
@@ -215,7 +225,7 @@ class Run {
       );
       void this.#watch(process.isDead ? undefined : settled);
     }
-    if (also === 'flush') void this.#watch(producer.flush(topic));
+    if (also === 'flush') void this.#watch(producer.flush(this.#topic));
     if (also === 'abort') setTimeout(() => stop.abort(), sizes.length - 1);
   }
 
@@ -239,7 +249,7 @@ class Run {
   #end(place: number): void {
     const ending = this.#places[place]?.then(async ({ name, producer, process }) => {
       this.#model.ending();
-      if (place === 1) await producer.closeTopic(topic);
+      if (place === 1) await producer.closeTopic(this.#topic);
       await producer.close();
       this.#log(`${name} has ended the topic`);
       await process.exit();
@@ -256,7 +266,7 @@ class Run {
     const skips = (n: number): boolean => reading.group === 'picky' && n % 3 === 0;
     const [start, from] = this.#startOf(reading);
     const [stopping, signal] = [new AbortController(), new AbortController()];
-    const process = await world.spawn('consumer');
+    const process = await world.spawn('consumer', program.buriesElsewhere);
     const before = await world.signsOfLife();
     if (known === undefined) model.creating(group, start, skips);
     model.joining(group, name);
@@ -265,7 +275,8 @@ class Run {
         subscriber: process.events,
         store: process.store,
         clock: process.clock,
-        topic,
+        topic: this.#topic,
+        deadLetters: program.buriesElsewhere && reading.group !== undefined ? process.letters : undefined,
         group: reading.group && group,
         from,
         window: reading.window,
@@ -339,19 +350,31 @@ class Run {
     this.#signs.push(...reader.signs);
   }
 
-  async #askBehind({ group, consumer }: Reader): Promise<void> {
+  async #askGroups(reader: Reader): Promise<void> {
+    const name = reader.reading.group && reader.group;
+    const listed = async (): Promise<ConsumerGroup[]> =>
+      (await consumerGroups()).filter(({ topic, group }) => topic === this.#topic && group === name);
+    const open = [...this.#readers].filter(({ group, reading }) => (reading.group && group) === name).length;
+    const [stopping, found] = [this.#stopping, await listed()];
+    const count = found.reduce((sum, { consumers }) => sum + consumers, 0);
+    const isRight = count >= open && count <= open + stopping && found.length === (name === undefined ? count : 1);
+    this.#model.expect(isRight, `Groups: ${name} has ${open} consumers, and is listed as ${JSON.stringify(found)}.`);
+    if (name !== undefined) await this.#askBehind(reader, async () => (await listed())[0]?.behind ?? Number.NaN);
+  }
+
+  async #askBehind({ group, consumer }: Reader, ask = (): Promise<number> => consumer.behind()): Promise<void> {
     const model = this.#model;
     const before = model.owed(group);
     const isRight = (found: number): boolean => model.mayBeBehind(group, before, found);
-    const behind = await this.#lagOf(consumer, isRight);
+    const behind = await this.#lagOf(ask, isRight);
     model.expect(isRight(behind), `Lag: ${group} is ${behind} behind, and owes [${model.owed(group).join()}].`);
   }
 
   /** Brokers count events and acknowledgements a little after they have answered. @returns the first right lag, or the last one */
-  async #lagOf(consumer: StreamConsumer<Buffer>, isRight: (behind: number) => boolean): Promise<number> {
+  async #lagOf(ask: () => Promise<number>, isRight: (behind: number) => boolean): Promise<number> {
     for (const end = performance.now() + patience.lag; ; await sleep(20)) {
       const isLast = performance.now() > end;
-      const behind = await insist(() => consumer.behind());
+      const behind = await insist(ask);
       if (isRight(behind) || isLast) return behind;
     }
   }
@@ -368,7 +391,10 @@ class Run {
     for (const work of this.#background) await work;
     const oneOfEach = new Map([...this.#readers].map(({ group, consumer }) => [group, consumer]));
     for (const [group, consumer] of this.#hasBrokerFailed ? [] : oneOfEach) {
-      const behind = await this.#lagOf(consumer, (found) => found === 0);
+      const behind = await this.#lagOf(
+        () => consumer.behind(),
+        (found) => found === 0,
+      );
       this.#model.expect(behind === 0, `Lag: ${group} is ${behind} behind at the end.`);
     }
     for (const reader of this.#readers) await this.#stop(reader, 'close');
@@ -376,7 +402,7 @@ class Run {
 
   async #readLetters(): Promise<void> {
     this.#log('the dead letters are read');
-    await this.#looking(deadLetterTopic(topic), deadLetterGroup, async (consumer) => {
+    await this.#looking(deadLetterTopic(this.#topic), deadLetterGroup, async (consumer) => {
       while ((await insist(() => consumer.behind())) > 0 && !this.#over.signal.aborted) {
         const event = await consumer.receive(AbortSignal.timeout(1_000));
         if (event === undefined) continue;
@@ -400,10 +426,11 @@ class Run {
       [...this.#world.objects.values()]
         .filter(({ n, isCopy }) => !this.#model.mayRemain(n, isCopy))
         .map(({ n, isCopy }) => (isCopy ? `the copy of ${n}` : `${n}`));
+    this.#model.expect(this.#unused.count === 0, 'Stores: a value went to `store`, although its topic has another.');
     const end = performance.now() + patience.removal;
     while (left().length > 0 && performance.now() < end) {
-      await this.#looking(topic, 'a', () => sleep(200));
-      await this.#looking(deadLetterTopic(topic), deadLetterGroup, () => sleep(200));
+      await this.#looking(this.#topic, 'a', () => sleep(200));
+      await this.#looking(deadLetterTopic(this.#topic), deadLetterGroup, () => sleep(200));
       if (left().length > 0) await sleep(3_000, undefined, { signal: this.#over.signal });
     }
     this.#model.expect(left().length === 0, `Objects: the store still has ${left().join(', ')}.`);
@@ -414,8 +441,8 @@ class Run {
     group: string,
     look: (consumer: StreamConsumer<Buffer | undefined>) => Promise<void>,
   ): Promise<void> {
-    const process = await this.#world.spawn('consumer');
-    const options = { subscriber: process.events, store: process.store, topic: name, group };
+    const process = await this.#world.spawn('consumer', this.#program.buriesElsewhere && name !== this.#topic);
+    const options = { subscriber: process.letters, store: process.store, topic: name, group };
     await using consumer = await insist(() => StreamConsumer.open<Buffer | undefined>(options), isRetryable);
     await look(consumer);
   }

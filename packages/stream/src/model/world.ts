@@ -16,9 +16,13 @@ import type { Outage } from './program.ts';
 
 export type Kind = 'memory' | 'redis' | 'jetstream' | 'jetstream-3';
 
+type Prefix = 'muster' | 'letters';
+
 /** What a process has. Once it is dead, nothing that it does reaches broker or store. */
 export interface Process {
   readonly events: DurablePublisher & Subscriber;
+  /** Where dead letters go: `events`, or another event system on the same servers. */
+  readonly letters: DurablePublisher & Subscriber;
   readonly store: Store;
   readonly clock: Clock;
   readonly isDead: boolean;
@@ -58,7 +62,7 @@ export class World {
   isStoreAway = false;
   readonly #servers: readonly TestServer[];
   readonly #removed: (object: Stored) => void;
-  readonly #memory = new MemoryEvents();
+  readonly #memory = { muster: new MemoryEvents(), letters: new MemoryEvents() };
   readonly #connector = new MemoryConnector();
   readonly #processes: Process[] = [];
   readonly #relays: Server[] = [];
@@ -105,15 +109,21 @@ export class World {
     if (signs.length > 0) await this.#redis('DEL', ...signs);
   }
 
-  async spawn(role: 'producer' | 'consumer'): Promise<Process> {
+  async spawn(role: 'producer' | 'consumer', buriesElsewhere: boolean = false): Promise<Process> {
     this.#closed.signal.throwIfAborted();
     const life = { isDead: false, sockets: new Set<Socket>() };
     // A dead process is closed like any other, to free its timers. Nobody should wait for that.
     const clock: Clock = { ...systemClock, after: (ms, fire) => systemClock.after(life.isDead ? ms / 20 : ms, fire) };
     const ports = await Promise.all(this.#servers.map(({ port }) => this.#relay(port, life)));
-    const events = await insist(() => (this.#closed.signal.throwIfAborted(), this.#connect(ports, clock)));
+    const open = (prefix: Prefix): Promise<Process['events']> =>
+      insist(() => (this.#closed.signal.throwIfAborted(), this.#connect(ports, clock, prefix)));
+    const events = await open('muster');
+    const letters = buriesElsewhere
+      ? await open('letters').catch((error: unknown) => events.close().then(() => Promise.reject(error)))
+      : events;
     const process: Process = {
       events,
+      letters,
       clock,
       store: new Store({ name: 'values', connector: this.#connectorOf(life, role === 'consumer') }),
       get isDead() {
@@ -123,7 +133,9 @@ export class World {
         life.isDead = true;
         for (const socket of life.sockets) socket.destroy();
       },
-      exit: async () => (events === this.#memory ? undefined : events.close()),
+      exit: async () => {
+        if (this.kind !== 'memory') await Promise.all([...new Set([events, letters])].map((one) => one.close()));
+      },
     };
     this.#processes.push(process);
     return process;
@@ -136,7 +148,10 @@ export class World {
     await Promise.allSettled([this.#returning]);
     await Promise.all(this.#servers.map((server) => server.stop()));
     for (const relay of this.#relays) relay.close();
-    await Promise.allSettled([this.#memory.close(), ...this.#processes.map((process) => process.exit())]);
+    await Promise.allSettled([
+      ...Object.values(this.#memory).map((one) => one.close()),
+      ...this.#processes.map((process) => process.exit()),
+    ]);
   }
 
   #redis<T>(...words: readonly string[]): Promise<T> {
@@ -144,9 +159,9 @@ export class World {
     return insist(send, () => true);
   }
 
-  async #connect(ports: readonly number[], clock: Clock): Promise<Process['events']> {
-    const options = { clock, report: () => {} };
-    if (this.kind === 'memory') return this.#memory;
+  async #connect(ports: readonly number[], clock: Clock, prefix: Prefix): Promise<Process['events']> {
+    const options = { clock, prefix: this.kind === 'redis' ? `${prefix}:` : prefix, report: () => {} };
+    if (this.kind === 'memory') return this.#memory[prefix];
     if (this.kind === 'redis') return redisStreams({ ...options, url: `redis://127.0.0.1:${ports[0]}` });
     return jetStream({ ...options, servers: ports.map((port) => `nats://127.0.0.1:${port}`), replicas: ports.length });
   }
