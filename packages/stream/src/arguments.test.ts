@@ -1,7 +1,16 @@
-import { MemoryConnector, Store } from '@muster/store';
+import { MemoryConnector, Store, type ObjectRef } from '@muster/store';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { deadLetterTopic, dispatch, MemoryEvents, StreamConsumer, StreamProducer } from './index.ts';
-import type { StreamConsumerOptions, StreamProducerOptions } from './index.ts';
+import { Inbox } from './inbox.ts';
+import {
+  consumerGroups,
+  deadLetterGroup,
+  deadLetterTopic,
+  dispatch,
+  MemoryEvents,
+  StreamConsumer,
+  StreamProducer,
+} from './index.ts';
+import type { Message, StreamConsumerOptions, StreamProducerOptions } from './index.ts';
 
 const large = (n: number): Buffer => Buffer.alloc(20_000, n);
 const refused = { code: 'bad_options' };
@@ -160,4 +169,58 @@ it('A store with a codec of its own gives back the values of events', async () =
   }));
   await fill('x'.repeat(20_000));
   expect(await rest()).toEqual(['x'.repeat(20_000)]);
+});
+
+it.each([
+  ['refuses', (): never => JSON.parse('{') as never],
+  ['turns into something that cannot be sent', (): unknown => new AbortController()],
+])('A dead letter keeps a value that the codec of its store %s', async (_, decode) => {
+  const { fill, consumer, store } = lab(() => ({ encode: (value) => Buffer.from(String(value)), decode }));
+  await fill('x'.repeat(20_000));
+  await using reader = await consumer();
+  await using letters = await consumer({ topic: deadLetterTopic('t'), group: deadLetterGroup });
+  const event = await reader.receive();
+  await event?.reject('wrong');
+  expect(await letters.behind()).toBe(1);
+  const letter = await letters.receive();
+  expect(Buffer.from(await store.bytes(letter?.ref?.key ?? '')).toString()).toBe('x'.repeat(20_000));
+});
+
+it('The reference of an event is sent on as a copy, also after it has been through a job', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warnings.mockRestore());
+  const { fill, consumer, producer, store } = lab();
+  await fill(large(1));
+  const [reader, sender] = [await consumer(), producer()];
+  await dispatch(reader, async (key: string) => store.ref(key), {
+    args: ({ ref }) => ref?.key ?? '',
+    onResult: (ref) => sender.send('next', ref),
+  });
+  await Promise.all([reader.close(), sender.close()]);
+  await using next = await consumer<ObjectRef<Buffer>>({ topic: 'next' });
+  const ref = await (await next.receive())?.get();
+  expect(large(1).equals((await ref?.get()) ?? Buffer.alloc(0))).toBe(true);
+});
+
+it('consumerGroups() does not hide the lag of a group behind its namesake in another event system', async () => {
+  const [idle, busy] = [lab(), lab()];
+  await using _ = await idle.consumer({ group: 'twice' });
+  await using __ = await busy.consumer({ group: 'twice' });
+  await busy.fill(1, 2);
+  expect(await consumerGroups()).toContainEqual({ topic: 't', group: 'twice', consumers: 2, behind: 2 });
+});
+
+it('behind() counts broadcast events that the consumer has not asked for yet', async () => {
+  const inbox = new Inbox(async () => {});
+  const events = {
+    name: 'broadcast',
+    largest: 1_000,
+    subscribe: async () => inbox,
+    publish: async (_: string, messages: readonly Message[]) => (messages.forEach(({ bytes }) => inbox.add(bytes)), []),
+    close: async () => {},
+  };
+  await using reader = await StreamConsumer.open({ subscriber: events, topic: 't' });
+  await using sender = new StreamProducer({ publisher: events });
+  await Promise.all([1, 2, 3].map((n) => sender.send('t', n)));
+  expect(await reader.behind()).toBe(3);
 });

@@ -4,19 +4,37 @@ import { findStore, storeCodec, storeNameOf, type ObjectRef, type Store } from '
 import { warn } from './warning.ts';
 
 /** The reference to the value of an event. Its object goes with that event, whoever else has got the reference. */
-interface Loan {
-  readonly ref: ObjectRef<unknown>;
+interface Loan<T = unknown> {
+  readonly ref: ObjectRef<T>;
   /** That of its consumer. */
   readonly store: Store | undefined;
   /** Otherwise the event was broadcast, and its object goes after a lease. */
   readonly isStored: boolean;
 }
 
-const loans = new WeakMap<object, Loan>();
+/** By key, since a reference that comes back from a job is another object. */
+const loans = new Map<string, WeakRef<{ latest: Loan }>>();
+/** A loan is known for as long as its event or its reference is in use. */
+const holders = new WeakMap<object, Set<object>>();
+const forgotten = new FinalizationRegistry<string>((key) => loans.get(key)?.deref() ?? loans.delete(key));
 
-export function lent<T>(ref: ObjectRef<T>, store: Store | undefined, isStored: boolean): ObjectRef<T> {
-  loans.set(ref, { ref, store, isStored });
+export function lent<T>(loan: Loan<T>, event: object): ObjectRef<T> {
+  const { ref } = loan;
+  let known = loans.get(ref.key)?.deref();
+  if (known) known.latest = loan;
+  else {
+    known = { latest: loan };
+    loans.set(ref.key, new WeakRef(known));
+    forgotten.register(known, ref.key);
+  }
+  for (const holder of [ref, event]) holders.set(holder, (holders.get(holder) ?? new Set()).add(known));
   return ref;
+}
+
+/** The store that has the object of a key. `own` is that of a consumer. */
+export async function homeOf(key: string, own: Store | undefined): Promise<Store | undefined> {
+  const name = storeNameOf(key);
+  return name === undefined || name === own?.name ? own : findStore(name);
 }
 
 /** Finds the references of events in what a producer encodes, and gives them objects of their own. */
@@ -30,9 +48,10 @@ export class Borrowed {
   constructor(refs: RefHook, isDurable: boolean) {
     this.#refs = refs;
     const encode: RefHook['encode'] = (value) => {
-      const loan = loans.get(value);
+      const key = refs.encode(value);
+      const loan = key === undefined ? undefined : loans.get(key)?.deref()?.latest;
       if (loan && (loan.isStored || isDurable)) (this.#met ??= new Map()).set(loan.ref.key, loan);
-      return refs.encode(value);
+      return key;
     };
     this.hook = { ...refs, encode };
   }
@@ -61,8 +80,7 @@ export class Borrowed {
 /** In the store of the original, so that whoever could read that can read the copy. @returns its key */
 async function copyOf({ ref, store }: Loan, signal: AbortSignal): Promise<string> {
   const value = await ref.get({ signal });
-  const name = storeNameOf(ref.key);
-  const home = name === undefined || name === store?.name ? store : await findStore(name);
+  const home = await homeOf(ref.key, store);
   if (home) return (await home.put(value, { signal })).key;
   throw new ClusterError('not_serializable', `No store is known for ${ref.key}: send "await event.get()" instead.`);
 }

@@ -155,6 +155,8 @@ export interface Subscription {
   onAbandoned?(remove: (deliveries: readonly Delivery[]) => void): void;
   /** How many messages of the topic this reader or its group has not acknowledged. */
   behind?(): Promise<number>;
+  /** @internal Where nothing is stored: the events that have arrived, and that no `read` has returned. */
+  unread?(): number;
   /** Whether all producers have ended the topic, also while messages are not acknowledged. It lets a consumer finish its last batch. */
   hasEnded?(): Promise<boolean>;
   /**

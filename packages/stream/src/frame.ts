@@ -23,6 +23,8 @@ export interface PackedEvent {
   readonly id: string | undefined;
   /** Of an object that this process has stored: the number of its draft. Does not travel. */
   readonly draft?: number | undefined;
+  /** The body is in the encoding of its store, and must go there. Does not travel. */
+  readonly isVerbatim?: true;
 }
 
 export interface Frame {
@@ -118,6 +120,15 @@ function decode(frame: Buffer): Frame {
   const first = frame.readUInt32LE(6) + frame.readUInt16LE(10) * 2 ** 32;
   const sign = frame[4] === signs.lives ? 'lives' : frame[4] === signs.left ? 'left' : undefined;
   return { producer, first, isEnd: frame[4] === 1, sign, events };
+}
+
+/** A message that this build cannot read counts as one. */
+export function countIn(bytes: Uint8Array): number {
+  try {
+    return decodeFrame(bytes).events.length;
+  } catch {
+    return 1;
+  }
 }
 
 /** The keys of the objects that a message names. None if this build cannot read it. */

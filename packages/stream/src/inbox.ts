@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { Delivery, Subscription } from './events.ts';
+import { countIn } from './frame.ts';
 
 /** Bytes that wait for a slow consumer, at most. */
 const room = 64 * 2 ** 20;
@@ -12,6 +13,8 @@ export class Inbox implements Subscription {
   readonly #end: () => Promise<void>;
   #waiting: Delivery[] = [];
   #bytes = 0;
+  /** The events of each message, once somebody has asked. */
+  readonly #counts = new WeakMap<Delivery, number>();
   #wake: (() => void) | undefined;
   #isClosed = false;
   #isFull = false;
@@ -49,6 +52,11 @@ export class Inbox implements Subscription {
     this.#waiting = this.#waiting.slice(found.length);
     for (const { bytes } of found) this.#bytes -= bytes.length;
     return found;
+  }
+
+  unread(): number {
+    for (const one of this.#waiting) if (!this.#counts.has(one)) this.#counts.set(one, countIn(one.bytes));
+    return this.#waiting.reduce((sum, one) => sum + (this.#counts.get(one) ?? 0), 0);
   }
 
   async close(): Promise<readonly Delivery[]> {

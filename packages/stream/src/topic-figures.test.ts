@@ -33,7 +33,7 @@ it('adds events to the metrics of the process, and how each delivery has ended',
 it('shows how many events a group has not acknowledged: what the broker answers is part of the next page', async () => {
   // Another broker, which never answers, changes nothing.
   const silent = { topic: 'silent', group: 'a', behind: () => new Promise<number>(() => undefined) };
-  addConsumer(silent);
+  addConsumer(silent, {});
   onTestFinished(() => removeConsumer(silent));
   const subscriber = new MemoryEvents();
   const open = (group?: string): Promise<StreamConsumer> =>

@@ -1,9 +1,11 @@
 import { ClusterError, Slots, type Clock } from '@muster/base';
-import { findStore, StoreError, storeNameOf, type Store } from '@muster/store';
+import { StoreError, type ObjectRef, type Store } from '@muster/store';
 import { checkTopic } from '../arguments.ts';
+import { homeOf } from '../borrowed.ts';
 import { isDurable, type Delivery, type Publisher } from '../events.ts';
 import { encodeFrame, type PackedEvent } from '../frame.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
+import { Verbatim } from '../producer/drafts.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { endsWithin } from '../stopping.ts';
 import { messageOf, warn } from '../warning.ts';
@@ -90,7 +92,7 @@ export class DeadLetters {
     await this.#copies.take(signal);
     try {
       let reason = reasonOf(error);
-      const value = await ref.get({ signal }).catch((cause: unknown) => {
+      const value = await valueOf(ref, await homeOf(ref.key, this.#options.store), signal).catch((cause: unknown) => {
         if (!(cause instanceof StoreError && gone.has(cause.code))) throw cause;
         reason += ` (its value is not there any more: ${cause.message})`;
       });
@@ -138,7 +140,8 @@ export class DeadLetters {
     attempts: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const { group, store = await storeOf(event) } = this.#options;
+    const [{ group, store: own }, { ref }] = [this.#options, event];
+    const store = ref && (own === undefined || value instanceof Verbatim) ? await homeOf(ref.key, own) : own;
     signal.throwIfAborted(); // Nobody would close a producer that is made now.
     const [producer, topic, { id }] = [this.#producerFor(store), deadLetterTopic(event.topic), event];
     const { frame } = event.arrival;
@@ -192,10 +195,16 @@ export class DeadLetters {
 /** Dead letters may stay unread for long. That must neither stop their group nor end their values. */
 const unlimited = { room: Infinity, behind: Number.MAX_SAFE_INTEGER, lease: Infinity };
 
-/** The store that the key of the event's value names. */
-async function storeOf({ ref }: StreamEvent<unknown>): Promise<Store | undefined> {
-  const name = ref && storeNameOf(ref.key);
-  return name === undefined ? undefined : findStore(name);
+/** A value that a codec refuses is not gone, and what a store's own codec makes of it may be unable to travel. Both stay as they are. */
+async function valueOf(ref: ObjectRef<unknown>, home: Store | undefined, signal: AbortSignal): Promise<unknown> {
+  if (home === undefined) return ref.get({ signal });
+  const verbatim = async (): Promise<Verbatim> => new Verbatim(await home.bytes(ref.key, { signal }));
+  if (home.hasOwnCodec) return verbatim();
+  return ref
+    .get({ signal })
+    .catch((error: unknown) =>
+      error instanceof StoreError && error.code === 'corrupt' ? verbatim() : Promise.reject(error),
+    );
 }
 
 /** @returns false if the letter was refused for what it holds, so that it would be refused again */

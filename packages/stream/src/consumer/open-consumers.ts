@@ -13,16 +13,16 @@ export interface ConsumerGroup {
   readonly topic: string;
   readonly group: string | undefined;
   readonly consumers: number;
-  /** Events that the whole group has not acknowledged. Undefined: the broker does not answer. */
+  /** Events that the whole group has not acknowledged. Undefined: the broker does not answer. Of groups with the same names in several event systems, the most. */
   readonly behind: number | undefined;
 }
 
-/** Those that have not reached the end of their topic. */
-const opened: Set<OpenConsumer> = new Set();
+/** Those that have not reached the end of their topic, with their event systems. */
+const opened: Map<OpenConsumer, object> = new Map();
 let isObserved = false;
 
-export function addConsumer(consumer: OpenConsumer): void {
-  opened.add(consumer);
+export function addConsumer(consumer: OpenConsumer, events: object): void {
+  opened.set(consumer, events);
   if (!isObserved) shared.observed('muster_stream_events_behind', lags);
   isObserved = true;
 }
@@ -33,7 +33,7 @@ export function removeConsumer(consumer: OpenConsumer): void {
 
 function groupsOpen(): [OpenConsumer, ...OpenConsumer[]][] {
   const groups = new Map<unknown, [OpenConsumer, ...OpenConsumer[]]>();
-  for (const consumer of opened) {
+  for (const consumer of opened.keys()) {
     const { topic, group } = consumer;
     const key = group === undefined ? consumer : JSON.stringify([topic, group]);
     if (groups.get(key)?.push(consumer) === undefined) groups.set(key, [consumer]);
@@ -52,11 +52,23 @@ function behindOf(consumer: OpenConsumer): Promise<number | undefined> {
   });
 }
 
+/** Each event system is asked, since only its broker knows whether it is the same as another. */
+async function mostBehind(members: readonly OpenConsumer[]): Promise<number | undefined> {
+  const oneOfEach = new Map(members.map((member) => [opened.get(member), member]));
+  const answers = (await Promise.all([...oneOfEach.values()].map(behindOf))).filter((one) => one !== undefined);
+  return answers.length > 0 ? Math.max(...answers) : undefined;
+}
+
 /** Asks brokers how far behind the groups are that have a consumer in this process. */
 export function consumerGroups(): Promise<ConsumerGroup[]> {
   return Promise.all(
     groupsOpen().map(async ([one, ...others]) => {
-      return { topic: one.topic, group: one.group, consumers: 1 + others.length, behind: await behindOf(one) };
+      return {
+        topic: one.topic,
+        group: one.group,
+        consumers: 1 + others.length,
+        behind: await mostBehind([one, ...others]),
+      };
     }),
   );
 }
@@ -67,15 +79,15 @@ const asked = new WeakSet<OpenConsumer>();
 
 /** Metrics are read at once, and brokers answer later: what they say is part of the next page. */
 function lags(): (readonly [topic: string, group: string, behind: number])[] {
-  return groupsOpen().flatMap(([one]) => {
-    if (!asked.has(one)) void ask(one);
+  return groupsOpen().flatMap(([one, ...others]) => {
+    if (!asked.has(one)) void ask(one, others);
     const behind = known.get(one);
     return behind === undefined ? [] : [[one.topic, one.group ?? '', behind] as const];
   });
 }
 
-async function ask(consumer: OpenConsumer): Promise<void> {
+async function ask(consumer: OpenConsumer, others: readonly OpenConsumer[]): Promise<void> {
   asked.add(consumer);
-  known.set(consumer, await behindOf(consumer));
+  known.set(consumer, await mostBehind([consumer, ...others]));
   asked.delete(consumer);
 }

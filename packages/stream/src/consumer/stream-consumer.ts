@@ -273,7 +273,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       handBack: (events) => this.#intake.handBack(events),
     } satisfies Controls<T>);
     subscription.onAbandoned?.((over) => this.#remove(over));
-    addConsumer(this);
+    addConsumer(this, subscriber);
   }
 
   get topic(): string {
@@ -353,7 +353,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** How many events this consumer's group has not acknowledged yet. */
   async behind(): Promise<number> {
-    return (await this.#subscription.behind?.()) ?? this.#intake.held;
+    return (await this.#subscription.behind?.()) ?? this.#intake.held + (this.#subscription.unread?.() ?? 0);
   }
 
   /**
@@ -430,7 +430,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       topic,
       // A copy, since others may get the same bytes.
       decode: (bytes) => codec.decode(Buffer.from(bytes), true),
-      refTo: (key) => lent(this.#ref<T>(key), store, isStored),
+      refTo: (key, arrival) => lent({ ref: this.#ref<T>(key), store, isStored }, arrival),
       acknowledge: (event) => this.#acknowledge(this.#asked(event, 'acknowledge')),
       retry: (event, options) => this.#retryAsked(this.#asked(event, 'retry'), options),
       reject: (event, error, attempts) =>

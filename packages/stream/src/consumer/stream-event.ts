@@ -32,7 +32,7 @@ const fetched: EventState = { is: 'fetched' };
 export interface Handler<T> {
   readonly topic: string;
   decode(bytes: Uint8Array): unknown;
-  refTo(key: string): ObjectRef<T>;
+  refTo(key: string, arrival: Arrival): ObjectRef<T>;
   acknowledge(event: StreamEvent<T>): Promise<void>;
   retry(event: StreamEvent<T>, options: RetryOptions): Promise<void>;
   reject(event: StreamEvent<T>, error: unknown, attempts: number): Promise<void>;
@@ -92,7 +92,7 @@ export class StreamEvent<T> {
    */
   get ref(): ObjectRef<T> | undefined {
     const { isKey, body } = this.#packed;
-    return isKey ? this.#handler.refTo(Buffer.from(body).toString()) : undefined;
+    return isKey ? this.#handler.refTo(Buffer.from(body).toString(), this.arrival) : undefined;
   }
 
   /** @internal Whether the value came with the event. */

@@ -313,7 +313,7 @@ export class JetStreamReader implements Subscription {
       if (held.reply === '') nats.clock.after(ms, () => this.#offer({ ...held, attempt: noteOf(held, step).attempt }));
     }
     // Without the answer the server delivers them again later.
-    await answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal);
+    await this.#reminders.follow(ms === 0 ? known : [], answerAll(nats, known, nakAfter(ms)).catch(nats.warnOfRefusal));
     // A request that was still open may have brought later messages meanwhile.
     if (ms === 0 && this.#waiting.length > 0) [this.#mayGather, this.#isLastFresh] = [true, false];
   }
@@ -321,7 +321,7 @@ export class JetStreamReader implements Subscription {
   async behind(): Promise<number> {
     const { places, topic, group } = this.#options;
     const info = await places.consumer(topic, group);
-    return (info?.num_pending ?? 0) + (info?.num_ack_pending ?? 0);
+    return info ? info.num_ack_pending + (await places.undelivered(topic, info)) : 0;
   }
 
   readonly hasEnded = (): Promise<boolean> => new Producers(this.#options.places, this.#options.topic).areOver();
@@ -494,7 +494,7 @@ export class JetStreamReader implements Subscription {
     this.#size = Math.max(data.length, 0.95 * this.#size);
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
-    this.#reminders.hear(count, deliveries);
+    this.#reminders.hear(count, deliveries, place);
     this.#last = Math.max(this.#last, place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
@@ -565,7 +565,7 @@ export class JetStreamReader implements Subscription {
     this.#mayBeOver = false;
     if (!(await this.hasEnded())) return false;
     const info = await places.consumer(topic, group);
-    if (info?.num_pending === 0 && info.num_ack_pending === 0 && hasLeader(info)) {
+    if (info?.num_ack_pending === 0 && hasLeader(info) && (await places.undelivered(topic, info)) === 0) {
       if (this.#losses > 0) await this.#recall();
       return this.#waiting.length === 0;
     }

@@ -305,6 +305,17 @@ export class Places {
     return this.asked(({ consumers }) => consumers.info(this.stream(topic), this.group(topic, group)));
   }
 
+  /**
+   * The messages that a consumer has not delivered; too many if some of them were deleted. Its leader counts only those that its own
+   * replica of the stream has, which may lag. So that none is left takes the word of the stream's leader.
+   */
+  async undelivered(topic: string, { num_pending: pending, delivered }: ConsumerInfo): Promise<number> {
+    if (pending > 0) return pending;
+    const ask = { seq: delivered.stream_seq + 1, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
+    const next = await this.asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
+    return next ? Math.max(0, ((await this.info(topic))?.state.last_seq ?? 0) - next.seq) + 1 : 0;
+  }
+
   async info(topic: string): Promise<StreamInfo | undefined> {
     return this.asked(({ streams }) => streams.info(this.stream(topic)));
   }

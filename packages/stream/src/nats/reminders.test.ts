@@ -6,33 +6,37 @@ import { manage, natsCluster, natsServer } from '../../../backends/src/testing/n
 import { lacks, poll } from '../../../store/src/testing/servers.ts';
 import { bytesOf, messages, take } from '../testing/messages.ts';
 import { jetStream } from './index.ts';
+import { Places } from './places.ts';
 import { Reminders } from './reminders.ts';
 
 describe.skipIf(lacks('nats-server'))('Events come before later ones', { timeout: 60_000 }, () => {
-  it('if they were handed back to a leader that has stepped down since', async () => {
-    const servers = await natsCluster();
-    const options = { servers: servers.map(({ url }) => url), replicas: 3, report() {} };
-    const events = await poll(() => jetStream(options).catch(() => undefined));
-    onTestFinished(() => events.close());
-    const first = await poll(() => events.subscribe('t', { group: 'a' }).catch(() => undefined));
-    await events.publish('t', messages(1, 2), { producer: 'one' });
-    await take(first, 2);
-    await first.close();
-    await events.publish('t', messages(3, 4), { producer: 'one' });
+  it.each(['has closed', 'goes on'])(
+    'if their leader has stepped down since they were handed back by a reader that %s',
+    async (fate) => {
+      const servers = await natsCluster();
+      const options = { servers: servers.map(({ url }) => url), replicas: 3, report() {} };
+      const events = await poll(() => jetStream(options).catch(() => undefined));
+      onTestFinished(() => events.close());
+      const first = await poll(() => events.subscribe('t', { group: 'a' }).catch(() => undefined));
+      await events.publish('t', messages(1, 2), { producer: 'one' });
+      const held = await take(first, 2);
+      await (fate === 'goes on' ? first.handBack?.(held) : first.close());
+      await events.publish('t', messages(3, 4), { producer: 'one' });
 
-    const leader = async (): Promise<string | undefined> =>
-      (await manage(servers, ({ consumers }) => consumers.info('muster-events-t', 'a'))).cluster?.leader;
-    const [before, operator] = [await leader(), await connectTo({ servers: options.servers })];
-    onTestFinished(() => operator.close());
-    await operator.request('$JS.API.CONSUMER.LEADER.STEPDOWN.muster-events-t.a', '', { timeout: 20_000 });
-    await poll(async () => ![before, undefined, ''].includes(await leader().catch(() => undefined)) || undefined);
+      const leader = async (): Promise<string | undefined> =>
+        (await manage(servers, ({ consumers }) => consumers.info('muster-events-t', 'a'))).cluster?.leader;
+      const [before, operator] = [await leader(), await connectTo({ servers: options.servers })];
+      onTestFinished(() => operator.close());
+      await operator.request('$JS.API.CONSUMER.LEADER.STEPDOWN.muster-events-t.a', '', { timeout: 20_000 });
+      await poll(async () => ![before, undefined, ''].includes(await leader().catch(() => undefined)) || undefined);
 
-    const all = await take(await events.subscribe('t', { group: 'a' }), 4);
-    expect([bytesOf(all), all.map(({ attempt }) => attempt)]).toEqual([
-      [1, 2, 3, 4],
-      [1, 1, 1, 1],
-    ]);
-  });
+      const all = await take(fate === 'goes on' ? first : await events.subscribe('t', { group: 'a' }), 4);
+      expect([bytesOf(all), all.map(({ attempt }) => attempt)]).toEqual([
+        [1, 2, 3, 4],
+        [1, 1, 1, 1],
+      ]);
+    },
+  );
 
   it('if they were on their way to a reader when it stopped hearing', async () => {
     const server = await natsServer();
@@ -72,3 +76,23 @@ describe.skipIf(lacks('nats-server'))('Events come before later ones', { timeout
     expect(bytesOf(await take(await direct.subscribe('t', { group: 'a' }), 4))).toEqual([1, 2, 3, 4]);
   });
 });
+
+it.skipIf(lacks('nats-server'))(
+  'A topic does not end while the replica that serves its group lags',
+  { timeout: 60_000 },
+  async () => {
+    const events = await jetStream({ servers: [(await natsServer()).url] });
+    onTestFinished(() => events.close());
+    await events.open('t', { groups: ['a'], producer: 'one' });
+    const reader = await events.subscribe('t', { group: 'a' });
+    // The state of the group from before the events.
+    const real = vi.spyOn(Places.prototype, 'consumer');
+    onTestFinished(() => real.mockRestore());
+    expect(await reader.behind?.()).toBe(0);
+    real.mockReturnValue(real.mock.results[0]?.value as ReturnType<Places['consumer']>);
+    await events.publish('t', messages(1, 2), { producer: 'one' });
+    await events.end('t', 'one');
+    expect(await reader.read(1)).toHaveLength(1);
+    expect(await reader.behind?.()).toBe(2);
+  },
+);

@@ -31,6 +31,11 @@ export class Reminders {
   #mayBeNew = true;
   /** The count of a first delivery that may have overtaken them. */
   #overtaker: number | undefined;
+  /** The places that this reader has given back, while nobody can have got them again. */
+  readonly #back = new Set<number>();
+  /** Those of them of which a leader knows, and those that a first delivery has overtaken since. */
+  readonly #awaited = new Set<number>();
+  #overtaken: number[] = [];
 
   constructor(options: RemindersOptions) {
     this.#options = options;
@@ -38,14 +43,22 @@ export class Reminders {
 
   /** No message may be handed out before `check`. */
   get mustCheck(): boolean {
-    return this.#overtaker !== undefined;
+    return this.#overtaker !== undefined || this.#overtaken.length > 0;
   }
 
   doubt(): void {
     this.#mayBeNew = true;
   }
 
-  hear(count: number, deliveries: number): void {
+  /** Watches for messages that go back with this answer. The leader may change while no request is open, and then nothing tells. */
+  async follow(back: readonly { readonly place: number }[], answer: Promise<void>): Promise<void> {
+    if (this.#options.nats.connection.isInCluster) for (const { place } of back) this.#back.add(place);
+    await answer;
+    for (const { place } of back) if (this.#back.has(place)) this.#awaited.add(place);
+  }
+
+  hear(count: number, deliveries: number, place: number): void {
+    if (this.#back.size > 0) this.#compare(count, deliveries, place);
     if (this.#mayBeNew && deliveries === 1 && this.#options.nats.connection.isInCluster) this.#overtaker ??= count;
     [this.count, this.#mayBeNew] = [count, false];
   }
@@ -55,7 +68,9 @@ export class Reminders {
    * messages first. So it has forgotten them if the very next delivery after their notes is a first one.
    */
   async check(): Promise<void> {
-    const count = this.#overtaker ?? Infinity;
+    await this.#askAgain(this.#overtaken.splice(0), this.count);
+    const count = this.#overtaker;
+    if (count === undefined) return;
     const due = await this.#options.attempts.due();
     if (due.some((note) => note.count === count - 1)) await this.#askAgain(placesOf(due), count);
     this.#overtaker = undefined;
@@ -104,6 +119,14 @@ export class Reminders {
     const { gaps, attempts } = this.#options;
     if (others > 0 || gaps.isAloneUpTo(delivered)) return;
     await this.#askAgain([...gaps.close(delivered), ...placesOf(await attempts.due())], delivered.consumer_seq);
+  }
+
+  #compare(count: number, deliveries: number, place: number): void {
+    // Otherwise another member has got something in between.
+    const isNext = count === this.count + 1;
+    if (isNext && deliveries === 1) this.#overtaken = [...this.#overtaken, ...this.#awaited];
+    const over = isNext ? (deliveries === 1 ? [...this.#awaited] : [place]) : [...this.#back];
+    for (const one of over) for (const set of [this.#back, this.#awaited]) set.delete(one);
   }
 
   #info(): Promise<ConsumerInfo | undefined> {

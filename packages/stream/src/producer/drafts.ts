@@ -95,9 +95,24 @@ export class Drafts {
 
 const codec = storeCodec(refHook(unbound));
 
+/** A value as the producer's store has encoded it. It is stored again unchanged. */
+export class Verbatim {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
 /** Stores the value of an event in the encoding that the store reads. */
-export function putBody(store: Store, { body }: PackedEvent, options: PutOptions): Promise<ObjectRef<unknown>> {
-  return store.hasOwnCodec ? store.put(codec.decode(body, true), options) : store.putEncoded(body, options);
+export function putBody(
+  store: Store,
+  { body, isVerbatim }: PackedEvent,
+  options: PutOptions,
+): Promise<ObjectRef<unknown>> {
+  return store.hasOwnCodec && !isVerbatim
+    ? store.put(codec.decode(body, true), options)
+    : store.putEncoded(body, options);
 }
 
 /** The event with the key of its value, which the store has. */

@@ -14,7 +14,7 @@ import { sentFigures, type SentFigures } from '../topic-figures.ts';
 import { unbound } from '../unbound.ts';
 import { messageOf, warn } from '../warning.ts';
 import { Aggregation } from './aggregation.ts';
-import { Drafts, putBody, withKey } from './drafts.ts';
+import { Drafts, putBody, Verbatim, withKey } from './drafts.ts';
 import { checked, type StreamProducerOptions } from './options.ts';
 import { notSent, Outbox, type Batch } from './outbox.ts';
 
@@ -146,6 +146,10 @@ export class StreamProducer implements AsyncDisposable {
     try {
       this.#borrowed.take(); // Those of values that were only measured, or were refused.
       const { metadata, id } = options ? this.#labels(options) : unlabelled;
+      if (value instanceof Verbatim) {
+        const event = { body: Buffer.from(value.bytes), isKey: false, isVerbatim: true, metadata, id } as const;
+        return sending.outbox.add(0, this.#stored(topic, sending, event), options?.signal);
+      }
       const body = unshared(this.#unresolved.encodeWhole(this.#codec, value), value);
       const borrowed = this.#borrowed.take();
       if (body instanceof Promise || borrowed) {
@@ -168,7 +172,7 @@ export class StreamProducer implements AsyncDisposable {
 
   /** The event as it travels, with a key instead of a large value. */
   #stored(topic: string, { drafts, stop }: Sending, event: PackedEvent): PackedEvent | Promise<PackedEvent> {
-    const store = event.body.length > this.#inlineUpTo ? this.#storeOf(topic) : undefined;
+    const store = event.isVerbatim || event.body.length > this.#inlineUpTo ? this.#storeOf(topic) : undefined;
     if (store) {
       const storing = drafts?.keep(store, event, stop.signal) ?? kept(store, event, stop.signal);
       // Its metadata may be too large as well, and the event system would refuse the whole batch.

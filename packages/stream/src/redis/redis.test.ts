@@ -43,6 +43,21 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     return redis;
   }
 
+  it('keeps the order of thousands of events of one millisecond, of which one is retried and the rest handed back', async () => {
+    const events = await opened(redisStreams({ url }));
+    const redis = await opened(
+      EventsConnection.open({ url: server.url }).then((one) => ({ one, close: async () => one.close() })),
+    );
+    const reader = await events.subscribe('many', { group: 'a' });
+    const fill = "for n = 1, 6000 do redis.call('XADD', KEYS[1], '1-' .. n, 'm', 'x') end";
+    await redis.one.send('', ['EVAL', fill, '1', 'muster:{many}']);
+    const [first, ...rest] = await take(reader, 6_000);
+    await Promise.all([first && reader.retry?.(first, 0), reader.handBack?.(rest)]);
+    expect((await take(reader, 9)).map(({ position }) => position)).toEqual(
+      [1, 2, 3, 4, 5, 6, 7, 8, 9].map((n) => `1-${n}`),
+    );
+  });
+
   it('gives the events of a dead consumer to another one of its group, as suspects', async () => {
     const events = await redisStreams({ url });
     const dead = await events.subscribe('dead', { group: 'a' });

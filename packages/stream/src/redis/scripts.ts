@@ -447,7 +447,7 @@ return 1
 /**
  * group, consumer, most. Answers with events that are due again, as position, message, attempt and 1 for a suspect; when the next one is
  * due; whether the topic has ended: 1, or 2 while the group has not acknowledged some events; `largest`; and how many events the
- * consumer had before. Redis sorts equal times by text, in which 1-10 is before 1-2, so more are sorted here than are taken.
+ * consumer had before. Redis sorts equal times by text, in which 1-10 is before 1-2, so all of the last millisecond are sorted here.
  */
 export const again: Script = script(`
 evenIfFull()
@@ -456,8 +456,13 @@ local held = 0
 for _, each in ipairs(find(group) and call('XPENDING', stream, group)[4] or {}) do
   if each[1] == ARGV[2] then held = tonumber(each[2]) end
 end
-local due = {}
-for at, id in ipairs(call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIMIT', 0, ARGV[3] + 4096)) do
+local due, ids, limit = {}, nil, ARGV[3] + 4096
+repeat
+  ids = call('ZRANGEBYSCORE', key('again:' .. group), 0, time, 'LIMIT', 0, limit)
+  local isEnough = #ids < limit or ids[#ids]:match('%d+') ~= ids[tonumber(ARGV[3])]:match('%d+')
+  limit = limit * 4
+until isEnough
+for at, id in ipairs(ids) do
   local ms, count = id:match('(%d+)-(%d+)')
   due[at] = { tonumber(ms), tonumber(count), id }
 end
@@ -507,7 +512,7 @@ evenIfFull()
 local held = find(ARGV[1]) and heldBy(ARGV[1], ARGV[2], ARGV[3])
 if not held then return end
 call('HDEL', key('suspects'), ARGV[3] .. ' ' .. ARGV[1])
-giveBack(ARGV[1], ARGV[3], held[4], now() + ARGV[4])
+giveBack(ARGV[1], ARGV[3], held[4], ARGV[4] == '0' and 0 or now() + ARGV[4])
 `);
 
 /** group, consumer, milliseconds, positions */
