@@ -146,6 +146,8 @@ export class BatchClient {
     some?: Pick<BatchMeta, 'partition' | 'rows'> | Iterable<number>,
     columns?: readonly string[],
   ): Promise<void> {
+    if (some === null && columns === undefined)
+      throw new BatchError('bad_request', 'clear got null as its rows; to remove all rows, pass nothing');
     const meta = some ?? { partition: this.#partition, rows: undefined };
     const named = partitionOf(meta as SomeRows);
     const isAll = named !== undefined && !(Symbol.iterator in meta) && meta.rows === undefined;
@@ -162,7 +164,7 @@ export class BatchClient {
 
   /** Removes a partition with its rows, tasks, tokens and options. Calls that wait for it fail with `gone`. */
   async removePartition(partition: string): Promise<void> {
-    await this.#storage.remove(await this.#link.ask({ op: 'remove', partition }));
+    await this.#storage.removePartition(partition);
   }
 
   /**

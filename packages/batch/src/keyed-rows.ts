@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer';
+import { types } from 'node:util';
 import { shown } from '@muster/base';
 import type { Keyed } from './catalog/ops.ts';
 import { keyPrefix as prefix } from './catalog/tokens.ts';
@@ -27,6 +29,13 @@ function textOf(key: string): string {
   return text;
 }
 
+/** Whether the text of a key leaves out what tells it from others. */
+function isBlurred(key: unknown): boolean {
+  if (types.isDate(key)) return key.getMilliseconds() !== 0;
+  if (Buffer.isBuffer(key)) return !isUtf8(key);
+  return Array.isArray(key) && key.some((part) => isBlurred(part) || String(part).includes(','));
+}
+
 /**
  * Rows by keys. Tasks claim them like all others.
  * @example
@@ -50,6 +59,7 @@ export class KeyedRows {
         'bad_request',
         `the cells of a key must be an object, by their columns; got ${shown(cells)}`,
       );
+    if (isBlurred(given)) throw noKey(given);
     const key = textOf(given);
     const columns = Object.fromEntries(Object.entries(cells).map(([name, cell]) => [name, [copyOf(cell)]]));
     const [token, own] = [prefix + key, copyOf(tags)];

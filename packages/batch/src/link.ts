@@ -80,12 +80,17 @@ const defaultTimeout = 30_000;
 const mostOps = 500;
 /** After so long, a waiting caller asks again, so that a node that drains need not wait for longer. */
 const parkMs = 5_000;
+/** A catalog that answers within this time is waited for, whatever the bounds of a call, so that no claim is left behind. */
+const silentMs = 5_000;
 const backoff = { first: 10, max: 1_000 };
 
 const links = new WeakMap<CatalogHandle, CatalogLink>();
 
 interface Queued {
   readonly op: Op;
+  /** When its caller no longer waits for a catalog that is silent, and the signal that says the same. */
+  readonly limit: number;
+  readonly signal: AbortSignal | undefined;
   readonly resolve: (answer: OpOutcome) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -102,7 +107,9 @@ export class CatalogLink {
   #lastKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;
   /** Calls of the next message. Fewer after one that was too large, until the queue is empty. */
   #most = mostOps;
-  #isBusy = false;
+  /** The calls of the message that is on its way. */
+  #sent: readonly Queued[] | undefined;
+  #isWatching = false;
   #isPlanned = false;
 
   /** The link of a handle. Clients that were opened with the same one share messages. */
@@ -125,14 +132,20 @@ export class CatalogLink {
   }
 
   /** Makes one call. All calls can be repeated without harm, which is what happens after a lost answer. @throws BatchError */
-  async ask<O extends Op>(op: O, bounds: CallBounds = {}): Promise<ResultOf<O>> {
+  async ask<O extends Op>(
+    op: O,
+    bounds: CallBounds = {},
+    patience: number | undefined = bounds.timeout,
+  ): Promise<ResultOf<O>> {
     const { timeout = defaultTimeout, signal } = bounds;
-    const until = this.clock.now() + timeout;
+    const start = this.clock.now();
+    // A timeout of 0 asks for one answer.
+    const [until, limit] = [start + timeout, patience ? start + patience : Infinity];
     let call = op;
     for (let attempt = 0; ; attempt += 1) {
       if (signal?.aborted) throw cancelled(signal);
       try {
-        return accepted<O>(await this.#enqueue(call));
+        return accepted<O>(await this.#enqueue(call, limit, signal));
       } catch (error) {
         await this.#mayRepeat(error, until, attempt);
         call = again(op);
@@ -145,7 +158,7 @@ export class CatalogLink {
     const { timeout = Infinity, signal, closed } = bounds;
     const until = this.clock.now() + timeout;
     // Most calls need not wait, and so can share a message.
-    let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal });
+    let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal }, timeout);
     let call = op;
     for (let attempt = 0; answer === 'empty' || answer === 'full';) {
       const left = until - this.clock.now();
@@ -154,6 +167,8 @@ export class CatalogLink {
       if (closed?.aborted) throw new BatchError('closed');
       const over = new AbortController();
       const forgets = [signal, closed].map((one) => one && onAbort(one, () => over.abort(one.reason)));
+      const timer =
+        left === Infinity ? undefined : this.clock.after(Math.min(left + silentMs, 2 ** 30), () => over.abort());
       try {
         const args = { op: call, ms: Math.min(left, parkMs) };
         answer = accepted<O>(await this.#catalog.call('wait', args, { signal: over.signal, timeout: Infinity }));
@@ -163,6 +178,7 @@ export class CatalogLink {
         await this.#mayRepeat(error, until, attempt);
         [call, attempt] = [again(op), attempt + 1];
       } finally {
+        timer?.cancel();
         for (const forget of forgets) forget?.();
       }
     }
@@ -178,9 +194,9 @@ export class CatalogLink {
     await pause(delay, { clock: this.clock, holdsProcess: true });
   }
 
-  #enqueue(op: Op): Promise<OpOutcome> {
+  #enqueue(op: Op, limit: number, signal: AbortSignal | undefined): Promise<OpOutcome> {
     return new Promise((resolve, reject) => {
-      this.#queue.push({ op, resolve, reject });
+      this.#queue.push({ op, limit, signal, resolve, reject });
       if (this.#isPlanned) return;
       this.#isPlanned = true;
       queueMicrotask(() => {
@@ -191,12 +207,13 @@ export class CatalogLink {
   }
 
   #send(): void {
-    if (this.#isBusy || this.#queue.length === 0) return;
+    if (this.#sent !== undefined || this.#queue.length === 0) return;
     const sent = this.#queue.splice(0, this.#most);
     if (this.#queue.length === 0) this.#most = mostOps;
-    this.#isBusy = true;
+    this.#sent = sent;
+    if (!this.#isWatching) this.#watch();
     const next = (): void => {
-      this.#isBusy = false;
+      this.#sent = undefined;
       this.#send();
     };
     this.#catalog
@@ -212,6 +229,26 @@ export class CatalogLink {
       // If calls wait, callers that have an answer now can join them with their next one.
       .finally(() => (this.#queue.length === 0 ? next() : this.clock.soon(next)))
       .catch(() => undefined);
+  }
+
+  /** Ends the calls whose bounds are over while a message has no answer. One timer serves all messages. */
+  #watch(): void {
+    const sent = this.#sent;
+    this.#isWatching = sent !== undefined;
+    if (sent === undefined) return;
+    this.clock.after(silentMs, () => {
+      const waits = ({ op, limit, signal, reject }: Queued): boolean => {
+        if (signal?.aborted === true) reject(cancelled(signal));
+        else if (limit <= this.clock.now()) reject(new BatchError('timeout', `the catalog has not answered ${op.op}`));
+        else return true;
+        return false;
+      };
+      if (this.#sent === sent) {
+        sent.forEach(waits);
+        this.#queue = this.#queue.filter(waits);
+      }
+      this.#watch();
+    });
   }
 
   /** If calls or their answers cannot travel together, they are sent again in smaller groups, so that each fails only by itself. */

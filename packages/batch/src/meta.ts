@@ -115,9 +115,12 @@ export const BatchMeta = {
     if (!isOrder || order.some((at) => rows[at] === undefined)) throw wrong('the order must name each row once');
     const columns = meta.columns.map((column) => {
       const blocks = [...blocksIn(column.blocks)];
-      return { ...column, blocks: placesOf(order.map((at) => blocks[at] as number)) };
+      return { ...column, blocks: placesOf(Array.from(order, (at) => blocks[at] as number)) };
     });
-    return handedOut({ ...meta, rows: runsOf(order.map((at) => rows[at] as number)), columns }, originOf(meta)?.task);
+    return handedOut(
+      { ...meta, rows: runsOf(Array.from(order, (at) => rows[at] as number)), columns },
+      originOf(meta)?.task,
+    );
   },
 
   /** Joins different rows that have the same columns. */

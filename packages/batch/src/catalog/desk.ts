@@ -154,9 +154,7 @@ export class Desk {
         return run(narrowed(catalog, op));
       case 'begin': {
         const partition = catalog.partitions.get(op.partition);
-        const lacking = partition && lacksCells(partition, op);
-        if (lacking === 'all') this.#forget(op.partition, () => [op.token as string], record);
-        return run(lacking === 'some' ? { ...op, token: undefined } : op);
+        return run(partition !== undefined && lacksCells(partition, op) ? { ...op, token: undefined } : op);
       }
       case 'hold':
         this.#holds.set(op.by, at + op.ms);

@@ -55,20 +55,16 @@ export function oldTokens(partition: Partition): string[] {
 }
 
 /**
- * Whether a put for existing rows has a known token, and stores cells that its rows lack, as after `clear`. `all`: these
- * are the rows of the token. `some`: the token has more, and must keep them. For other rows, the client refuses the put.
+ * Whether a put for existing rows has a known token, and stores cells that its rows lack, as after `clear`. The token
+ * stays known, since that put may fail. For other rows, the client refuses the put.
  */
-export function lacksCells(
-  partition: Partition,
-  { token, rows, columns }: Extract<Change, { op: 'begin' }>,
-): 'all' | 'some' | undefined {
+export function lacksCells(partition: Partition, { token, rows, columns }: Extract<Change, { op: 'begin' }>): boolean {
   const known = rows === undefined || token === undefined ? undefined : partition.tokens.get(token);
-  if (rows === undefined || known === undefined) return undefined;
+  if (rows === undefined || known === undefined) return false;
   const [own, meant] = [new Set(eachOf(known)), [...new Set(eachOf(rows))]];
-  if (!meant.every((row) => own.has(row))) return undefined;
+  if (!meant.every((row) => own.has(row))) return false;
   const numbers = columns.map(({ name }) => partition.find(name));
-  if (!meant.some((row) => partition.has(row) && !partition.isComplete(row, numbers))) return undefined;
-  return meant.length === own.size ? 'all' : 'some';
+  return meant.some((row) => partition.has(row) && !partition.isComplete(row, numbers));
 }
 
 function overlap(one: Runs, other: Runs): boolean {

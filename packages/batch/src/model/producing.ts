@@ -61,8 +61,7 @@ export const putColumn: Step = ({ world, batches, partition, table }) => {
   return async () => {
     world.say('put', columns, { rows, token });
     const isWhole = rows.every((row) => table.rows.get(row)?.cells.has(name) ?? true);
-    if (!isWhole) table.tokens.delete(token ?? '');
-    const isIdle = rows.length === 0 || table.tokens.has(token ?? '');
+    const isIdle = rows.length === 0 || (isWhole && table.tokens.has(token ?? ''));
     const codes = isIdle ? [] : model.againstCells(table, rows, columns);
     if (
       !(await world.expect(codes, batches.put(columns, { partition, rows: world.anyForm(partition, rows), token }))) ||

@@ -8,6 +8,8 @@ export interface NamedBlock {
   /** Up to 100 letters, digits, dots and dashes. */
   readonly name: string;
   readonly bytes: Uint8Array;
+  /** Other bytes may have this name. No reader may get them after this write has succeeded. */
+  readonly replaces?: boolean | undefined;
 }
 
 /** A block by its name, and by the note that the storage made when it was written. */
@@ -31,8 +33,11 @@ export interface BlockStore {
   readonly units?: readonly string[] | undefined;
   /** Spreads blocks over these units from now on. Some may still be on `former` ones. @throws ClusterError `bad_options` */
   spreadOver?(units: readonly string[], former: readonly string[]): void;
-  /** Brings blocks to where they belong after the storage has changed. Returns how many were moved, and fails if some could not be. Absent: none ever is. */
-  settle?(blocks: readonly BlockName[]): Promise<number>;
+  /**
+   * Brings blocks to where they belong after the storage has changed. Returns how many were moved, and fails if some could not be. Absent: none ever is.
+   * `isCurrent` says whether the units are still those of the catalog.
+   */
+  settle?(blocks: readonly BlockName[], isCurrent?: () => Promise<boolean>): Promise<number>;
   /** Deletes nothing. May be called twice. */
   close(): Promise<void>;
 }

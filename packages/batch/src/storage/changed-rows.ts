@@ -22,6 +22,18 @@ const keyOf = (partition: string, column?: string): string => JSON.stringify([pa
 export class ChangedRows {
   readonly #spans: Map<string, Span> = new Map();
 
+  /** The partitions that it has emptied, each with the block behind its last one. */
+  readonly #ends: Map<string, number> = new Map();
+
+  /** All rows were removed, with these blocks. There are none while a checkpoint holds them. */
+  empty(partition: string, blocks: Runs): void {
+    if (blocks.length === 0) return this.add(partition);
+    this.#ends.delete(partition);
+    this.#ends.set(partition, spanOf(blocks)[1]);
+    const [oldest] = this.#ends.keys();
+    if (this.#ends.size > kept && oldest !== undefined) this.#ends.delete(oldest);
+  }
+
   /** Default: all rows, and all columns. */
   add(partition: string, rows?: Runs, columns?: readonly string[]): void {
     for (const key of columns?.map((name) => keyOf(partition, name)) ?? [keyOf(partition)]) {
@@ -35,6 +47,9 @@ export class ChangedRows {
 
   /** Whether the places of these cells may be out of date. */
   touches({ partition, rows, columns }: BatchMeta): boolean {
+    const last = this.#ends.get(partition);
+    if (last !== undefined && columns.some(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block < last)))
+      return true;
     if (this.#spans.size === 0) return false;
     const [first, end] = spanOf(rows);
     return [undefined, ...columns.map(({ name }) => name)].some((name) => {

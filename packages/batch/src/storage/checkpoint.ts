@@ -1,5 +1,6 @@
 import { wallClock } from '@muster/base';
 import type { StoredCatalog } from '../catalog/snapshot.ts';
+import { readBlock } from '../columns/block.ts';
 import { values } from '../columns/column.ts';
 import { BatchError, hadRows } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
@@ -46,7 +47,7 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
   let mayBeSaved = false;
   const write = async (bytes: Uint8Array, blocks?: Segment['blocks']): Promise<void> => {
     segments.push({ hash: hashOf(bytes), ...(blocks && { blocks }) });
-    await writeObject(to, `${prefix}.${segments.length - 1}`, bytes);
+    await writeObject(to, `${prefix}.${segments.length - 1}`, bytes, false);
     written += bytes.length;
   };
   await link.ask({ op: 'hold', ms: holdMs, by: prefix });
@@ -70,6 +71,7 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
       for (const [index, block] of some.entries()) {
         const bytes = valueOf(replies[index]);
         if (bytes === undefined) throw new BatchError('storage', `block ${block} is missing`);
+        readBlock(bytes, nameOf(block, known).name); // One that is cut off must not replace a good checkpoint.
         ready.push({ block, bytes });
         if (ready.reduce((sum, each) => sum + each.bytes.length, 0) >= segmentBytes) await flush();
       }

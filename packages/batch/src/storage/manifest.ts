@@ -65,8 +65,13 @@ export async function readObject(storage: BlockStore, name: string): Promise<Uin
 }
 
 /** @throws BatchError `bad_request` if the object could not be found by its name */
-export async function writeObject(storage: BlockStore, name: string, bytes: Uint8Array): Promise<void> {
-  const note = valueOf((await storage.putMany([{ name, bytes }]))[0]);
+export async function writeObject(
+  storage: BlockStore,
+  name: string,
+  bytes: Uint8Array,
+  replaces = true,
+): Promise<void> {
+  const note = valueOf((await storage.putMany([{ name, bytes, replaces }]))[0]);
   if (note === undefined || (await readObject(storage, name).catch(() => undefined)) !== undefined) return;
   await storage.deleteMany([{ name, note }]).catch(() => undefined);
   throw new BatchError(

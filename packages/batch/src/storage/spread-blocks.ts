@@ -61,12 +61,17 @@ export class SpreadBlocks implements BlockStore {
       throw new ClusterError('bad_options', `copies must be 1 to ${count} (the number of units); got ${copies}.`);
     for (const name of [...units, ...former])
       if (this.#open !== undefined && !this.#stores.has(name)) this.#stores.set(name, this.#open(name));
-    [this.#units, this.#former] = [units, former];
+    // A unit that is named twice would have its own copy deleted as one too many.
+    this.#units = [...new Set(units)];
+    this.#former = [...new Set(former)].filter((name) => !units.includes(name));
   }
 
   async putMany(blocks: readonly NamedBlock[], options?: CallOptions): Promise<Reply<string | undefined>[]> {
     const left = blocks.map(() => this.#copies);
-    const orders = this.#ordersOf(blocks);
+    // A unit that is passed over would come back with the earlier bytes.
+    const orders = this.#ordersOf(blocks).map((order, at) =>
+      blocks[at]?.replaces === true ? order.slice(0, this.#copies) : order,
+    );
     const errors = blocks.map((): string[] => []);
     const call = async (unit: string, items: readonly number[]): Promise<void> => {
       const replies = await this.#ask(unit, items.length, (store) =>
@@ -146,7 +151,8 @@ export class SpreadBlocks implements BlockStore {
    * Brings blocks to the units that should have them, after units were added or lost. Returns how many were moved.
    * @throws StoreError if a block could not be brought to one of them. The others were.
    */
-  async settle(blocks: readonly BlockName[]): Promise<number> {
+  async settle(blocks: readonly BlockName[], isCurrent?: () => Promise<boolean>): Promise<number> {
+    const orders = this.#ordersOf(blocks);
     const errors = new Set<string>();
     /** Of units that are left out. They matter only if nobody else has a block. */
     const formerErrors = new Set<string>();
@@ -168,7 +174,6 @@ export class SpreadBlocks implements BlockStore {
       const reply = has.get(unit)?.[at];
       return reply?.ok === true ? reply.value : undefined;
     };
-    const orders = this.#ordersOf(blocks);
     const found = orders.map((order, at) => order.map((unit) => bytesIn(unit, at)).find((each) => each !== undefined));
     const wanting = orders.map((order, at) =>
       found[at] === undefined ? [] : order.slice(0, this.#copies).filter((unit) => bytesIn(unit, at) === undefined),
@@ -177,15 +182,13 @@ export class SpreadBlocks implements BlockStore {
       order.slice(this.#copies).filter((unit) => bytesIn(unit, at) !== undefined),
     );
     const isSafe = blocks.map(() => true);
-    await each(
-      orders,
-      (_, at) => wanting[at] as readonly string[],
-      async (unit, items) => {
-        const copies = items.map((at) => ({ name: (blocks[at] as BlockName).name, bytes: found[at] as Uint8Array }));
-        const replies = await asked(unit, this.#storeOf(unit).putMany(copies), items.length);
-        items.forEach((at, index) => (isSafe[at] &&= replies[index]?.ok === true));
-      },
-    );
+    const copy = async (unit: string, items: readonly number[]): Promise<void> => {
+      const copies = items.map((at) => ({ name: (blocks[at] as BlockName).name, bytes: found[at] as Uint8Array }));
+      const replies = await asked(unit, this.#storeOf(unit).putMany(copies), items.length);
+      items.forEach((at, index) => (isSafe[at] &&= replies[index]?.ok === true));
+    };
+    await each(orders, (_, at) => wanting[at] as readonly string[], copy);
+    if ((await isCurrent?.()) === false) return 0;
     const isMoved = (at: number): boolean =>
       isSafe[at] === true && (wanting[at] as readonly string[]).length + (surplus[at] as readonly string[]).length > 0;
     await each(
@@ -194,6 +197,17 @@ export class SpreadBlocks implements BlockStore {
       async (unit, items) => {
         const names = items.map((at) => blocks[at] as BlockName);
         await asked(unit, this.#storeOf(unit).deleteMany(names), items.length);
+      },
+    );
+    // Two units may be one place, and a mover with other units may have deleted the copies that these were to keep.
+    await each(
+      orders,
+      (order, at) => (isSafe[at] === true && surplus[at]?.length !== 0 ? order.slice(0, this.#copies) : []),
+      async (unit, items) => {
+        const names = items.map((at) => blocks[at] as BlockName);
+        const replies = await asked(unit, this.#storeOf(unit).getMany(names), items.length);
+        const missing = items.filter((_, index) => !replies[index]?.ok || replies[index].value === undefined);
+        if (missing.length > 0) await copy(unit, missing);
       },
     );
     if (found.includes(undefined)) for (const error of formerErrors) errors.add(error);

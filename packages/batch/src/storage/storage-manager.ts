@@ -79,8 +79,8 @@ export class StorageManager {
   readonly #changed: ChangedRows = new ChangedRows();
   /** What the names of blocks begin with. */
   #born: string;
-  /** The version of the units that it uses. Undefined: they cannot change. */
-  #version: number | undefined;
+  /** The units that it uses. Undefined: they cannot change. */
+  #units: UnitList | undefined;
   /** The storage has not answered in the handshake, and no put has reached it since. */
   #isUnproven = false;
 
@@ -203,7 +203,7 @@ export class StorageManager {
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
-      const born = this.#born;
+      const [born, units] = [this.#born, this.#units?.version]; // Other calls may learn newer units while it writes.
       const notes = await this.#write(blocks, begun, bounds);
       const facts = blocks.map(({ bytes, ...block }, at) => ({ ...block, bytes: bytes.length, note: notes[at] }));
       try {
@@ -213,7 +213,7 @@ export class StorageManager {
           op: 'publish',
           put: begun.put,
           blocks: facts,
-          units: this.#version,
+          units,
           born,
           claim,
           task,
@@ -269,8 +269,14 @@ export class StorageManager {
   async clearData(clear: Omit<Extract<Change, { op: 'clear' }>, 'op'>): Promise<void> {
     const { partition, rows, columns } = clear;
     const garbage = await this.#options.link.ask({ op: 'clear', ...clear });
-    // All blocks of a whole partition go now, unless a checkpoint holds them.
-    if ((rows ?? columns) !== undefined || garbage.blocks.length === 0) this.#changed.add(partition, rows, columns);
+    if ((rows ?? columns) === undefined) this.#changed.empty(partition, garbage.blocks);
+    else this.#changed.add(partition, rows, columns);
+    await this.remove(garbage);
+  }
+
+  async removePartition(partition: string): Promise<void> {
+    const garbage = await this.#options.link.ask({ op: 'remove', partition });
+    this.#changed.empty(partition, garbage.blocks);
     await this.remove(garbage);
   }
 
@@ -279,10 +285,11 @@ export class StorageManager {
     if (garbage.blocks.length === 0) return 0;
     const all = [...eachOf(garbage.blocks)];
     for (const block of all) this.#cache.delete(block);
+    const version = this.#units?.version;
     const replies = await this.#options.blocks.deleteMany(all.map((block) => this.#nameOf(block, garbage.notes)));
     const deleted = all.filter((_, at) => replies[at]?.ok === true);
     if (deleted.length === 0) return 0;
-    const units = await this.#options.link.ask({ op: 'swept', blocks: runsOf(deleted), units: this.#version });
+    const units = await this.#options.link.ask({ op: 'swept', blocks: runsOf(deleted), units: version });
     if (units === null) return deleted.length;
     this.#learn(units);
     return this.remove(garbage);
@@ -305,26 +312,50 @@ export class StorageManager {
     const { link, blocks: store } = this.#options;
     if (units !== undefined && store.units === undefined)
       throw new BatchError('bad_request', 'the units of this storage cannot change while clients run');
-    if (units !== undefined) store.spreadOver?.(units, store.units ?? []); // Refuses wrong ones.
-    this.#learn(await link.ask(units === undefined ? { op: 'units' } : { op: 'spread', units }));
+    // With the names of blocks from before a restore, it would find nothing to move.
+    const { born } = await link.ask({ op: 'join', born: this.#born, storage: this.#options.called });
+    if (born !== this.#born) throw new BatchError('closed', 'the catalog was restored after this client was opened');
+    if (units !== undefined) {
+      store.spreadOver?.(units, []); // Refuses wrong ones.
+      this.#learn(this.#units ?? null); // Puts go there only when the catalog knows them.
+      await link.ask({ op: 'spread', units: [...new Set(units)] });
+    }
+    return this.#settle([]);
+  }
+
+  /** `others`: units to which this client has written, and which the catalog may have forgotten. */
+  async #settle(others: readonly string[]): Promise<number> {
+    const { link, blocks: store } = this.#options;
+    const units = await link.ask({ op: 'units' });
+    const isCurrent = async (): Promise<boolean> => (await link.ask({ op: 'units' }))?.version === units?.version;
+    const move = async (names: readonly BlockName[]): Promise<number> => {
+      const known = this.#units;
+      this.#learn(units && { ...units, former: [...units.former, ...others] });
+      const moving = store.settle?.(names, isCurrent); // It keeps to these units, while other calls have the newest.
+      this.#learn(known ?? null);
+      return (await moving) ?? 0;
+    };
+    this.#learn(units);
     let moved = 0;
     let failure: { readonly cause: unknown } | undefined;
     for (let from = 0; store.settle !== undefined;) {
       const { blocks, notes } = await link.ask({ op: 'blocks', from, count: mostSettled });
       if (blocks.length === 0) break;
       const numbers = [...eachOf(blocks)];
-      moved += await store
-        .settle(numbers.map((block) => this.#nameOf(block, notes)))
-        .catch((cause: unknown) => ((failure = { cause }), 0));
+      moved += await move(numbers.map((block) => this.#nameOf(block, notes))).catch(
+        (cause: unknown) => ((failure = { cause }), 0),
+      );
       // A block that was removed in the meantime may have been written again.
       const { blocks: unused } = await link.ask({ op: 'unused', blocks });
       if (unused.length > 0) await store.deleteMany([...eachOf(unused)].map((block) => this.#nameOf(block, notes)));
+      // Another call has overtaken this one, and its units count.
+      if (!(await isCurrent())) return moved + (await this.#settle([...others, ...(units?.names ?? [])]));
       from = (numbers.at(-1) as number) + 1;
     }
     if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
     const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
-    if (mark !== null) await store.settle?.([mark]).catch(() => undefined);
-    if (this.#version !== undefined) this.#learn(await link.ask({ op: 'settled', version: this.#version }));
+    if (mark !== null) await move([mark]).catch(() => undefined);
+    if (units !== null) this.#learn(await link.ask({ op: 'settled', version: units.version }));
     if (mark !== null) await this.#prove(mark, true); // Its unit may be lost.
     return moved;
   }
@@ -333,20 +364,25 @@ export class StorageManager {
   #learn(units: UnitList | null): void {
     if (units === null || this.#options.blocks.units === undefined) return;
     this.#options.blocks.spreadOver?.(units.names, units.former);
-    this.#version = units.version;
+    this.#units = units;
   }
 
   /** Writes all rows, and what the catalog knows of them, to another place. @throws BatchError */
   async checkpoint(to: BlockStore, name: string): Promise<CheckpointFacts> {
     const { link, blocks } = this.#options;
+    if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
     return writeCheckpoint({ link, from: blocks, to, name, nameOf: (block, notes) => this.#nameOf(block, notes) });
   }
 
   /** Reads a checkpoint into a catalog without rows. @throws BatchError `storage` if it is damaged */
   async restore(from: BlockStore, name: string): Promise<CheckpointFacts> {
     const { link, blocks } = this.#options;
+    if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
+    const before = this.#units;
     const { born, ...facts } = await readCheckpoint({ link, from, to: blocks, name });
     this.#born = born;
+    if (before !== undefined && (await link.ask({ op: 'units' }))?.version !== before.version)
+      await this.#settle([...before.names, ...(this.#units?.names ?? [])]);
     return facts;
   }
 
