@@ -12,6 +12,7 @@ import { handedOut } from './some-rows.ts';
 export interface StreamSource {
   readonly clock: Clock;
   readonly lease: number;
+  readonly closed: AbortSignal;
   /** Rows of each part that the reader gets. */
   readonly size: number;
   /** Claims that are read ahead. */

@@ -218,14 +218,15 @@ export function turns(clock: Clock): () => Promise<void> | undefined {
   };
 }
 
-/** Extends the lease of a claim again and again, until `end`. */
+/** Extends the lease of a claim again and again, until `end`, or until its client is closed. */
 export function renew(
   claim: Claim,
-  { clock, lease }: { readonly clock: Clock; readonly lease: number },
+  { clock, lease, closed }: { readonly clock: Clock; readonly lease: number; readonly closed: AbortSignal },
 ): { end(): void } {
   let timer: Timer;
   const plan = (): void => {
     timer = clock.after(lease / 3, () => {
+      if (closed.aborted) return;
       plan();
       // If it is too late, the acknowledgement says so.
       claim.extend(lease).catch(() => undefined);

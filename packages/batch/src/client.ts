@@ -185,6 +185,7 @@ export class BatchClient {
       clock: this.#link.clock,
       storage: this.#storage,
       lease,
+      closed: this.#closing.signal,
       concurrency,
       signal,
       work,
@@ -245,6 +246,7 @@ export class BatchClient {
     return new BatchStream({
       clock: this.#link.clock,
       lease,
+      closed: this.#closing.signal,
       size,
       prefetch,
       signal,

@@ -1,6 +1,7 @@
 import {
   backoffDelay,
   ClusterError,
+  holdProcess,
   onAbort,
   pause,
   systemClock,
@@ -8,10 +9,12 @@ import {
   wallClock,
   type Clock,
   type ErrorCode,
+  type Timer,
 } from '@muster/base';
 import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
-import { isRefused, type OpOutcome, type Op, type Refused, type ResultOf } from './catalog/ops.ts';
+import { isRefused } from './catalog/ops.ts';
+import type { Begun, Claimed, OpOutcome, Op, Refused, Reserved, ResultOf } from './catalog/ops.ts';
 import { BatchError } from './errors.ts';
 
 /** How long a call may take. */
@@ -35,7 +38,8 @@ export interface CatalogHandle {
 export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock } = {}): CatalogHandle {
   const catalog = new Catalog();
   const start = wallClock() - clock.now();
-  const desk = new Desk({ catalog, now: () => Math.floor(start + clock.now()) });
+  const now = (): number => Math.floor(start + clock.now());
+  const desk = new Desk({ catalog, now });
   const record = catalog.apply.bind(catalog);
   let isPlanned = false;
   /** While callers wait, leases end although nobody calls. */
@@ -50,6 +54,7 @@ export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock 
   };
   return {
     async call(handler, args, { signal } = {}) {
+      if (catalog.nextDeadline <= now()) desk.tick(record);
       if (handler === 'ask') return desk.ask(args as readonly unknown[], record);
       const { op, ms } = args as { op: unknown; ms: number };
       const over = new AbortController();
@@ -82,6 +87,8 @@ const mostOps = 500;
 const parkMs = 5_000;
 /** A catalog that answers within this time is waited for, whatever the bounds of a call, so that no claim is left behind. */
 const silentMs = 5_000;
+/** For so long, a caller that stops waiting still takes an answer. */
+const stopMs = 1_000;
 const backoff = { first: 10, max: 1_000 };
 
 const links = new WeakMap<CatalogHandle, CatalogLink>();
@@ -166,23 +173,59 @@ export class CatalogLink {
       if (signal?.aborted) throw cancelled(signal);
       if (closed?.aborted) throw new BatchError('closed');
       const over = new AbortController();
-      const forgets = [signal, closed].map((one) => one && onAbort(one, () => over.abort(one.reason)));
       const timer =
         left === Infinity ? undefined : this.clock.after(Math.min(left + silentMs, 2 ** 30), () => over.abort());
+      const release = timeout === Infinity ? undefined : holdProcess();
       try {
-        const args = { op: call, ms: Math.min(left, parkMs) };
-        answer = accepted<O>(await this.#catalog.call('wait', args, { signal: over.signal, timeout: Infinity }));
+        answer = accepted<O>(await this.#park(call, Math.min(left, parkMs), over, [signal, closed]));
         [call, attempt] = [op, 0];
+        const undo = signal?.aborted === true || closed?.aborted === true ? undoOf(op, answer) : undefined;
+        if (undo !== undefined) {
+          answer = 'empty' as ResultOf<O>;
+          await this.ask(undo, { timeout: stopMs });
+        }
       } catch (error) {
-        if (over.signal.aborted) continue;
+        if ([over.signal, signal, closed].some((one) => one?.aborted)) continue;
         await this.#mayRepeat(error, until, attempt);
         [call, attempt] = [again(op), attempt + 1];
       } finally {
         timer?.cancel();
-        for (const forget of forgets) forget?.();
+        release?.();
       }
     }
     return answer as Exclude<ResultOf<O>, 'empty' | 'full'>;
+  }
+
+  /** A signal asks the catalog to answer now. To hang up would lose the rows or the room of an answer that is on its way. */
+  async #park(
+    op: Op,
+    ms: number,
+    over: AbortController,
+    signals: readonly (AbortSignal | undefined)[],
+  ): Promise<unknown> {
+    const waiter = this.newKey();
+    const hangUp = (): void => over.abort();
+    let timer: Timer | undefined;
+    const stop = (): void => {
+      if (op.op === 'draw') return hangUp(); // It takes nothing.
+      timer ??= this.clock.after(stopMs, hangUp);
+      // Catalogs of earlier builds refuse it.
+      this.#enqueue({ op: 'stop', waiter }, Infinity, undefined).then(
+        (answer) => isRefused(answer) && hangUp(),
+        hangUp,
+      );
+    };
+    const forgets = signals.map((one) => one && onAbort(one, stop));
+    try {
+      return await this.#catalog.call(
+        'wait',
+        { op: { ...op, waiter }, ms },
+        { signal: over.signal, timeout: Infinity },
+      );
+    } finally {
+      timer?.cancel();
+      for (const forget of forgets) forget?.();
+    }
   }
 
   async #mayRepeat(error: unknown, until: number, attempt: number): Promise<void> {
@@ -258,6 +301,14 @@ export class CatalogLink {
     this.#most = Math.ceil(sent.length / 2);
     this.#queue.unshift(...sent.map((call) => ({ ...call, op: again(call.op) })));
   }
+}
+
+/** Gives back what a call has got after its caller has left. */
+function undoOf({ op }: Op, answer: unknown): Op | undefined {
+  const { claim, put = 0, room } = answer as Partial<Claimed & Begun & Reserved>;
+  if (op === 'claim' && claim !== undefined) return { op: 'nack', claim, isUntried: true };
+  if (room !== undefined) return { op: 'leave', room };
+  return put === 0 ? undefined : { op: 'abandon', put };
 }
 
 /** A claim whose answer was lost may have rows. Other calls have their effect once anyway. */

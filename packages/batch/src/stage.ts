@@ -31,6 +31,7 @@ export interface StageParts {
   readonly clock: Clock;
   readonly storage: StorageManager;
   readonly lease: number;
+  readonly closed: AbortSignal;
   readonly concurrency: number;
   readonly signal: AbortSignal | undefined;
   readonly work: StageWork;
@@ -102,7 +103,7 @@ export class Stage {
         .then(() => this.#settle(claim, claim.meta))
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
-          return this.#failed(error, BatchMeta.rows(claim.meta));
+          return this.#failed(error, claim.meta);
         });
     } catch (error) {
       this.#over.abort(error);
@@ -127,7 +128,7 @@ export class Stage {
       if (count > 1) for (const half of BatchMeta.chunk(meta, 2)) await this.#settle(claim, half);
       else {
         await claim.nack(error.message, meta);
-        await this.#failed(error.cause, BatchMeta.rows(meta));
+        await this.#failed(error.cause, meta);
       }
     }
   }
@@ -174,7 +175,8 @@ export class Stage {
     this.#counts.dropped += dropped.length;
   }
 
-  async #failed(error: unknown, rows: readonly number[]): Promise<void> {
+  async #failed(error: unknown, meta: BatchMeta): Promise<void> {
+    const rows = numbersFor(BatchMeta.rows(meta), meta.partition, undefined);
     this.#counts.failed += rows.length;
     await this.#parts.onError(error, rows);
   }

@@ -10,7 +10,6 @@ import type {
   BlockFacts,
   Change,
   Claimed,
-  Drawn,
   BlockList,
   Mark,
   Op,
@@ -26,14 +25,15 @@ import { snapshotOf } from './snapshot.ts';
 import { StatePieces } from './state-pieces.ts';
 import type { CatalogState, Claim, Put, Room } from './state.ts';
 import {
+  drawFrom,
   fetched,
   forgetSteps,
   giveStepBack,
   halfDone,
   hasShare,
+  isBehind,
   isUnfetched,
   passOver,
-  shareOf,
   takeDrawn,
 } from './steps.ts';
 import { statusOf } from './status.ts';
@@ -111,8 +111,10 @@ export class Catalog implements CatalogState {
     if (isAdding(op)) return this.needsRoom(op) && !hasRoom(this.partition(op.partition), op);
     if (op.op !== 'claim' && op.op !== 'draw') return false;
     const task = this.partitions.get(op.partition)?.tasks.get(op.task);
-    if (op.op === 'draw')
-      return task !== undefined && task.offers === op.seen && !hasShare(this, task, op) && !this.hasNoMore(op);
+    if (op.op === 'draw') {
+      const isSame = task !== undefined && task.offers === op.seen;
+      return isSame && !hasShare(this, task, op) && !this.hasNoMore(op) && !isBehind(this, op);
+    }
     if (task !== undefined && this.partitions.get(op.partition)?.reads(task, op.columns) === false) return false;
     if (task === undefined || isEnough(task, op) || this.#earlier(op) !== undefined) return false;
     return !this.hasNoMore(op);
@@ -215,6 +217,7 @@ export class Catalog implements CatalogState {
   #answer(op: Question, now: number): ResultOf<Question> {
     if (op.op === 'status' && op.from === undefined) return statusOf(this, now);
     if (op.op === 'status') return this.#pieces.read(op, () => Buffer.from(JSON.stringify(statusOf(this, now))));
+    if (op.op === 'stop') return null;
     if (op.op === 'marked') return this.mark ?? null;
     if (op.op === 'units') return this.units ?? null;
     if (op.op === 'state') return this.#pieces.read(op, () => values.pack(snapshotOf(this)));
@@ -225,7 +228,7 @@ export class Catalog implements CatalogState {
     if (op.op === 'keys' && op.from !== undefined)
       return this.#pieces.read(op, () => values.pack(partition.keys(op.prefix, op.tokens)));
     if (op.op === 'keys') return partition.keys(op.prefix, op.tokens);
-    if (op.op === 'draw') return this.#draw(partition, op);
+    if (op.op === 'draw') return drawFrom(this, partition, op);
     if (op.op === 'peek') {
       const task = partition.tasks.get(op.task);
       return partition.locate(task?.peek(op.count) ?? [], task?.columns ?? [], this.blocks.notes);
@@ -302,7 +305,7 @@ export class Catalog implements CatalogState {
     partition.offerWritten(put, written, { offersAll, now: this.now });
     if (put.token !== undefined) partition.tokens.set(put.token, put.rows);
     if (put.token !== undefined && put.isKey === true) partition.tags.set(put.token, undefined);
-    const writer = partition.tasks.get((claim === 0 ? op.task : this.claims.get(claim)?.task) ?? '');
+    const writer = partition.tasks.get(this.claims.get(claim)?.task ?? op.task ?? '');
     // Any other put is taken for one of the tasks that have its rows.
     const holders = [...partition.tasks.values()].filter((task) => !put.isNew && task.isClaimed(put.rows[0] as number));
     for (const task of writer ? [writer] : holders) for (const column of written) task.writes.add(column);
@@ -398,14 +401,6 @@ export class Catalog implements CatalogState {
     const numbers = columns?.map((each) => partition.column(each)) ?? task.columns;
     const located = partition.locate(rows, numbers, this.blocks.notes);
     return { claim, lease: until - this.now, attempts: task.attemptsOf(rows), ...located };
-  }
-
-  #draw(partition: Partition, op: Extract<Question, { op: 'draw' }>): Drawn | Claimed | 'empty' {
-    const task = partition.tasks.get(op.task);
-    if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
-    if (hasShare(this, task, op)) return shareOf(this, partition, task, op.step ?? '', op.rank);
-    if (this.mustWait(op)) return 'empty';
-    return { ...partition.drawable(task, op.count, this.blocks.notes), isOver: this.hasNoMore(op) };
   }
 
   /** Undefined: all its rows have ended, and the answer to that was lost. @throws BatchError `expired` */

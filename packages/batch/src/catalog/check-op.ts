@@ -98,7 +98,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     keepsOpenSteps: maybe(isSwitch),
     fetches: maybe(isSwitch),
   },
-  fetch: { partition: text, task: text, step: text, claim: positive, rank: whole },
+  fetch: { partition: text, task: text, step: text, claim: positive, rank: whole, lease: maybe(positive) },
   task: { partition: text, task: text, columns: listOf(text) },
   draw: {
     partition: text,
@@ -146,6 +146,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   peek: { partition: text, task: text, count: positive },
   blocks: { from: whole, count: positive },
   unused: { blocks: isRuns },
+  stop: { waiter: whole },
   units: {},
   marked: {},
   status: { from: maybe(whole), key: maybe(whole) },

@@ -18,6 +18,7 @@ const questions: ReadonlySet<string> = new Set([
   'units',
   'marked',
   'status',
+  'stop',
 ] satisfies Question['op'][]);
 
 /** How a caller changes the catalog: the entry is in the log before the answer leaves. */
@@ -58,6 +59,9 @@ export class Desk {
   readonly #options: DeskOptions;
   /** Calls that wait for the same thing, the oldest first. */
   readonly #queues: Map<string, Set<ParkedCall>> = new Map();
+
+  /** What ends the calls that wait, by their callers' numbers. */
+  readonly #stops: Map<unknown, () => void> = new Map();
 
   /** Until when each checkpoint needs all blocks. */
   readonly #holds: Map<string | undefined, number> = new Map();
@@ -107,13 +111,15 @@ export class Desk {
   }
 
   /** Answers a call as soon as it has not to wait any more. When the signal is aborted, it is answered as it is then. */
-  wait(op: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
+  wait(call: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
+    const { waiter, ...op } = (call ?? {}) as { readonly waiter?: unknown };
     const [first] = this.ask([op], record) as [OpOutcome];
     if (!isWaiting(first) || signal.aborted) return Promise.resolve(first);
     const queue = this.#queueOf(op as Op);
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         queue.delete(waiting);
+        this.#stops.delete(waiter);
         signal.removeEventListener('abort', giveUp);
       };
       const giveUp = (): void => {
@@ -139,6 +145,7 @@ export class Desk {
       const waiting: ParkedCall = { op: apartFromKeys(this.#options.catalog, op as Op), retry, refuse };
       signal.addEventListener('abort', giveUp);
       queue.add(waiting);
+      if (waiter !== undefined) this.#stops.set(waiter, giveUp);
     });
   }
 
@@ -146,6 +153,7 @@ export class Desk {
   #run(op: Op, record: Record): OpOutcome {
     const { catalog, now } = this.#options;
     const at = now();
+    if (op.op === 'stop') this.#stops.get(op.waiter)?.();
     if (!isChange(op)) return catalog.ask(op, at);
     const run = (call: Change): OpOutcome => this.#checked(op, record({ at, ops: [call] })[0] as OpOutcome);
     switch (op.op) {

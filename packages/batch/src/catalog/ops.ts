@@ -168,6 +168,8 @@ export type Change =
       readonly step: string;
       readonly claim: number;
       readonly rank: number;
+      /** Shared rows that wait only for this rank stay claimed for at least so long. */
+      readonly lease?: number | undefined;
     }
   /** Makes a task known, so that it can draw. */
   | { readonly op: 'task'; readonly partition: string; readonly task: string; readonly columns: readonly string[] }
@@ -303,6 +305,8 @@ export type Question =
     }
   /** Blocks with cells, from a number on. */
   | { readonly op: 'blocks'; readonly from: number; readonly count: number }
+  /** The call that waits under this number gets its answer now. */
+  | { readonly op: 'stop'; readonly waiter: number }
   /** Where blocks are. */
   | { readonly op: 'units' }
   /** The mark of the storage. */
@@ -395,6 +399,8 @@ export interface Drawn extends Located {
   /** Rows were reset since the sampler began without a state. */
   readonly isStateOld?: boolean | undefined;
   readonly isOver: boolean;
+  /** The other ranks are past this step, so it has no rows. */
+  readonly isBehind?: boolean | undefined;
   /** Rows that have failed, and whose next attempt is their last. */
   readonly last?: readonly number[] | undefined;
 }
@@ -462,7 +468,8 @@ export interface Results {
   readonly ack: BlockList;
   readonly nack: null;
   readonly extend: null;
-  readonly pass: null;
+  readonly pass: 'changed' | null;
+  readonly stop: null;
   readonly clear: BlockList;
   readonly reset: null;
   readonly sweep: BlockList;

@@ -1,5 +1,5 @@
 import { BatchError } from '../errors.ts';
-import type { Change, Claimed, Op } from './ops.ts';
+import type { Change, Claimed, Drawn, Op } from './ops.ts';
 import type { Partition } from './partition.ts';
 import { eachOf, type Runs } from './runs.ts';
 import type { CatalogState, Claim } from './state.ts';
@@ -7,6 +7,23 @@ import type { Step, Task } from './task.ts';
 
 /** Steps of a task whose rows are remembered. While the oldest is open, there are more. */
 const keptSteps = 1_000;
+
+type Draw = Extract<Op, { op: 'draw' }>;
+
+/** The rows of a rank, or those from which its sampler chooses. */
+export function drawFrom(
+  state: CatalogState & { mustWait(op: Draw): boolean; hasNoMore(op: Draw): boolean },
+  partition: Partition,
+  op: Draw,
+): Drawn | Claimed | 'empty' {
+  const task = partition.tasks.get(op.task);
+  if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
+  if (hasShare(state, task, op)) return shareOf(state, partition, task, op.step ?? '', op.rank);
+  if (state.mustWait(op)) return 'empty';
+  const { notes } = state.blocks;
+  if (isBehind(state, op)) return { ...partition.drawable(task, 0, notes), isOver: false, isBehind: true };
+  return { ...partition.drawable(task, op.count, notes), isOver: state.hasNoMore(op) };
+}
 
 /** Claims the rows that a sampler has chosen, for all ranks. */
 export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' }>): Claimed | 'changed' {
@@ -53,9 +70,10 @@ export function takeDrawn(state: CatalogState, op: Extract<Change, { op: 'take' 
 }
 
 /** The rows that a sampler has not chosen in the end stay, unless they have changed since it saw them. */
-export function passOver(state: CatalogState, op: Extract<Change, { op: 'pass' }>): null {
+export function passOver(state: CatalogState, op: Extract<Change, { op: 'pass' }>): 'changed' | null {
   const task = state.partitions.get(op.partition)?.tasks.get(op.task);
-  if (task?.version === op.version && task.ready === op.count) task.hasPassed = true;
+  if (task?.version !== op.version || task.ready !== op.count) return 'changed';
+  task.hasPassed = true;
   return null;
 }
 
@@ -71,9 +89,28 @@ export function hasShare(
   return fetches === true && step.absent?.includes(rank) === true && !state.failed.has(claim);
 }
 
+/** Whether the other ranks have done the shared rows of a claim, which only waits for this one. */
+const awaits = (claim: Claim, { partition, task, rank }: Extract<Op, { op: 'draw' | 'fetch' }>): boolean =>
+  claim.ranks !== undefined &&
+  claim.partition === partition &&
+  claim.task === task &&
+  claim.absent?.includes(rank) === true &&
+  isUnfetched(claim);
+
+/** Whether the other ranks are past this step. They would never come for rows that are drawn for it. */
+export function isBehind({ claims }: CatalogState, op: Draw): boolean {
+  if (op.step === undefined) return false;
+  for (const claim of claims.values()) if (awaits(claim, op) && Number(claim.step) > Number(op.step)) return true;
+  return false;
+}
+
 export function fetched(state: CatalogState, op: Extract<Change, { op: 'fetch' }>): null {
   const without = (ranks?: readonly number[]): number[] | undefined => ranks?.filter((rank) => rank !== op.rank);
   const claim = state.claims.get(op.claim);
+  // A rank that is only slow keeps the rows that wait for it.
+  if (op.lease !== undefined && claim?.ranks !== undefined)
+    for (const each of state.claims.values())
+      if (awaits(each, op)) each.until = Math.max(each.until, state.now + op.lease);
   if (claim !== undefined) claim.absent = without(claim.absent);
   const steps = state.partitions.get(op.partition)?.tasks.get(op.task)?.steps;
   const step = steps?.get(op.step);
@@ -94,7 +131,7 @@ export const isUnfetched = ({ absent = [], doneBy = [], ranks = 1 }: Claim): boo
   absent.length > 0 && new Set([...absent, ...doneBy]).size >= ranks;
 
 /** What one rank gets of a step. */
-export function shareOf(state: CatalogState, partition: Partition, task: Task, key: string, rank: number): Claimed {
+function shareOf(state: CatalogState, partition: Partition, task: Task, key: string, rank: number): Claimed {
   const { claims, rows, absent } = task.steps.get(key) as Step;
   const at = rows.length === 1 ? 0 : rank;
   const [claim, share] = [claims[at], rows[at]];

@@ -5,7 +5,7 @@ import { BatchError } from '../errors.ts';
 import type { CatalogLink, WaitBounds } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
-import { choose, chooseFewest, chooseLast, type Sampler } from './sampler.ts';
+import { chooseFewest, chooseLast, chooseNext, type Sampler } from './sampler.ts';
 
 export interface DrawOptions extends WaitBounds {
   readonly partition: string;
@@ -68,37 +68,39 @@ export async function draw(
     const drawn = await link.wait(call, { timeout: left, signal, closed: options.closed });
     if ('claim' in drawn) {
       if (drawn.isUnfetched === true)
-        await link.ask({ op: 'fetch', partition, task, step: step ?? '', claim: drawn.claim, rank });
+        await link.ask({ op: 'fetch', partition, task, step: step ?? '', claim: drawn.claim, rank, lease });
       return drawn;
+    }
+    const { version } = drawn;
+    seen = undefined;
+    if (drawn.isBehind === true) {
+      const none = { partition, task, version, shares: [[]], ranks: 1, rank: 0, state: drawn.state, lease };
+      const taken = await link.ask({ op: 'take', ...none });
+      if (taken === 'changed') continue;
+      return taken;
     }
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];
     const located =
       names.length === 0 ? undefined : await link.ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
     const cells = located === undefined || rows.length === 0 ? {} : await cellsOf({ partition, ...located });
-    if (cells === undefined) {
-      seen = undefined;
-      continue;
-    }
+    if (cells === undefined) continue;
     const hasMore = rows.length === most;
     const ready = { rows, columns: cells };
-    const chooser = drawn.isOver && !hasMore ? chooseLast : choose;
+    const chooser = drawn.isOver && !hasMore ? chooseLast : chooseNext;
     let wanted = { count, ranks, state: drawn.state };
     let choice = rows.length === 0 ? undefined : chooser(sampler, ready, wanted);
     // Its state may say that it has had the rows that were reset.
     const isAnew = choice === undefined && drawn.isStateOld === true && rows.length > 0 && !hasMore;
     if (isAnew) choice = chooser(sampler, ready, (wanted = { ...wanted, state: undefined }));
     if (choice === undefined && hasMore) {
-      [most, seen] = [4 * most, undefined];
+      most *= 4;
       continue;
     }
     if (choice === undefined) {
-      if (drawn.isOver) {
-        if (rows.length > 0)
-          await link.ask({ op: 'pass', partition, task, version: drawn.version, count: rows.length }).catch(ifUnknown);
-        return 'over';
-      }
-      seen = drawn.seen;
+      const pass = { op: 'pass', partition, task, version, count: rows.length } as const;
+      if (!drawn.isOver) seen = drawn.seen;
+      else if (rows.length === 0 || (await link.ask(pass).catch(ifUnknown)) !== 'changed') return 'over';
       continue;
     }
     // Ranks in step need their whole count.
@@ -106,7 +108,6 @@ export async function draw(
     if (last.size > 0 && choice.shares.flat().some((at) => last.has(rowAt(rows, at))))
       choice = chooseFewest(sampler, ready, wanted) ?? choice;
     const shares = choice.shares.map((share) => runsOf(share.map((at) => rowAt(rows, at))));
-    const { version } = drawn;
     const taken = await link.ask({
       op: 'take',
       partition,
@@ -126,7 +127,6 @@ export async function draw(
       key: step === undefined ? link.newKey() : undefined,
     });
     if (taken !== 'changed') return taken;
-    seen = undefined;
   }
 }
 

@@ -28,7 +28,7 @@ export interface Choice<State> {
 
 /** Chooses the rows of a claim. It runs in the process of the caller, so that its errors harm nobody else. */
 export interface Sampler<State = unknown> {
-  /** Columns whose cells it needs. It reads those of all rows that are ready, so they should be small. */
+  /** Columns whose cells it needs. It reads those of the oldest 10,000 ready rows, or more, so they should be small. */
   readonly columns?: readonly string[];
   /** The smallest `count` for which it can choose anything. @internal */
   readonly least?: number;
@@ -44,16 +44,14 @@ const script = new Script('choose()');
 let context: Context | undefined;
 /** Empty choices in a row, each with another state, after which a sampler has ended. */
 const mostEmpty = 1_000;
+/** Each count up to this one is tried for the last rows. Larger ones are halved. */
+const mostCounts = 1_024;
 
 const hasRows = (choice: Choice<unknown> | undefined): boolean =>
   choice?.shares.some(({ length }) => length > 0) === true;
 
 /** Runs a sampler, and stops it if it does not end. @throws BatchError `bad_request`; errors of the sampler */
-export function choose<State>(
-  sampler: Sampler<State>,
-  ready: ReadyRows,
-  wanted: Wanted<State>,
-): Choice<State> | undefined {
+function choose<State>(sampler: Sampler<State>, ready: ReadyRows, wanted: Wanted<State>): Choice<State> | undefined {
   const choice = timed(() => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) })) ?? undefined;
   if (choice === undefined) return undefined;
   const { shares, state = wanted.state } = choice;
@@ -105,8 +103,8 @@ export function chooseFewest<State>(
   return undefined;
 }
 
-/** For the last rows of a task. Passes over empty choices, and then asks for fewer and fewer. */
-export function chooseLast<State>(
+/** The first choice with rows, after any empty ones. */
+function chooseRows<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,
   wanted: Wanted<State>,
@@ -116,8 +114,34 @@ export function chooseLast<State>(
     if (choice === undefined) break;
     if (hasRows(choice)) return choice;
     ({ state } = choice);
+    if (isDeepStrictEqual(state, wanted.state)) break;
   }
-  for (let count = Math.min(wanted.count - 1, ready.rows.length); count > 0; count = Math.floor(count / 2)) {
+  return undefined;
+}
+
+/** While more rows may come. Empty choices that never lead to rows would follow each other without end. */
+export function chooseNext<State>(
+  sampler: Sampler<State>,
+  ready: ReadyRows,
+  wanted: Wanted<State>,
+): Choice<State> | undefined {
+  const choice = choose(sampler, ready, wanted);
+  if (choice === undefined || hasRows(choice)) return choice;
+  return chooseRows(sampler, ready, { ...wanted, state: choice.state }) && choice;
+}
+
+/** For the last rows of a task. Passes over empty choices, and then asks for fewer and fewer. */
+export function chooseLast<State>(
+  sampler: Sampler<State>,
+  ready: ReadyRows,
+  wanted: Wanted<State>,
+): Choice<State> | undefined {
+  const whole = chooseRows(sampler, ready, wanted);
+  if (whole !== undefined) return whole;
+  // A sampler of the caller's may take only some counts, such as even ones.
+  const fewer = (count: number): number =>
+    sampler.least === undefined && count <= mostCounts ? count - 1 : Math.floor(count / 2);
+  for (let count = Math.min(wanted.count - 1, ready.rows.length); count > 0; count = fewer(count)) {
     const choice = choose(sampler, ready, { ...wanted, count });
     if (hasRows(choice)) return choice;
   }
