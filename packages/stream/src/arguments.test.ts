@@ -224,3 +224,35 @@ it('behind() counts broadcast events that the consumer has not asked for yet', a
   await Promise.all([1, 2, 3].map((n) => sender.send('t', n)));
   expect(await reader.behind()).toBe(3);
 });
+
+it('A dead letter does not put a value through a codec that the event has not used', async () => {
+  const json = { encode: (value: unknown) => Buffer.from(JSON.stringify(value)), decode: () => 'changed' };
+  const { producer, consumer } = lab(() => json);
+  const value = { at: new Date(1), text: 'x'.repeat(20_000) };
+  await using sender = producer({ inlineUpTo: 100_000 });
+  await sender.send('t', value);
+  await using reader = await consumer();
+  await using letters = await consumer({ topic: deadLetterTopic('t'), group: deadLetterGroup });
+  await (await reader.receive())?.reject('wrong');
+  expect(await (await letters.receive())?.get()).toEqual(value);
+});
+
+it('dispatch refuses a generator that nobody would read', async () => {
+  const { fill, consumer } = lab();
+  await fill(1);
+  await using reader = await consumer();
+  const rows = async function* () {
+    yield 1;
+  };
+  await expect(dispatch(reader, wrong(rows))).rejects.toMatchObject(refused);
+});
+
+it('dispatch warns of a job that fails after its event was acknowledged', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warnings.mockRestore());
+  const { fill, consumer } = lab();
+  await fill(1);
+  await using reader = await consumer();
+  await dispatch(reader, () => Promise.reject(new Error('no disk')), { args: (event) => event.acknowledge() });
+  expect(String(warnings.mock.calls)).toContain('not tried again: no disk');
+});

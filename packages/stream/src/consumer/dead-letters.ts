@@ -106,7 +106,7 @@ export class DeadLetters {
   async addForeign({ bytes, attempt }: Delivery, error: unknown, signal: AbortSignal): Promise<void> {
     await this.#haveGroup(signal);
     signal.throwIfAborted();
-    const [reason, producer] = [reasonOf(error), this.#producerFor(this.#options.store)];
+    const [reason, producer] = [reasonOf(error), this.#producerFor(this.#plainStore)];
     // A store may have a limit too, and parts need none.
     const isWhole = await fits(this.#sendBare(producer, Buffer.from(bytes), reason, attempt)).catch((cause: unknown) =>
       cause instanceof StoreError ? false : Promise.reject(cause),
@@ -141,7 +141,8 @@ export class DeadLetters {
     signal: AbortSignal,
   ): Promise<void> {
     const [{ group, store: own }, { ref }] = [this.#options, event];
-    const store = ref && (own === undefined || value instanceof Verbatim) ? await homeOf(ref.key, own) : own;
+    const plain = this.#plainStore;
+    const store = ref && (plain === undefined || value instanceof Verbatim) ? await homeOf(ref.key, own) : plain;
     signal.throwIfAborted(); // Nobody would close a producer that is made now.
     const [producer, topic, { id }] = [this.#producerFor(store), deadLetterTopic(event.topic), event];
     const { frame } = event.arrival;
@@ -180,6 +181,12 @@ export class DeadLetters {
       );
     };
     await Promise.all(Array.from({ length: count }, (_, at) => send(at)));
+  }
+
+  /** The consumer's store, unless its codec could change or refuse a value that has come another way. */
+  get #plainStore(): Store | undefined {
+    const { store } = this.#options;
+    return store?.hasOwnCodec ? undefined : store;
   }
 
   #producerFor(store: Store | undefined): StreamProducer {

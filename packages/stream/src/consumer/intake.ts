@@ -1,4 +1,4 @@
-import { ClusterError, onAbort, type Clock, type Timer } from '@muster/base';
+import { ClusterError, holdProcess, onAbort, type Clock, type Timer } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
 import { tickEvery, type HeardProducers } from '../heard-producers.ts';
@@ -131,9 +131,12 @@ export class Intake<T> {
       return isHolding && this.#options.subscription.retry === undefined
         ? this.#standstill.afterEnd(() => this.#change(signal))
         : Promise.resolve(true);
-    if (!isDry || !isHolding || signal || this.#standstill.isSideBySide) return this.#change(signal);
+    if (!isDry || !isHolding) return this.#change(signal);
+    // The user may finish a batch when the signal says so, and the timer of `AbortSignal.timeout` keeps no process alive.
+    const change = signal ? this.#change(signal).finally(holdProcess()) : this.#change(signal);
+    if (this.#standstill.isSideBySide) return change;
     const isFull = !this.#reading && this.#handed >= this.#options.window();
-    return this.#standstill.beforeEnd(this.#change(signal), this.#handed, isFull);
+    return this.#standstill.beforeEnd(change, this.#handed, isFull);
   }
 
   /** The next events, whose values may be fetched before their turn. The value of a suspect may be what kills a process. */

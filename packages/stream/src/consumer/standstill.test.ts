@@ -1,4 +1,4 @@
-import { pause } from '@muster/base';
+import * as base from '@muster/base';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { lacks, startBroker } from '../../../store/src/testing/servers.ts';
 import type { StreamConsumer, StreamEvent, Subscription } from '../index.ts';
@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => void vi.restoreAllMocks());
 
-const sleep = (ms: number) => pause(ms, { clock: lab.clock });
+const sleep = (ms: number) => base.pause(ms, { clock: lab.clock });
 const numbers = (first: number, last: number) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 const stored = { inlineUpTo: 0 };
 
@@ -83,10 +83,10 @@ describe('At the end of a broadcast topic,', () => {
 });
 
 describe('At the end of a stored topic,', () => {
-  async function inBatches(consumer: StreamConsumer<number>, size: number): Promise<number[]> {
+  async function inBatches(consumer: StreamConsumer<number>, size: number, signal?: AbortSignal): Promise<number[]> {
     for (const sizes: number[] = []; ;) {
       const held: StreamEvent<number>[] = [];
-      for (let event; held.length < size && (event = await consumer.receive());) held.push(event);
+      for (let event; held.length < size && (event = await consumer.receive(signal));) held.push(event);
       await sleep(10);
       for (const event of held) await event.acknowledge();
       if (sizes.push(held.length) && held.length < size) return sizes;
@@ -97,6 +97,29 @@ describe('At the end of a stored topic,', () => {
     await lab.fill(25);
     expect(await lab.within(5_100, inBatches(await lab.consumer(), 10))).toEqual([10, 10, 5]);
     expect([await lab.rest(), warnings]).toEqual([[], []]);
+  });
+
+  it('the last batch also comes with a signal that is never aborted', async () => {
+    await lab.fill(25);
+    const collecting = inBatches(await lab.consumer(), 10, new AbortController().signal);
+    expect(await lab.within(5_100, collecting)).toEqual([10, 10, 5]);
+  });
+
+  it('the process lives while a batch waits for its signal', async () => {
+    await lab.fill(1);
+    const [consumer, stop] = [await lab.consumer(), new AbortController()];
+    await next(consumer);
+    const held = new Set<object>();
+    vi.spyOn(base, 'holdProcess').mockImplementation(() => {
+      const release = (): void => void held.delete(release);
+      held.add(release);
+      return release;
+    });
+    const waiting = consumer.receive(stop.signal);
+    await lab.clock.pass(600_000);
+    expect(held.size).toBe(1);
+    stop.abort();
+    expect([await waiting, held.size]).toEqual([undefined, 0]);
   });
 
   it('a last batch waits for a minute while another member holds events, which may come back', async () => {

@@ -56,7 +56,7 @@ export class Standstill {
     return !hasChanged;
   }
 
-  /** The user holds `handed` events, and waits without a limit. @returns whether to tell the end; false once something has changed */
+  /** The user holds `handed` events, and waits, perhaps without a limit. @returns whether to tell the end; false once something has changed */
   async beforeEnd(change: Promise<void>, handed: number, isFull: boolean): Promise<boolean> {
     const changed = change.then(() => 'changed' as const);
     let rest: 'open' | 'here' | 'elsewhere' | 'changed' | undefined;

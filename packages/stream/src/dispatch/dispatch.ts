@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { types } from 'node:util';
 import {
   aFunction,
   anInteger,
@@ -93,6 +94,8 @@ export async function dispatch<T, Args, Result>(
 ): Promise<DispatchProgress> {
   checkOptions(options, rules, { of: 'dispatch' });
   mustBe('The job of dispatch', job, aFunction);
+  if (types.isGeneratorFunction(job) && options.onResult === undefined)
+    throw new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
   return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
 }
 
@@ -133,6 +136,7 @@ class Dispatch<T, Args, Result> {
   #failed = 0;
   #retried = 0;
   #hasWarned = false;
+  #hasFailedLate = false;
   /** For the next report. Undefined: there is none. */
   #timer: Timer | undefined;
   /** What ends it early. */
@@ -285,6 +289,7 @@ class Dispatch<T, Args, Result> {
         if (state.as === 'rejected') this.#failed += 1;
         else if (state.as === 'retried') this.#retried += 1;
         else if (outcome === 'done') this.#done += 1;
+        else if (outcome !== 'stopped' && state.as === 'acknowledged') this.#failedLate(event, outcome.error);
         return state.stored;
       }
       if (outcome === 'done') {
@@ -308,6 +313,12 @@ class Dispatch<T, Args, Result> {
       await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
       this.#pausing -= 1;
     }
+  }
+
+  #failedLate({ id, topic }: StreamEvent<T>, error: Error): void {
+    if (this.#hasFailedLate || this.#kill.signal.aborted) return;
+    this.#hasFailedLate = true;
+    warn(`The event ${id} of "${topic}" has failed after acknowledge(), so it is not tried again: ${error.message}`);
   }
 
   /** Runs the job once. */

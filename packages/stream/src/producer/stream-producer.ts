@@ -21,7 +21,7 @@ import { notSent, Outbox, type Batch } from './outbox.ts';
 export interface SendOptions {
   /** Small data that consumers see without fetching the value. */
   readonly metadata?: unknown;
-  /** The deduplication key that consumers see as `event.id`. Default: one that is unique. At most 255 bytes. */
+  /** The deduplication key that consumers see as `event.id`. Default: one that is unique. At most 255 bytes, sent as UTF-8. */
   readonly id?: string | undefined;
   /** Ends the send at once with `cancelled`. An event that is under way by then may still arrive; the error says so. */
   readonly signal?: AbortSignal | undefined;

@@ -139,3 +139,16 @@ describe('With an object server,', () => {
     expect(warn).toHaveBeenCalledWith(expect.stringContaining('has missed events'), 'MusterStreamWarning');
   });
 });
+
+it('A consumer warns when the object server ends, since the events that it has not fetched go with it', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warnings.mockRestore());
+  const own = { ...settings, server: `ending-${process.pid}` };
+  const server = await objectServer(own);
+  const events = await serverEvents(own);
+  onTestFinished(() => events.close());
+  await events.subscribe('left');
+  await server.close();
+  const warned = () => expect(String(warnings.mock.calls)).toContain('"left" may have missed events');
+  await vi.waitFor(warned, { timeout: 15_000 });
+}, 30_000);

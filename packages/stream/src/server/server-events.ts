@@ -16,7 +16,7 @@ const backoff = { first: 20, max: 1_000 };
 
 /**
  * Broadcasts events through the object server of this machine, which is started if there is none: no other broker is needed. Consumers
- * miss what was sent before they came, and what is older than a minute.
+ * miss what was sent before they came, what is older than a minute, and what they have not fetched when the server ends.
  * @throws ClusterError as `serverConnector` does
  */
 export async function serverEvents(settings: ServerConnectorSettings): Promise<Publisher & Subscriber> {
@@ -119,14 +119,26 @@ class ServerEvents implements Publisher, Subscriber {
   /** Reads until the consumer leaves, however often the server ends meanwhile. */
   async #follow(first: Places, start: number, inbox: Inbox, signal: AbortSignal): Promise<void> {
     let [places, at] = [first, start];
+    let ended: Places | undefined;
+    const warnOfEnd = (): void => {
+      if (ended !== places && !signal.aborted)
+        warn(
+          `A consumer of "${places.topic}" may have missed events, and the end of the topic: the object server has ended, as it does with the process that has started it. Start it in one that outlives the producers.`,
+        );
+      ended = places;
+    };
     for (let failures = 0; !signal.aborted;) {
       try {
-        // The next server begins anew.
-        if (!places.isCurrent) [places, at] = [new Places(this.#connector, places.topic), 1];
+        if (!places.isCurrent) {
+          warnOfEnd();
+          // The next server begins anew.
+          [places, at] = [new Places(this.#connector, places.topic), 1];
+        }
         at = await this.#read(places, at, inbox, signal);
         failures = 0;
       } catch (error) {
         if (error instanceof StoreError && error.code === 'closed') return void inbox.close();
+        if (error instanceof StoreError && error.code === 'server_gone') warnOfEnd();
         await pause(backoffDelay(backoff, failures, systemEntropy), { clock: this.#clock, signal, holdsProcess: true });
         failures += 1;
       }
