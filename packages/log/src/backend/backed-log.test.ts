@@ -76,6 +76,41 @@ it.each([
   expect(await store.open('a').end()).toBe(end);
 });
 
+it('A removal without an answer fails, and removes nothing, if the log has been trimmed beyond its old end', async () => {
+  const backend = new MemoryBackend();
+  const store = new BackedLogs({ name: 'memory', reach: 'process', backend, timeout: 10_000 });
+  await store.open('a').append([Buffer.from('old')]);
+  const remove = backend.remove.bind(backend);
+  backend.remove = async (log) => {
+    backend.remove = remove;
+    await remove(log);
+    for (const text of ['new', 'too']) await store.open('a').append([Buffer.from(text)]);
+    await store.open('a').trim(1);
+    throw new Error('no answer');
+  };
+  await expect(store.remove('a')).rejects.toThrow(/trimmed since/);
+  expect(await store.open('a').end()).toBe(2);
+});
+
+it('A repeated removal spares a log that is begun just after it has found none', async () => {
+  const backend = new MemoryBackend();
+  const store = new BackedLogs({ name: 'memory', reach: 'process', backend, timeout: 10_000 });
+  await store.open('a').append([Buffer.from('old')]);
+  const [remove, newest] = [backend.remove.bind(backend), backend.newest.bind(backend)];
+  backend.remove = async (log) => {
+    backend.remove = remove;
+    await remove(log);
+    backend.newest = async () => {
+      backend.newest = newest;
+      await store.open('a').append([Buffer.from('new')]);
+      return undefined;
+    };
+    throw new Error('no answer');
+  };
+  await store.remove('a');
+  expect(await store.open('a').end()).toBe(1);
+});
+
 it('An append fails if its store takes nothing behind its own end', async () => {
   const clock = virtualClock();
   const backend = new MemoryBackend();

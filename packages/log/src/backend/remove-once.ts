@@ -1,3 +1,4 @@
+import { LogError } from '../errors.ts';
 import type { LogBackend } from './backend.ts';
 import { hasId, readRecord, type LogRecord } from './record.ts';
 import { isPassing, patiently, type Patience } from './waiting.ts';
@@ -16,18 +17,32 @@ export async function removeOnce(backend: LogBackend, log: string, patience: Pat
       return 'unreadable';
     }
   };
-  await patiently(async () => {
-    if (seen === undefined) seen = await look();
-    else if (await isAnew(backend, log, seen)) return;
-    await backend.remove(log);
+  const isSettled = await patiently(async () => {
+    const since = seen === undefined ? 'continued' : await fateOf(backend, log, seen);
+    seen ??= await look();
+    // Replicas must still confirm the removal, and a writer may begin at any moment.
+    if (since === 'empty' && backend.removeAt) await backend.removeAt(log, 0);
+    else if (since === 'empty' || since === 'continued') await backend.remove(log);
+    return since !== 'unknown';
   }, patience);
+  if (isSettled) return;
+  const detail = 'the answer to its removal was lost, and it has been trimmed since, so it may be a new log';
+  throw patience.errorOf(new LogError('unavailable', { detail }));
 }
 
-/** Whether the log has records that do not go on from the one that was its newest. */
-async function isAnew(backend: LogBackend, log: string, seen: LogRecord | 'empty' | 'unreadable'): Promise<boolean> {
-  if (seen === 'unreadable' || (await backend.newest(log)) === undefined) return false;
-  if (seen === 'empty') return true;
-  for await (const [record] of backend.read(log, seen.first - 1))
-    if (record !== undefined) return readRecord(record).first <= seen.last && !hasId(record, seen.id);
-  return true;
+/** What has become of a log since this record was its newest. */
+async function fateOf(
+  backend: LogBackend,
+  log: string,
+  seen: LogRecord | 'empty' | 'unreadable',
+): Promise<'empty' | 'continued' | 'anew' | 'unknown'> {
+  if (seen === 'unreadable') return 'continued';
+  if ((await backend.newest(log)) === undefined) return 'empty';
+  if (seen === 'empty') return 'anew';
+  for await (const [record] of backend.read(log, seen.first - 1)) {
+    if (record === undefined) continue;
+    if (readRecord(record).first > seen.last) return 'unknown';
+    return hasId(record, seen.id) ? 'continued' : 'anew';
+  }
+  return 'anew';
 }
