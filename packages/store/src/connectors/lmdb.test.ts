@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { rmSync, statSync } from 'node:fs';
+import { copyFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '@muster/rexi';
 import { open } from 'lmdb';
@@ -83,6 +83,23 @@ describe('an lmdb connector', () => {
     const second = await lmdbConnector({ directory });
     expect([...((await second.get(key)) ?? [])]).toEqual([1, 2, 3]);
     await second.close();
+  });
+
+  it('evicts from the copy that has replaced its directory', async () => {
+    const [directory, copy] = [fresh(), fresh()];
+    let later = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + later };
+    const connector = await lmdbConnector({ directory, clock });
+    const key = await connector.put(pattern(10));
+    await (await lmdbConnector({ directory: copy })).close();
+    copyFileSync(join(directory, 'objects.mdb'), join(copy, 'objects.mdb'));
+    rmSync(directory, { recursive: true });
+    renameSync(copy, directory);
+    later += 1_000;
+    await connector.evict(key);
+    await connector.put(pattern(1));
+    expect(await connector.exists(key)).toBe(false);
+    await connector.close();
   });
 
   it('creates its directory again if it was removed while in use', async () => {

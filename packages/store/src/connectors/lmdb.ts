@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { BackendError } from '@muster/backends';
 import { LmdbConnection } from '@muster/backends/lmdb';
@@ -112,6 +113,8 @@ class LmdbBackend implements Backend {
   }
 
   remove(id: string): Promise<unknown> {
+    // A copy in its place has the object too.
+    if (this.#isGone() && existsSync(this.#connection.path)) return this.#reopen().then(() => this.remove(id));
     return this.#connection.commit({ entries: 1 }, () => this.#connection.database.remove(id));
   }
 
