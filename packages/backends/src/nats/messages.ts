@@ -3,7 +3,7 @@ import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 import { Slots, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
-import { isAnswer, refusalOf } from './errors.ts';
+import { isAnswer, refusalOf, type ApiError } from './errors.ts';
 import { Leader } from './leader.ts';
 
 /** A message of a stream. */
@@ -20,6 +20,13 @@ export interface Newest extends StoredMessage {
 
 /** The newest message of a subject, or its first one from a sequence on. */
 type Query = { readonly last_by_subj: string } | { readonly next_by_subj: string; readonly seq: number };
+
+/** What the server says about a stream, with some of its subjects in sorted order. */
+interface SubjectsPage {
+  readonly total?: number;
+  readonly state?: { readonly subjects?: object };
+  readonly error?: ApiError;
+}
 
 // A server cuts off a client for which more than 64 MiB wait. Messages have 1 MiB at most, and a third more from the leader.
 const singlesUnderWay = 32;
@@ -79,6 +86,28 @@ export class Messages {
   /** A replica of 2.9 that repeats a purge after a crash forgets its filter, and deletes all that the stream had until then. */
   get removesOneByOne(): boolean {
     return this.#hasReplicas && this.#nats.version.startsWith('2.9.');
+  }
+
+  /**
+   * The subjects that have messages. The server names 100,000 at a time, from an offset, so each removal moves the later ones. These
+   * pages overlap; those of the client do not, and skip subjects.
+   */
+  async subjects(filter: string): Promise<readonly string[]> {
+    const all = new Set<string>();
+    for (let offset = 0; ;) {
+      const question = JSON.stringify({ subjects_filter: filter, offset });
+      const { total = 0, state } = await this.leader.resending(async () => {
+        const page = (await this.#nats.request(`$JS.API.STREAM.INFO.${this.#stream}`, question)).json<SubjectsPage>();
+        if (page.error) throw refusalOf(page.error);
+        return page;
+      });
+      const some = Object.keys(state?.subjects ?? {});
+      if (offset > 0 && !some.some((subject) => all.has(subject)))
+        throw new BackendError('unreachable', `too much was removed from ${this.#stream} while it was listed`);
+      for (const subject of some) all.add(subject);
+      if (some.length === 0 || offset + some.length >= total) return [...all];
+      offset += Math.ceil(some.length * 0.9);
+    }
   }
 
   /** Whether the subject has a message from this sequence on. */

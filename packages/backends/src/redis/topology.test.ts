@@ -125,3 +125,19 @@ it('leaves a member that was removed from its cluster, and does not take its emp
   expect(left).toEqual([old]);
   await expect(topologyOf({ cluster: [old] }, asking as never).open()).rejects.toThrow(/knows no slots/);
 });
+
+it.each([
+  ['while a slot moves', '0-16383 [7->-b]'],
+  ['that a member has given away', '0-6 8-16383'],
+])('names no owners of slots %s', async (_, moving) => {
+  let slots = '0-16382 16383';
+  const ask = async (_address: string, _word: string, what: string): Promise<unknown> =>
+    what === 'SLOTS'
+      ? [[0, 16_383, ['host', 1]]]
+      : `b host:2@3 master - 0 0 2 connected\na host:1@4 myself,master - 0 0 1 connected ${slots}\n`;
+  const topology = topologyOf({ cluster: [old] }, { ask, clock: systemClock } as never);
+  await topology.open();
+  expect(new Set(await topology.owners?.())).toEqual(new Set([old]));
+  slots = moving;
+  await expect(topology.owners?.()).rejects.toThrow(/slots are moving/);
+});

@@ -14,7 +14,7 @@ export interface Topology {
   /** Finds out for the first time. @throws BackendError */
   open(): Promise<void>;
   addressOf(key: Argument): string;
-  /** Which server has each slot now, if there are several. @throws BackendError */
+  /** Which server has each slot now, if there are several. @throws BackendError, also while slots are moving */
   owners?(): Promise<readonly (string | undefined)[]>;
   /** What a request waits for first, if the addresses may be out of date. It never fails. */
   catchingUp?(): Promise<void> | undefined;
@@ -184,7 +184,28 @@ class Cluster implements Topology {
 
   async owners(): Promise<readonly (string | undefined)[]> {
     await firstOf(this.#members.map((address) => this.#ask(address)));
-    return [...this.#owners];
+    const owners = [...this.#owners];
+    await Promise.all(
+      [...new Set(owners)]
+        .filter((address) => address !== undefined)
+        .map((address) => this.#checkSettled(address, owners.filter((owner) => owner === address).length)),
+    );
+    return owners;
+  }
+
+  /** Keys leave a member before their slot does, and only that member says so. */
+  async #checkSettled(member: string, expected: number): Promise<void> {
+    const lines = String(await this.#asking.ask(member, 'CLUSTER', 'NODES')).split('\n');
+    const own = lines.map((line) => line.split(' ')).find(([, , flags]) => flags?.includes('myself')) ?? [];
+    let count = 0;
+    for (const range of own.slice(8)) {
+      // A slot that moves is in brackets, and gives NaN.
+      const [first = NaN, last = first] = range.split('-').map(Number);
+      count += last - first + 1;
+    }
+    if (count === expected) return;
+    const todo = 'if that does not end, run redis-cli --cluster fix';
+    throw new BackendError('unreachable', `slots are moving to or from ${withoutSecrets(member)} (${todo})`);
   }
 
   doubt(address: string): void {

@@ -326,8 +326,8 @@ class NatsBackend implements LogBackend {
 
   async *list(): AsyncGenerator<readonly string[]> {
     const { name } = this.#wanted.config;
-    const { state } = await this.#info({ subjects_filter: `${name}.*` }).catch((error: unknown) => this.#mend(error));
-    const subjects = Object.keys(state.subjects ?? {}).filter((subject) => !subject.startsWith(`${name}.=owner-`));
+    const all = await this.#messages.subjects(`${name}.*`).catch((error: unknown) => this.#mend(error));
+    const subjects = all.filter((subject) => !subject.startsWith(`${name}.=owner-`));
     let unnamed = 0;
     for (let at = 0; at < subjects.length; at += namesPerPage) {
       const newest = await Promise.all(
