@@ -9,9 +9,10 @@ import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
-import { ackWait, hasLeader, isLog, trusted, type Places } from './places.ts';
+import { ackWait, hasLeader, isLog, trusted, waitingFor, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Reminders } from './reminders.ts';
+import { Trail } from './trail.ts';
 import { Trimmer } from './trimmer.ts';
 
 export interface JetStreamReaderOptions {
@@ -72,9 +73,10 @@ export class JetStreamReader implements Subscription {
   readonly #undo: (() => void)[] = [];
   /** The consumer, with the limits of its requests. Undefined: it may have changed, or be gone. */
   #config: ConsumerConfig | undefined;
-  /** When the stream was made, and the last place that it has delivered. */
+  /** When the stream was made. */
   #created: string;
-  #last: number;
+  /** Undefined in a group. */
+  #trail: Trail | undefined;
   /** Since when the group is missing from its stream. */
   #missing: number | undefined;
   /** Why the last request has ended, if it has failed or was refused. */
@@ -96,7 +98,7 @@ export class JetStreamReader implements Subscription {
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
-    this.#last = consumer.delivered.stream_seq;
+    this.#trail = options.isTemporary ? new Trail(consumer.delivered.stream_seq) : undefined;
     this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const reminded = (): void => void ([this.#mayGather, this.#isLastFresh] = [true, false]);
@@ -226,6 +228,7 @@ export class JetStreamReader implements Subscription {
       ),
     ]);
     for (const one of own) this.#release(one);
+    for (const { place } of held) this.#trail?.acknowledge(place);
     for (const { place, deliveries: count } of held) if (count > 1) this.#attempts.drop(place);
     if (this.#trimmer) return this.#trimmer.takeAfter(held, this.#losses);
     const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
@@ -320,8 +323,9 @@ export class JetStreamReader implements Subscription {
 
   async behind(): Promise<number> {
     const { places, topic, group } = this.#options;
-    const info = await places.consumer(topic, group);
-    return info ? info.num_ack_pending + (await places.undelivered(topic, info)) : 0;
+    const [stream, info] = [await places.info(topic), await places.consumer(topic, group)];
+    if (!stream || !info) return 0;
+    return Math.max(waitingFor(info, stream).least, info.num_ack_pending + (await places.undelivered(topic, info)));
   }
 
   readonly hasEnded = (): Promise<boolean> => new Producers(this.#options.places, this.#options.topic).areOver();
@@ -418,6 +422,7 @@ export class JetStreamReader implements Subscription {
     await places.claim(topic, group);
     const info = await places.consumer(topic, group);
     await this.#reminders.remind(info);
+    if (info) await this.#trail?.confirm(places, topic);
     this.#config = info?.config;
     if (this.#config === undefined) return this.#restore();
     this.#missing = undefined;
@@ -429,20 +434,17 @@ export class JetStreamReader implements Subscription {
     const away = nats.failure('unreachable', `the group "${group}" is away`);
     // This reader may just have removed it.
     if (this.#closing) throw away;
-    const { created, state } = await places.haveTopic(topic);
+    const { created } = await places.haveTopic(topic);
     if (created !== this.#created) {
       // Their places now belong to other messages.
       this.#held.clear();
       this.#unjudged.clear();
       this.#waiting = [];
       await places.haveGroup(topic, group, 'oldest', isTemporary);
-      [this.#created, this.#last] = [created, 0];
-    } else if (isTemporary && state.first_seq > this.#last + 1) {
-      const text =
-        'This consumer without a group was away for so long that it has missed events: open a new one, with a group to keep its place.';
-      throw new ClusterError('fenced', text);
-    } else if (isTemporary) {
-      await places.haveGroup(topic, group, { position: `${this.#last + 1}` }, true);
+      this.#created = created;
+      this.#trail &&= new Trail(0);
+    } else if (this.#trail) {
+      await this.#trail.resume(places, topic, group);
     } else if (nats.clock.now() - (this.#missing ??= nats.clock.now()) > ackWait) {
       // Not at once: a server that starts may know the stream before its consumers.
       throw nats.failure(
@@ -495,7 +497,7 @@ export class JetStreamReader implements Subscription {
     const { sequence: place, attempt: deliveries, count, time } = factsOf(message);
     this.#gaps.hear(count, place);
     this.#reminders.hear(count, deliveries, place);
-    this.#last = Math.max(this.#last, place);
+    this.#trail?.hear(place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
     const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };

@@ -19,7 +19,7 @@ import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, Places, timeOf, trusted, waitingFor, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -247,7 +247,7 @@ class JetStream implements Topics {
       throw this.#nats.failure('unreachable', `the topic "${topic}" or one of its groups is on a server that is away`);
     const groups = consumers
       .filter(({ config }) => config.durable_name)
-      .map((one) => ({ group: nameOf(one.name, one.config), behind: one.num_pending + one.num_ack_pending }));
+      .map((one) => ({ group: nameOf(one.name, one.config), behind: waitingFor(one, stream).least }));
     const producers = await new Producers(places, topic).count();
     const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
     return { topic, events: stream.state.messages, producers, groups, needsMove };

@@ -320,6 +320,13 @@ export class Places {
     return this.asked(({ streams }) => streams.info(this.stream(topic)));
   }
 
+  /** The state of a stream, with the places behind its first message that were deleted. */
+  async deletions(topic: string): Promise<{ readonly first_seq: number; readonly deleted?: readonly number[] }> {
+    const info = await this.asked(({ streams }) => streams.info(this.stream(topic), { deleted_details: true }));
+    if (info && hasLeader(info)) return info.state;
+    throw this.#nats.failure('unreachable', `the stream ${this.stream(topic)} is away`);
+  }
+
   /**
    * Asks the leaders of a log and of its consumers. Undefined: it is no log, or the list may lack a consumer, as when a
    * server is away or shuts down.
@@ -572,6 +579,22 @@ export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
 /** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */
 export function positionOf({ ack_floor: floor, delivered }: ConsumerInfo): number {
   return delivered.consumer_seq === 0 ? delivered.stream_seq : floor.stream_seq;
+}
+
+/**
+ * Bounds for the messages that a consumer has not acknowledged. Its own count is that of a replica that may lag, and the stream does
+ * not say on which side of its position the deleted ones were.
+ */
+export function waitingFor(
+  { num_pending: pending, num_ack_pending: held, delivered }: ConsumerInfo,
+  { state }: StreamInfo,
+): { readonly least: number; readonly most: number } {
+  const ahead = Math.min(state.messages, state.last_seq - delivered.stream_seq);
+  const before = Math.max(0, delivered.stream_seq + 1 - state.first_seq);
+  return {
+    least: held + Math.max(pending, Math.min(ahead, state.messages - before)),
+    most: held + Math.max(pending, ahead),
+  };
 }
 
 /** Milliseconds since 1970 of a time that the server has written as text. */

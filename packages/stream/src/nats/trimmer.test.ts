@@ -3,6 +3,7 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { MemoryConnector, Store } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { lacks, poll, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
+import type { Topics } from '../brokers.ts';
 import { StreamConsumer } from '../consumer/stream-consumer.ts';
 import { StreamProducer } from '../producer/stream-producer.ts';
 import { acknowledge, bytesOf, messages, take } from '../testing/messages.ts';
@@ -144,6 +145,21 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     await trimmer.leave();
     await trimmer.stop();
     expect(await stored('unlisted')).toBe(3);
+  });
+
+  it('counts the events that the replica of a group does not have yet', async () => {
+    const events = await open();
+    await events.open('lagging', { groups: ['a'] });
+    const before = await manager.consumers.info('muster-events-lagging', 'a');
+    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([before]);
+    onTestFinished(() => consumers.mockRestore());
+    await events.publish('lagging', messages(1, 3), { producer });
+    const nats = await Nats.open({ servers: [server.url] }, true);
+    onTestFinished(() => nats.close());
+    const trimmer = new Trimmer({ nats, places: new Places(nats, {}), topic: 'lagging' });
+    expect(await trimmer.leave()).toBe(3);
+    await trimmer.stop();
+    expect((await (events as Topics).describe('lagging'))?.groups).toEqual([{ group: 'a', behind: 3 }]);
   });
 
   it('keeps an event that is acknowledged while older ones expire', async () => {

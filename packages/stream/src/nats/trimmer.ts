@@ -4,7 +4,7 @@ import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
-import { positionOf, timeOf, type Places, type Stored, type Survey } from './places.ts';
+import { positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
 type Remove = (objects: readonly Stored[]) => void;
@@ -113,7 +113,7 @@ export class Trimmer {
   async leave(): Promise<number | undefined> {
     const survey = await this.#pass(undefined);
     if (this.#denial !== undefined) throw this.#denial;
-    return survey && Math.max(0, ...survey.consumers.map((one) => one.num_pending + one.num_ack_pending));
+    return survey && Math.max(0, ...survey.consumers.map((one) => waitingFor(one, survey.stream).most));
   }
 
   /** Ends the passes in the background. Returns whether another one was due. */

@@ -1,6 +1,6 @@
-import { isObject, onAbort, systemClock, systemEntropy, type Clock } from '@muster/base';
+import { encodeName, isObject, onAbort, systemClock, systemEntropy, type Clock } from '@muster/base';
 import { findStore, IdSource, ObjectRef, refHook, storeCodec, StoreError, storeNameOf } from '@muster/store';
-import type { Topics } from '../brokers.ts';
+import { decodeName, type Topics } from '../brokers.ts';
 import { deadLetterGroup, deadLetterTopic, type DeadLetter } from '../consumer/dead-letters.ts';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, encodeFrame, keysIn, type PackedEvent } from '../frame.ts';
@@ -109,7 +109,10 @@ function isLetter(metadata: unknown): metadata is DeadLetter {
 
 function objectionTo({ event, letter }: Opened, groups: readonly string[]): string | undefined {
   if (groups.length === 0) return 'the topic has no group';
-  if (letter?.group !== undefined && !groups.includes(letter.group)) return `the group "${letter.group}" is gone`;
+  const group = letter?.group;
+  // A very long name is listed in its short form.
+  if (group !== undefined && !groups.includes(group) && !groups.includes(decodeName(encodeName(group))))
+    return `the group "${group}" is gone`;
   const isEmpty = !event.isKey && Buffer.compare(event.body, codec.encode(undefined)) === 0;
   // Only the text tells such a letter from one whose value was `undefined`.
   return isEmpty && letter?.error.includes('(its value is not there any more') ? valueIsGone : undefined;

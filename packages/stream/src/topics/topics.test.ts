@@ -52,6 +52,12 @@ for (const program of ['redis-server', 'nats-server'] as const)
       return closing(jetStreamTopics({ servers: [url], prefix: `p${tests}`, report }));
     }
 
+    it('the letters of a group with a very long name are sent again', async () => {
+      const events = await open();
+      await bury(events, [1], ['ö'.repeat(100)]);
+      expect(await resent(events, 't')).toEqual({ sent: 1 });
+    });
+
     /** Sends the values to `t`, where each of the groups rejects them. */
     async function bury(events: Topics, values: readonly unknown[], groups: readonly string[] = ['a']) {
       const store = await openStore({ name: `values${tests}`, connector: new MemoryConnector() });
