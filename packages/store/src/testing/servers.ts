@@ -38,7 +38,7 @@ export async function startRedis(options: readonly string[] = [], given?: number
 
 /** Brokers for events. Redis writes each command to its disk before it answers; JetStream does so anyway. */
 export const startBroker: Readonly<Record<'nats-server' | 'redis-server', () => Promise<TestServer>>> = {
-  'redis-server': () => startRedis(['--appendonly', 'yes', '--appendfsync', 'everysec']),
+  'redis-server': () => startRedis(['--appendonly', 'yes', '--appendfsync', 'always']),
   'nats-server': startNats,
 };
 
