@@ -29,6 +29,9 @@ export interface BatchPart {
   readonly columns: Readonly<Record<string, Column>>;
 }
 
+/** Why the reading ends if its loop is left. */
+const left = Symbol('left');
+
 interface Read {
   readonly claim: Claim;
   /** Those of its rows that nobody has removed. */
@@ -52,10 +55,19 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     this.#seen = new SeenRows(source.remaining);
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<BatchPart, void, undefined> {
+  [Symbol.asyncIterator](): AsyncGenerator<BatchPart, void, undefined> {
+    const over = new AbortController();
+    const parts = this.#parts(over);
+    const [end, fail] = [parts.return.bind(parts), parts.throw.bind(parts)];
+    // A generator would first wait for the part that it was asked for, which may never come.
+    parts.return = (value) => (over.abort(left), end(value));
+    parts.throw = (error) => (over.abort(left), fail(error));
+    return parts;
+  }
+
+  async *#parts(over: AbortController): AsyncGenerator<BatchPart, void, undefined> {
     const { signal, prefetch, size } = this.#source;
     mustGoOn(signal);
-    const over = new AbortController();
     const forget = signal && onAbort(signal, () => over.abort(signal.reason));
     const ahead: Promise<Read | undefined>[] = [];
     const acks: Promise<void>[] = [];
@@ -85,6 +97,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         for (let at = 0; at < count; at += size) {
           await turn();
           mustGoOn(signal);
+          if (over.signal.aborted) return;
           const meta = handedOut(BatchMeta.slice(read.meta, at, at + size), taskOf(claim));
           const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
           inHand = { claim, meta };
@@ -99,6 +112,8 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         void ahead.shift();
         readOn();
       }
+    } catch (error) {
+      if (over.signal.reason !== left || !(error instanceof BatchError && error.code === 'cancelled')) throw error;
     } finally {
       forget?.();
       over.abort();

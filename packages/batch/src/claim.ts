@@ -43,8 +43,7 @@ export class Suspects {
 export const taskOf = (rows: SomeRows | undefined): string | undefined =>
   originOf(rows instanceof Claim ? rows.meta : rows)?.task;
 
-/** Claims with rows that have failed before. */
-const retries = new WeakMap<Claim, CatalogLink>();
+const partsOf = new WeakMap<Claim, ClaimParts>();
 
 export interface ClaimParts {
   readonly partition: string;
@@ -74,7 +73,7 @@ export class Claim {
       parts.task,
     );
     this.#parts = parts;
-    if (parts.claimed.attempts.length > 0) retries.set(this, parts.link);
+    partsOf.set(this, parts);
   }
 
   get count(): number {
@@ -175,11 +174,11 @@ export class Claim {
 }
 
 /** Whether some of its rows have failed before. */
-export const isRetry = (claim: Claim): boolean => retries.has(claim);
+export const isRetry = (claim: Claim): boolean => partsOf.get(claim)?.claimed.attempts.length !== 0;
 
 /** Says that the work on rows that have failed before begins. While they only wait for their turn, they lose no attempt. */
 export async function beginRetry(claim: Claim, lease: number): Promise<void> {
-  await retries.get(claim)?.ask({ op: 'extend', claim: claim.id, lease, begins: true });
+  if (isRetry(claim)) await partsOf.get(claim)?.link.ask({ op: 'extend', claim: claim.id, lease, begins: true });
 }
 
 /** Gives those of these rows back that others have removed, or whose cells. Returns the rest. @throws `error` if there are none */
@@ -233,5 +232,6 @@ export function renew(
     });
   };
   plan();
-  return { end: () => timer.cancel() };
+  const renewed = partsOf.get(claim)?.link.renewed.set(claim.id, closed);
+  return { end: () => (renewed?.delete(claim.id), timer.cancel()) };
 }

@@ -42,8 +42,20 @@ export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock 
   const desk = new Desk({ catalog, now });
   const record = catalog.apply.bind(catalog);
   let isPlanned = false;
-  /** While callers wait, leases end although nobody calls. */
+  let release: (() => void) | undefined;
+  /** Whether a lease will end. Those that a stage or a stream extends do not. */
+  const hasLease = (): boolean => {
+    const renewed = links.get(handle)?.renewed;
+    for (const id of catalog.claims.keys()) if (renewed?.get(id)?.aborted !== false) return true;
+    return catalog.rooms.size > 0;
+  };
+  /** While callers wait, leases end although nobody calls, and the process stays for that. */
   const plan = (): void => {
+    if (clock === systemClock && desk.waiting > 0 && hasLease()) release ??= holdProcess();
+    else {
+      release?.();
+      release = undefined;
+    }
     if (isPlanned || desk.waiting === 0) return;
     isPlanned = true;
     clock.after(100, () => {
@@ -52,10 +64,14 @@ export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock 
       plan();
     });
   };
-  return {
+  const handle: CatalogHandle = {
     async call(handler, args, { signal } = {}) {
       if (catalog.nextDeadline <= now()) desk.tick(record);
-      if (handler === 'ask') return desk.ask(args as readonly unknown[], record);
+      if (handler === 'ask') {
+        const answers = desk.ask(args as readonly unknown[], record);
+        if (isPlanned) plan();
+        return answers;
+      }
       const { op, ms } = args as { op: unknown; ms: number };
       const over = new AbortController();
       const timer = clock.after(ms, () => over.abort());
@@ -65,9 +81,11 @@ export function memoryCatalog({ clock = systemClock }: { readonly clock?: Clock 
       return answer.finally(() => {
         timer.cancel();
         forget?.();
+        plan();
       });
     },
   };
+  return handle;
 }
 
 /** Failures after which the catalog may answer, on this node or another. */
@@ -109,6 +127,8 @@ interface Queued {
 export class CatalogLink {
   readonly #catalog: CatalogHandle;
   readonly clock: Clock;
+  /** The claims whose leases are extended until this signal says that their client is closed. */
+  readonly renewed: Map<number, AbortSignal> = new Map();
   #queue: Queued[] = [];
   /** Calls of other processes have other numbers. */
   #lastKey: number = Buffer.from(systemEntropy.bytes(4)).readUInt32LE() * 2 ** 20;

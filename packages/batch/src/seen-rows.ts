@@ -18,7 +18,8 @@ export class SeenRows {
   readonly #remaining: Remaining;
   readonly #claims: Set<Seen> = new Set();
   #turn: Iterator<Seen, undefined> = this.#claims.values();
-  #last: Seen | undefined;
+  /** Several loops may run at a time. */
+  readonly #known: WeakMap<BatchMeta, Seen> = new WeakMap();
   #added = 0;
 
   constructor(remaining: Remaining) {
@@ -27,8 +28,11 @@ export class SeenRows {
 
   /** The first `count` rows of a claim are finished. */
   async add(meta: BatchMeta, count: number): Promise<void> {
-    if (this.#last?.meta === meta) return void (this.#last.count = count);
-    this.#claims.add((this.#last = { meta, count }));
+    const known = this.#known.get(meta);
+    if (known !== undefined) return void (known.count = count);
+    const seen = { meta, count };
+    this.#known.set(meta, seen);
+    this.#claims.add(seen);
     // What is not forgotten now is in the next turn.
     if ((this.#added += 1) % lookEvery === 0) await this.#forgetRemoved().catch(() => undefined);
   }

@@ -539,6 +539,7 @@ export class Catalog implements CatalogState {
     if (forgetsSteps === true && onlyAside !== true)
       for (const claim of halfDone(this, task, rows)) this.#nack({ claim, isUntried: true });
     for (const row of rows === undefined ? partition.all() : eachOf(rows)) {
+      if (forgetsSteps === true && onlyAside !== true && !task.isClaimed(row)) task.failures.delete(row);
       if ((onlyAside === true || !task.isDone(row)) && !task.setAside.has(row)) continue;
       task.forget(row);
       if (partition.isComplete(row, task.columns)) task.offer(row, this.now);

@@ -114,6 +114,12 @@ export class Desk {
   wait(call: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
     const { waiter, ...op } = (call ?? {}) as { readonly waiter?: unknown };
     const [first] = this.ask([op], record) as [OpOutcome];
+    const { room = 0, partition } = op as { readonly room?: number; readonly partition?: string };
+    // Its room is too small, and may be what it would wait for.
+    if (first === 'full' && this.#options.catalog.rooms.get(room)?.partition === partition) {
+      this.ask([{ op: 'leave', room }], record);
+      return this.wait(call, record, signal);
+    }
     if (!isWaiting(first) || signal.aborted) return Promise.resolve(first);
     const queue = this.#queueOf(op as Op);
     return new Promise((resolve, reject) => {

@@ -168,7 +168,7 @@ export type Change =
       readonly step: string;
       readonly claim: number;
       readonly rank: number;
-      /** Shared rows that wait only for this rank stay claimed for at least so long. */
+      /** This claim, and shared rows that wait only for this rank, stay claimed for at least so long. */
       readonly lease?: number | undefined;
     }
   /** Makes a task known, so that it can draw. */

@@ -227,43 +227,43 @@ export class Partition {
     if (!this.isFinished || this.writing > 0 || task.claimed > 0) return false;
     const left = this.rows - task.done - task.setAside.size - task.ready;
     if (left === 0) return true;
-    return this.#givenUp(task).length === left;
+    let most = 0;
+    for (const { setAside, hasPassed, ready } of this.tasks.values()) most += setAside.size + (hasPassed ? ready : 0);
+    return most >= left && this.#givenUp(task).length === left;
   }
 
   /** Rows that a task lacks, and that some task has set aside, or that a sampler on their way to it has left. */
   #givenUp(task: Task): number[] {
     const tasks = [...this.tasks.values()];
-    const isCutOff = (reader: Task, row: number, path: readonly Task[]): boolean =>
-      tasks.some(
-        (writer) =>
-          !path.includes(writer) &&
-          reader.columns.some((column) => writer.writes.has(column) && this.cell(row, column) === 0) &&
-          (writer.hasLeft(row) || isCutOff(writer, row, [...path, writer])),
-      );
+    const isCutOff = (row: number): boolean => {
+      const way = new Set([task]);
+      for (const { columns } of way)
+        for (const writer of tasks)
+          if (columns.some((column) => writer.writes.has(column) && this.cell(row, column) === 0)) way.add(writer);
+      return [...way].some((writer) => writer.hasLeft(row));
+    };
     const aside = tasks.flatMap(({ setAside }) => [...setAside.keys()]);
     const left = tasks.flatMap((other) => (other.hasPassed ? [...eachOf(other.peek(other.ready))] : []));
-    const rows = new Set([...aside, ...left.filter((row) => isCutOff(task, row, [task]))]);
+    const rows = new Set([...aside, ...left.filter(isCutOff)]);
     return [...rows].filter((row) => !task.isTaken(row) && !task.isReady(row));
   }
 
   /** Whether a row that some task has given up is still on its way to this one, through others. */
   awaitsOthers(task: Task): boolean {
     const tasks = [...this.tasks.values()];
-    const mayReach = (reader: Task, row: number, path: readonly Task[]): boolean =>
-      reader.columns.every((column) => {
-        if (this.cell(row, column) !== 0) return true;
-        const writers = tasks.filter(({ writes }) => writes.has(column));
-        // Before the first put of a column, whoever works on the row may be its writer.
-        if (writers.length === 0) return tasks.some((other) => other.isClaimed(row));
-        const mayWrite = (writer: Task): boolean =>
-          writer.isClaimed(row) ||
-          (!writer.isTaken(row) &&
-            !writer.hasLeft(row) &&
-            !path.includes(writer) &&
-            mayReach(writer, row, [...path, writer]));
-        return writers.some(mayWrite);
-      });
-    return this.#givenUp(task).some((row) => mayReach(task, row, [task]));
+    const known = new Set(tasks.flatMap(({ writes }) => [...writes]));
+    return this.#givenUp(task).some((row) => {
+      const reached = tasks.filter((other) => other.isClaimed(row));
+      // Before the first put of a column, whoever works on the row may be its writer.
+      const isInWork = reached.length > 0;
+      const mayCome = (column: number): boolean =>
+        this.cell(row, column) !== 0 ||
+        (known.has(column) ? reached.some(({ writes }) => writes.has(column)) : isInWork);
+      const isNext = (other: Task): boolean =>
+        !reached.includes(other) && !other.isTaken(row) && !other.hasLeft(row) && other.columns.every(mayCome);
+      for (let next = tasks.find(isNext); next !== undefined; next = tasks.find(isNext)) reached.push(next);
+      return reached.includes(task);
+    });
   }
 
   /** Offers every row that a task has not taken. Without `now`, it could see them before a restart. */

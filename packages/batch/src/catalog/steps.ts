@@ -89,28 +89,32 @@ export function hasShare(
   return fetches === true && step.absent?.includes(rank) === true && !state.failed.has(claim);
 }
 
-/** Whether the other ranks have done the shared rows of a claim, which only waits for this one. */
+/** Whether a claim has shared rows that this rank has not fetched. */
 const awaits = (claim: Claim, { partition, task, rank }: Extract<Op, { op: 'draw' | 'fetch' }>): boolean =>
   claim.ranks !== undefined &&
   claim.partition === partition &&
   claim.task === task &&
-  claim.absent?.includes(rank) === true &&
-  isUnfetched(claim);
+  claim.absent?.includes(rank) === true;
 
 /** Whether the other ranks are past this step. They would never come for rows that are drawn for it. */
-export function isBehind({ claims }: CatalogState, op: Draw): boolean {
+export function isBehind({ claims, partitions }: CatalogState, op: Draw): boolean {
   if (op.step === undefined) return false;
-  for (const claim of claims.values()) if (awaits(claim, op) && Number(claim.step) > Number(op.step)) return true;
+  const step = partitions.get(op.partition)?.tasks.get(op.task)?.steps.get(op.step);
+  // Claims with higher numbers were drawn after the step that this rank has missed.
+  const missed = (step?.absent?.includes(op.rank) === true ? step.claims[0] : undefined) ?? Infinity;
+  for (const [id, claim] of claims)
+    if (awaits(claim, op) && (id > missed || (isUnfetched(claim) && Number(claim.step) > Number(op.step)))) return true;
   return false;
 }
 
 export function fetched(state: CatalogState, op: Extract<Change, { op: 'fetch' }>): null {
   const without = (ranks?: readonly number[]): number[] | undefined => ranks?.filter((rank) => rank !== op.rank);
   const claim = state.claims.get(op.claim);
-  // A rank that is only slow keeps the rows that wait for it.
-  if (op.lease !== undefined && claim?.ranks !== undefined)
+  // A rank that is only slow has its whole lease, and keeps the rows that wait for it.
+  if (op.lease !== undefined)
     for (const each of state.claims.values())
-      if (awaits(each, op)) each.until = Math.max(each.until, state.now + op.lease);
+      if (each === claim || (awaits(each, op) && isUnfetched(each)))
+        each.until = Math.max(each.until, state.now + op.lease);
   if (claim !== undefined) claim.absent = without(claim.absent);
   const steps = state.partitions.get(op.partition)?.tasks.get(op.task)?.steps;
   const step = steps?.get(op.step);

@@ -110,6 +110,10 @@ export const ranks: Step = (scene) => {
     table.tasks.add(task);
     const [ready, known] = [model.ready(table, task), model.shareOf(table, step, rank)];
     const got = await ask(rank);
+    if (model.isBehind(table, step, rank)) {
+      same(typeof got === 'object' ? [...got] : got, []);
+      return (got as Claim).ack();
+    }
     compareKind(scene, task, got, { enough: known !== undefined || ready.length >= count, any: ready.length > 0 });
     if (typeof got !== 'object') return;
     if (known === undefined) {

@@ -198,6 +198,16 @@ export function shareOf(table: Table, step: string, rank: number): Lease | undef
   return draw?.isGivenBack !== true || (lease?.absent.includes(rank) && lease.state !== 'expired') ? lease : undefined;
 }
 
+/** Whether a rank has missed the lease of a step, and shared rows of a later one wait for it. */
+export function isBehind(table: Table, step: string, rank: number): boolean {
+  const leases = table.steps.get(step)?.leases;
+  const missed = leases?.[rank] ?? leases?.[0];
+  if (missed?.state !== 'expired' || !missed.absent.includes(rank)) return false;
+  return table.leases
+    .slice(table.leases.indexOf(missed) + 1)
+    .some(({ state, sharers, absent }) => state === 'open' && sharers > 1 && absent.includes(rank));
+}
+
 /** Whether a claim comes too late to write rows that it no longer has. */
 export function isOutdated(table: Table, lease: Lease, rows: readonly number[]): boolean {
   if (rows.every((row) => lease.rows.includes(row))) return false;
@@ -245,7 +255,7 @@ export function endLeases(table: Table): void {
 
 export function reset(table: Table, task: string, rows: readonly number[] = [...table.rows.keys()]): void {
   for (const row of rows.map((each) => table.rows.get(each))) {
-    if (row === undefined || (row.seen.get(task) ?? 'claimed') === 'claimed') continue;
+    if (row === undefined || row.seen.get(task) === 'claimed') continue;
     row.seen.delete(task);
     row.failures.delete(task);
   }

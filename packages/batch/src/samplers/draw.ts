@@ -1,4 +1,4 @@
-import type { Claimed } from '../catalog/ops.ts';
+import type { Claimed, Op, ResultOf } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf } from '../catalog/runs.ts';
 import { copyOf, formFor, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
@@ -47,7 +47,12 @@ export async function draw(
   if (count < (sampler.least ?? 0))
     throw new BatchError('bad_request', `a group has ${sampler.least} rows, so count cannot be ${count}`);
   const until = link.clock.now() + timeout;
-  await link.ask({ op: 'task', partition, task, columns });
+  const ask = <O extends Op>(op: O): Promise<ResultOf<O>> => link.ask(op, { signal }, timeout);
+  const fetch = async (claimed: Claimed): Promise<Claimed> => {
+    await ask({ op: 'fetch', partition, task, step: step ?? '', claim: claimed.claim, rank, lease });
+    return claimed;
+  };
+  await ask({ op: 'task', partition, task, columns });
   /** Undefined: some of the rows were removed meanwhile. */
   const cellsOf = (meta: BatchMeta): Promise<Record<string, Column> | undefined> =>
     storage.getData(meta).catch(async (error: unknown) => {
@@ -66,23 +71,19 @@ export async function draw(
     const left = Math.max(0, until - link.clock.now());
     const call = { op: 'draw', partition, task, count: most, step, rank, seen, fetches: true } as const;
     const drawn = await link.wait(call, { timeout: left, signal, closed: options.closed });
-    if ('claim' in drawn) {
-      if (drawn.isUnfetched === true)
-        await link.ask({ op: 'fetch', partition, task, step: step ?? '', claim: drawn.claim, rank, lease });
-      return drawn;
-    }
+    if ('claim' in drawn) return drawn.isUnfetched === true ? fetch(drawn) : drawn;
     const { version } = drawn;
     seen = undefined;
     if (drawn.isBehind === true) {
       const none = { partition, task, version, shares: [[]], ranks: 1, rank: 0, state: drawn.state, lease };
-      const taken = await link.ask({ op: 'take', ...none });
+      const taken = await ask({ op: 'take', ...none });
       if (taken === 'changed') continue;
-      return taken;
+      return fetch(taken); // The others have to wait until it has caught up.
     }
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];
     const located =
-      names.length === 0 ? undefined : await link.ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
+      names.length === 0 ? undefined : await ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
     const cells = located === undefined || rows.length === 0 ? {} : await cellsOf({ partition, ...located });
     if (cells === undefined) continue;
     const hasMore = rows.length === most;
@@ -99,8 +100,11 @@ export async function draw(
     }
     if (choice === undefined) {
       const pass = { op: 'pass', partition, task, version, count: rows.length } as const;
+      // While rows keep coming, no draw has to wait.
+      if (!drawn.isOver && options.closed?.aborted === true) throw new BatchError('closed');
+      if (!drawn.isOver && link.clock.now() >= until) throw new BatchError('timeout', `draw waited for ${timeout} ms`);
       if (!drawn.isOver) seen = drawn.seen;
-      else if (rows.length === 0 || (await link.ask(pass).catch(ifUnknown)) !== 'changed') return 'over';
+      else if (rows.length === 0 || (await ask(pass).catch(ifUnknown)) !== 'changed') return 'over';
       continue;
     }
     // Ranks in step need their whole count.
@@ -108,7 +112,7 @@ export async function draw(
     if (last.size > 0 && choice.shares.flat().some((at) => last.has(rowAt(rows, at))))
       choice = chooseFewest(sampler, ready, wanted) ?? choice;
     const shares = choice.shares.map((share) => runsOf(share.map((at) => rowAt(rows, at))));
-    const taken = await link.ask({
+    const taken = await ask({
       op: 'take',
       partition,
       task,

@@ -93,9 +93,11 @@ export function chooseFewest<State>(
   ready: ReadyRows,
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
-  for (let count = sampler.least ?? 1; count < wanted.count; count *= 2)
+  const { state } = chooseRows(sampler, ready, wanted) ?? wanted;
+  const more = (count: number): number => (sampler.least === undefined && count < mostCounts ? count + 1 : count * 2);
+  for (let count = sampler.least ?? 1; count < wanted.count; count = more(count))
     try {
-      const choice = choose(sampler, ready, { ...wanted, count });
+      const choice = choose(sampler, ready, { ...wanted, count, state });
       if (hasRows(choice)) return choice;
     } catch {
       // It has chosen for the whole count, so this one is too small for it.
@@ -103,16 +105,16 @@ export function chooseFewest<State>(
   return undefined;
 }
 
-/** The first choice with rows, after any empty ones. */
+/** The first choice with rows, after any empty ones, and the state from which it was made. */
 function chooseRows<State>(
   sampler: Sampler<State>,
   ready: ReadyRows,
   wanted: Wanted<State>,
-): Choice<State> | undefined {
+): { readonly choice: Choice<State>; readonly state: State | undefined } | undefined {
   for (let [state, tried] = [wanted.state, 0]; tried < mostEmpty; tried += 1) {
     const choice = choose(sampler, ready, { ...wanted, state });
     if (choice === undefined) break;
-    if (hasRows(choice)) return choice;
+    if (hasRows(choice)) return { choice, state };
     ({ state } = choice);
     if (isDeepStrictEqual(state, wanted.state)) break;
   }
@@ -137,7 +139,7 @@ export function chooseLast<State>(
   wanted: Wanted<State>,
 ): Choice<State> | undefined {
   const whole = chooseRows(sampler, ready, wanted);
-  if (whole !== undefined) return whole;
+  if (whole !== undefined) return whole.choice;
   // A sampler of the caller's may take only some counts, such as even ones.
   const fewer = (count: number): number =>
     sampler.least === undefined && count <= mostCounts ? count - 1 : Math.floor(count / 2);
