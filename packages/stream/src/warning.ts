@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { shown } from '@muster/base';
+import { isObject, shown } from '@muster/base';
 
 /** Reports what no caller waits for. Node prints it to stderr, or passes it to listeners of `warning`. */
 export function warn(text: string): void {
@@ -16,7 +16,9 @@ export function warnOfAsync(filter: unknown, of: string): void {
 /** The message of anything that was thrown. */
 export function messageOf(error: unknown): string {
   try {
-    return String(error instanceof Error ? error.message : error);
+    // A refused connection to a name with several addresses is one without a message.
+    if (error instanceof AggregateError && error.message === '') return error.errors.map(messageOf).join('; ');
+    return String(isObject(error) && 'message' in error ? error.message : error);
   } catch {
     return shown(error); // It has no `toString`.
   }

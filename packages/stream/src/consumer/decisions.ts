@@ -15,6 +15,8 @@ export interface DecisionsOptions {
   readonly clock: Clock;
   /** No reader needs these messages any more. */
   over(deliveries: readonly Delivery[]): void;
+  /** A dead letter is made. */
+  buried(): void;
   /** A failure for which no caller waits. */
   fail(error: unknown): void;
 }
@@ -32,6 +34,8 @@ export class Decisions {
   readonly #stop = new AbortController();
   /** Events whose dead letter is being tried again. */
   #unburied = 0;
+  /** Those, and the ones whose first try runs. */
+  #burying = 0;
   #isClosed = false;
   #hasDropped = false;
 
@@ -47,6 +51,10 @@ export class Decisions {
   /** It is too late for further decisions. */
   get isClosed(): boolean {
     return this.#isClosed;
+  }
+
+  get isBurying(): boolean {
+    return this.#burying > 0;
   }
 
   /** Makes `close` wait for work that leads to decisions. */
@@ -78,7 +86,7 @@ export class Decisions {
 
   /** Waits up to 10 s for what is under way. */
   async close(): Promise<void> {
-    const { topic, clock } = this.#options;
+    const { topic, clock, subscription } = this.#options;
     const settle = async (): Promise<void> => {
       await this.#pending.settled();
       this.#isClosed = true;
@@ -86,8 +94,9 @@ export class Decisions {
     };
     const isDone = await endsWithin(settle(), closePatience, clock);
     this.#isClosed = true;
+    const fate = subscription.acknowledge ? 'will come again' : 'are lost';
     if (!isDone || this.#unburied > 0)
-      warn(`A consumer of "${topic}" has closed before all its decisions were stored. Those events will come again.`);
+      warn(`A consumer of "${topic}" has closed before all its decisions were stored. Those events ${fate}.`);
     const text = `The consumer of "${topic}" was closed before this decision was stored. Its group gets the event again.`;
     this.#stop.abort(new ClusterError('unavailable', text, { detail: topic }));
   }
@@ -97,13 +106,16 @@ export class Decisions {
    * and the letter is tried again until the consumer closes.
    */
   async #bury(arrival: Pick<Arrival, 'delivery' | 'left'>, add: (to: DeadLetters) => Promise<void>): Promise<void> {
-    const { deadLetters, figures, clock, fail } = this.#options;
+    const { deadLetters, figures, clock, fail, buried } = this.#options;
     const attempt = async (): Promise<{ readonly acknowledged: Promise<void> }> => {
       if (deadLetters && (await this.#untilClosed(deadLetters.areWanted()))) await this.#untilClosed(add(deadLetters));
       else this.#dropping();
       figures.dead.add();
+      this.#burying -= 1;
+      buried();
       return { acknowledged: this.acknowledge(arrival) };
     };
+    this.#burying += 1;
     const first = this.#pending.add(attempt());
     if (await endsWithin(first, letterPatience, clock).catch(() => false)) return (await first).acknowledged;
     this.#stop.signal.throwIfAborted();

@@ -30,6 +30,8 @@ export interface IntakeOptions<T> {
   empty(delivery: Delivery): void;
   /** Calls the event system, for no longer than the consumer is open. */
   tell(call: () => Promise<void> | undefined): Promise<void>;
+  /** Whether a dead letter is under way. Call `changed` when that is over. */
+  isBurying(): boolean;
   /** Nothing more will be read. */
   ended(): void;
 }
@@ -127,6 +129,8 @@ export class Intake<T> {
   #wait(signal: AbortSignal | undefined): Promise<boolean | void> {
     const isDry = this.#at === this.#ready.length && this.#retries.size === 0;
     const isHolding = this.#handed > 0 && this.dispatches === 0;
+    // Only a broadcast topic ends before its letters are made, and nobody else has their events.
+    if (isDry && this.#end && this.#options.isBurying()) return this.#change(signal);
     if (isDry && this.#end)
       return isHolding && this.#options.subscription.retry === undefined
         ? this.#standstill.afterEnd(() => this.#change(signal))
@@ -165,14 +169,14 @@ export class Intake<T> {
     this.#wake();
   }
 
-  /** The window has grown. */
-  widened(): void {
+  /** The window has grown, or a dead letter is made. */
+  changed(): void {
     this.#wake();
   }
 
   /** Offers a settled event again after `ms`, since its event system has forgotten it. */
-  retry({ arrival, at, attempt }: StreamEvent<T>, ms: number): void {
-    const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, attempt + 1)]);
+  retry({ arrival, at, cameWith }: StreamEvent<T>, ms: number): void {
+    const offer = (): void => this.#offerFirst([new StreamEvent(this.#options.handler, arrival, at, cameWith + 1)]);
     if (this.#stop) return;
     if (ms <= 0) return offer();
     const timer = holding(this.#options.clock, ms, () => {
@@ -192,7 +196,7 @@ export class Intake<T> {
     const all = events.filter(({ state }) => state.is !== 'settled');
     if (subscription.handBack === undefined) {
       for (const event of all) this.settle(event, Promise.resolve(), 'handed back');
-      this.#offerFirst(all.map(({ arrival, at, attempt }) => new StreamEvent(handler, arrival, at, attempt)));
+      this.#offerFirst(all.map(({ arrival, at, cameWith }) => new StreamEvent(handler, arrival, at, cameWith)));
       return Promise.resolve();
     }
     const back = [...all, ...this.#ready.splice(this.#at)];

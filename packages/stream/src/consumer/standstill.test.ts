@@ -1,7 +1,7 @@
 import * as base from '@muster/base';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { lacks, startBroker } from '../../../store/src/testing/servers.ts';
-import type { StreamConsumer, StreamEvent, Subscription } from '../index.ts';
+import { dispatch, type StreamConsumer, type StreamEvent, type Subscription } from '../index.ts';
 import { jetStream } from '../nats/index.ts';
 import { redisStreams } from '../redis/index.ts';
 import { Lab } from '../testing/lab.ts';
@@ -54,6 +54,31 @@ describe('At the end of a broadcast topic,', () => {
     };
     await lab.within(8_900, loop());
     expect([done, await lab.letters(), warnings]).toEqual([['1/3', '2/3'], [], []]);
+  });
+
+  it.each([
+    ['a text', 'bad'],
+    ['an object', { message: 'bad' }],
+    ['an AggregateError', new AggregateError([new Error('bad')])],
+  ])('close makes a dead letter of a job that has failed with %s and waits for its next attempt', async (_, error) => {
+    await lab.fill(1);
+    const consumer = await lab.consumer({}, broadcast);
+    const running = dispatch(consumer, () => Promise.reject(error), { clock: lab.clock });
+    await lab.clock.pass(10);
+    await lab.within(100, Promise.all([consumer.close(), running]));
+    expect(await lab.letters()).toMatchObject([{ attempts: 1, error: expect.stringMatching(/^bad /) as unknown }]);
+  });
+
+  it('the loop goes on until a dead letter that has failed is made', async () => {
+    await lab.fill(1);
+    const consumer = await lab.consumer({}, broadcast);
+    vi.spyOn(lab.events, 'publish').mockRejectedValueOnce(new Error('away'));
+    const loop = async () => {
+      for await (const event of consumer) await event.reject('bad');
+      await consumer.close();
+    };
+    await lab.within(1_000, loop());
+    expect(await lab.letters()).toMatchObject([{ error: 'bad' }]);
   });
 
   it.each([0, 500])('a retry after %i ms that close cuts off makes a dead letter with its value', async (after) => {

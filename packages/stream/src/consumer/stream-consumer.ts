@@ -136,6 +136,8 @@ export interface Controls<T> {
   widen(count: number): void;
   /** Makes `close` wait for this work, within its 10 s for decisions. */
   expect(work: Promise<unknown>): void;
+  /** The event has failed, and a stop has cut off its next attempt. */
+  owe(event: StreamEvent<T>, error: unknown): void;
   /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
   handBack(events: readonly StreamEvent<T>[]): Promise<void>;
 }
@@ -172,7 +174,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
   readonly #looping: StreamEvent<T>[] = [];
-  /** Where nothing is stored: the user's retries that have not come again, by message and place in it. `close` buries them. */
+  /** Where nothing is stored: retries of the user and of `dispatch` that have not come again, by message and place in it. `close` buries them. */
   readonly #owed = new Map<Arrival, Map<number, { readonly event: StreamEvent<T>; readonly error: unknown }>>();
   #hasWarned = false;
   #hasDropped = false;
@@ -234,6 +236,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       figures,
       clock,
       over: (deliveries) => this.#remove(deliveries),
+      buried: () => this.#intake.changed(),
       fail: (error) => this.#intake.fail(error),
     });
     this.#intake = new Intake<T>({
@@ -250,6 +253,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       foreign: (delivery, error) => this.#watch(this.#releasing(this.#decisions.buryForeign(delivery, error))),
       empty: (delivery) => this.#watch(this.#decisions.acknowledge({ delivery, left: 1 })),
       tell: (call) => this.#decisions.tell(call),
+      isBurying: () => this.#decisions.isBurying,
       ended: () => removeConsumer(this),
     });
     const isDefault = (): boolean => options.window === undefined && this.#ownWindow === defaultWindow;
@@ -267,9 +271,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       widen: (count) => {
         const before = this.#beyondWindow;
         this.#beyondWindow = isDefault() && this.window >= defaultWindow ? count : 0;
-        if (this.#beyondWindow > before) this.#intake.widened();
+        if (this.#beyondWindow > before) this.#intake.changed();
       },
       expect: (work) => this.#decisions.expect(work),
+      owe: (event, error) => this.#owe(event, error),
       handBack: (events) => this.#intake.handBack(events),
     } satisfies Controls<T>);
     subscription.onAbandoned?.((over) => this.#remove(over));
@@ -440,7 +445,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** With wrong options the event goes back at once. Otherwise a loop would acknowledge it. */
   #retryAsked(event: StreamEvent<T>, given: RetryOptions | null): Promise<void> {
-    const retry = (options: RetryOptions): Promise<void> => this.#retry(this.#owing(event, options), options);
+    const retry = (options: RetryOptions): Promise<void> => {
+      if (event.cameWith < this.#attempts) this.#owe(event, options.error);
+      return this.#retry(event, options);
+    };
     try {
       checkKnown(given, retryRules, 'retry()');
     } catch (error) {
@@ -468,12 +476,11 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /** Notes a retry that only this consumer can make. */
-  #owing(event: StreamEvent<T>, { error }: RetryOptions): StreamEvent<T> {
-    if (!this.#isBroadcast || event.attempt >= this.#attempts || this.#outcomeOf(event)) return event;
+  #owe(event: StreamEvent<T>, error: unknown): void {
+    if (!this.#isBroadcast || this.#outcomeOf(event)) return;
     const { arrival, at } = event;
     if (this.#leaving.signal.aborted) this.#giveUp(event, error);
     else this.#owed.set(arrival, (this.#owed.get(arrival) ?? new Map()).set(at, { event, error }));
-    return event;
   }
 
   /** A retry cannot be made any more, and nobody else has its event. */
@@ -552,7 +559,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   #retry(event: StreamEvent<T>, options: RetryOptions): Promise<void> {
     const { after = 0, error = 'its consumer has handed it back' } = options;
-    if (event.attempt >= this.#attempts) return this.#reject(event, error, event.attempt);
+    if (event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     this.#figures.retried.add();

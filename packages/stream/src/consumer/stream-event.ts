@@ -45,6 +45,8 @@ export interface Handler<T> {
 export class StreamEvent<T> {
   /** 1, and one more for each time that user code has failed or died on this event. */
   readonly attempt: number;
+  /** @internal The attempt with which it has come. Further ones of `dispatch` do not count for the consumer. */
+  readonly cameWith: number;
   /** @internal */
   readonly arrival: Arrival;
   /** @internal Its place in what has arrived. */
@@ -59,6 +61,7 @@ export class StreamEvent<T> {
     this.arrival = arrival;
     this.at = at;
     this.attempt = attempt;
+    this.cameWith = attempt;
   }
 
   get topic(): string {

@@ -47,7 +47,7 @@ export class Suspects {
       return true;
     }
     const { clock, changed, attempts, settlesEach } = this.#options;
-    if (trial && trial.event.attempt >= attempts && settlesEach()) {
+    if (trial && trial.event.cameWith >= attempts && settlesEach()) {
       this.#wait = { since: clock.now(), timer: undefined };
       return false;
     }
@@ -77,7 +77,7 @@ export class Suspects {
 
   #patienceFor(event: StreamEvent<unknown> | undefined): number {
     if (event === undefined || !isSuspect(event)) return 0;
-    return event.attempt > 1 || this.#options.attempts === 1 ? longPatience : patience;
+    return event.cameWith > 1 || this.#options.attempts === 1 ? longPatience : patience;
   }
 
   async #begin(event: StreamEvent<unknown>): Promise<void> {

@@ -41,6 +41,28 @@ it('dispatch runs an event again that is retried after the end of a broadcast to
 });
 
 describe('dispatch', () => {
+  it('shows its further attempts in the event', async () => {
+    const own = new Lab();
+    await own.fill(1);
+    const seen: number[] = [];
+    const job = async (attempt: number) => {
+      if (seen.push(attempt) < 3) throw new Error('not yet');
+    };
+    await own.within(1_000, dispatch(await own.consumer(), job, { clock: own.clock, args: ({ attempt }) => attempt }));
+    expect(seen).toEqual([1, 2, 3]);
+  });
+
+  it('keeps the events of a job that returns a generator which nobody reads', async () => {
+    const { stream, producer } = await lab();
+    await producer.send('frames', 1);
+    await producer.close();
+    function* rows() {
+      yield 1;
+    }
+    await expect(dispatch(stream, async () => rows())).rejects.toMatchObject({ code: 'bad_options' });
+    expect(await stream.receive()).toMatchObject({ attempt: 1 });
+  });
+
   it('hands references to a job, a few at a time, and removes each object when its job has succeeded', async () => {
     const { connector, stream, producer } = await lab();
     let running = 0;

@@ -94,8 +94,7 @@ export async function dispatch<T, Args, Result>(
 ): Promise<DispatchProgress> {
   checkOptions(options, rules, { of: 'dispatch' });
   mustBe('The job of dispatch', job, aFunction);
-  if (types.isGeneratorFunction(job) && options.onResult === undefined)
-    throw new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
+  if (types.isGeneratorFunction(job) && options.onResult === undefined) throw unread();
   return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
 }
 
@@ -281,7 +280,9 @@ class Dispatch<T, Args, Result> {
     const { signal } = this.#stop;
     const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
     let hasCrashed = false;
+    let last: Error | undefined;
     for (let attempt = event.attempt, tries = 0; !signal.aborted; tries += 1) {
+      if (tries > 0) Object.assign(event, { attempt }); // Users must not write it.
       const outcome: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
       // The user's callbacks may have decided.
       const { state } = event;
@@ -296,7 +297,9 @@ class Dispatch<T, Args, Result> {
         this.#done += 1;
         return event.acknowledge();
       }
-      if (outcome === 'stopped' || signal.aborted) return;
+      // After a kill, the error is the job's answer to that.
+      if (outcome !== 'stopped' && !this.#kill.signal.aborted) last = outcome.error;
+      if (outcome === 'stopped' || signal.aborted) break;
       const { error, wasAlone } = outcome;
       if (isClosed(error)) return this.#fail(error);
       const counts = isCrash(error) ? wasAlone || hasCrashed : !isPassing(error);
@@ -313,6 +316,7 @@ class Dispatch<T, Args, Result> {
       await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
       this.#pausing -= 1;
     }
+    if (last) this.#controls.owe(event, last);
   }
 
   #failedLate({ id, topic }: StreamEvent<T>, error: Error): void {
@@ -334,6 +338,10 @@ class Dispatch<T, Args, Result> {
       const result = await this.#job(given, { signal });
       // A job may answer its signal by returning, with its work half done.
       if (signal.aborted) return 'stopped';
+      if (onResult === undefined && types.isGeneratorObject(result)) {
+        this.#fail(unread());
+        return 'stopped';
+      }
       await onResult?.(result, event);
       return 'done';
     } catch (error) {
@@ -357,6 +365,10 @@ class Dispatch<T, Args, Result> {
       this.#report();
     });
   }
+}
+
+function unread(): ClusterError {
+  return new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
 }
 
 function errorOf(thrown: unknown): Error {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { MemoryEvents } from './memory-events.ts';
 
@@ -8,6 +9,15 @@ eventsSuite({ describe, it }, 'MemoryEvents', {
     const events = new MemoryEvents();
     return { publisher: events, subscriber: events };
   },
+});
+
+it('A loop that sends full batches to MemoryEvents lets the rest of the process run', async () => {
+  const producer = new StreamProducer({ publisher: new MemoryEvents(), batch: { count: 1 } });
+  let hasRun = false;
+  setImmediate(() => (hasRun = true));
+  for (let n = 0; n < 200; n += 1) await producer.send('t', n);
+  expect(hasRun).toBe(true);
+  await producer.close();
 });
 
 describe('a member of a group that another member removes', () => {

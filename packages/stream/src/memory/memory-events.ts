@@ -26,6 +26,8 @@ export interface MemoryEventsOptions {
 
 /** Bytes of the largest message. Nothing is copied, so this only keeps mistakes away. */
 const largest = 2 ** 30;
+/** Publishes after which timers and signals get a turn. A sender of full batches waits for nothing else. */
+const inARow = 64;
 
 /**
  * An event system within one process. It stores messages like a broker does, and loses them with its process. Use one instance for
@@ -41,6 +43,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   /** The readers that remove objects whose `keep` is over. */
   readonly #removers = new Map<Topic, Map<object, (deliveries: readonly Delivery[]) => void>>();
   readonly #expiries = new Map<Topic, Timer>();
+  #publishes = 0;
   #isClosed = false;
 
   constructor(options: MemoryEventsOptions = {}) {
@@ -80,6 +83,9 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
       hasNews = true;
     }
     this.#changed(topic);
+    // Another clock may stand still until the publish is over.
+    if ((this.#publishes += 1) % inARow === 0 && this.#clock === systemClock)
+      await new Promise<void>((resolve) => systemClock.soon(resolve));
     return unread;
   }
 

@@ -130,6 +130,10 @@ export class Member {
     const job = async (event: StreamEvent<Buffer>): Promise<void> => {
       const taken = open.get(event);
       if (taken === undefined) return model.expect(false, `Attempts: ${name} runs a job after its last attempt.`);
+      model.expect(
+        event.attempt === taken.attempt || process.isDead,
+        `Attempts: ${name} runs ${taken.n} with attempt ${event.attempt}, and not ${taken.attempt}.`,
+      );
       const isFirst = !hasKeys || [...open.keys()].find((one) => keyOf(one) === keyOf(event)) === event;
       model.expect(isFirst || process.isDead, `Keys: ${name} runs ${taken.n} before an earlier event of its key.`);
       await this.#work(event);

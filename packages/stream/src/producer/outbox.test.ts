@@ -17,7 +17,7 @@ function lab(batch: Partial<Batch>, publish = async (): Promise<void> => {}) {
       return publish();
     },
   });
-  return { clock, batches, add: (bytes = 10) => outbox.add(bytes, event) };
+  return { clock, batches, outbox, add: (bytes = 10) => outbox.add(bytes, event) };
 }
 
 describe('Events of a topic leave together', () => {
@@ -49,6 +49,25 @@ describe('Events of a topic leave together', () => {
     expect(batches).toEqual([]);
     void add();
     expect(batches).toEqual([3]);
+  });
+
+  it.each<Partial<Batch>>([{ count: 3 }, { bytes: 30 }])(
+    'with %o also if their values are stored one by one',
+    async (batch) => {
+      const { clock, batches, outbox } = lab({ ms: Infinity, ...batch });
+      for (const ms of [1, 2, 3]) void outbox.add(10, new Promise((resolve) => clock.after(ms, () => resolve(event))));
+      await clock.pass(10);
+      expect(batches).toEqual([1, 1, 1]);
+    },
+  );
+
+  it('also after a pause behind a full batch', async () => {
+    const { clock, batches, add } = lab({ ms: 20, count: 3 });
+    for (let round = 0; round < 2; round += 1) {
+      for (const _ of [1, 2, 3]) void add();
+      await clock.pass(30);
+    }
+    expect(batches).toEqual([3, 3]);
   });
 });
 

@@ -153,6 +153,7 @@ export class Outbox {
 
   async #publish(): Promise<void> {
     const taken = this.#take();
+    if (this.#options.batch.ms > 0) this.#endWait(taken.length);
     if (taken.length === 0) return;
     this.#isDue = false;
     const left = taken.filter(({ event }) => event !== null);
@@ -175,6 +176,15 @@ export class Outbox {
     if (this.#waiting.length > 0) return this.#look();
     this.#release?.();
     this.#release = undefined;
+  }
+
+  /** A batch is due, and its first `ready` events leave. Those whose values are not stored yet must not wait for another one. */
+  #endWait(ready: number): void {
+    const next = this.#waiting[ready];
+    if (next && next.event !== undefined) return;
+    this.#urgent = Math.max(this.#urgent, Math.min(this.#waiting.length, this.#options.batch.count));
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   /** The first events that are ready, as many as fit one batch. */
