@@ -281,6 +281,8 @@ export class BatchClient {
 
   /** No more rows will come: consumers end when they have seen all. */
   async finish(partition: string = this.#partition): Promise<void> {
+    const { beginning } = this.#storage;
+    if (beginning.size > 0) await Promise.all(beginning);
     await this.#link.ask({ op: 'finish', partition });
   }
 
@@ -328,11 +330,11 @@ export class BatchClient {
 
   /** Returns whether there was such a checkpoint. */
   removeCheckpoint(from: StorageConfig | BlockStore, name: string): Promise<boolean> {
-    return this.#with(from, (storage) => removeCheckpoint(storage, name));
+    return this.#with(from, (storage) => removeCheckpoint(storage, name, this.#link.clock));
   }
 
   async #with<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
-    if (isObject(place) && 'putMany' in place) return work(place as BlockStore);
+    if (isObject(place) && 'putMany' in place) return work(this.#storage.viewOf(place as BlockStore));
     const opened = await openStorage(place);
     return work(opened).finally(() => opened.close());
   }

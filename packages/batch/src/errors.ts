@@ -33,6 +33,9 @@ export const hadRows = (): BatchError =>
     'a checkpoint needs a catalog without rows, now or earlier; use a new name for the catalog',
   );
 
+export const wasRestored = (): BatchError =>
+  new BatchError('closed', 'the catalog was restored after this client was opened');
+
 /** Every failure of a batch. */
 export class BatchError extends MusterError<BatchErrorCode> {
   override readonly name: string = 'BatchError';

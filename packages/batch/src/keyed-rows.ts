@@ -3,7 +3,7 @@ import { types } from 'node:util';
 import { shown } from '@muster/base';
 import type { Keyed } from './catalog/ops.ts';
 import { keyPrefix as prefix } from './catalog/tokens.ts';
-import { copyOf, type TypedArray } from './columns/column.ts';
+import { copyOf, type Columns, type TypedArray } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import type { CatalogLink } from './link.ts';
 import { maybeNames } from './options.ts';
@@ -24,6 +24,7 @@ const noKey = (key: unknown): BatchError => new BatchError('bad_request', `a key
 
 /** Numbers and the like stand for their text. Most objects would all have the same one. */
 function textOf(key: string): string {
+  if (key === undefined || key === null || Number.isNaN(key) || isBlurred(key)) throw noKey(key);
   const text = typeof key === 'object' && key !== null && !('toString' in key) ? undefined : String(key);
   if (text === undefined || (typeof key !== 'string' && /\[object \w+\]/.test(text))) throw noKey(key);
   return text;
@@ -53,33 +54,38 @@ export class KeyedRows {
   /** Adds a row, or replaces these cells of it. Tags stay as they are unless they are given. @throws BatchError */
   async set(given: string, cells: Cells, tags?: unknown): Promise<void> {
     const { link, storage, partition } = this.#parts;
-    if (given === undefined || given === null || Number.isNaN(given)) throw noKey(given);
+    const key = textOf(given);
     if (!isOptions(cells) && !Object.hasOwn(Object(cells) as object, 'then'))
       throw new BatchError(
         'bad_request',
         `the cells of a key must be an object, by their columns; got ${shown(cells)}`,
       );
-    if (isBlurred(given)) throw noKey(given);
-    const key = textOf(given);
     const columns = Object.fromEntries(Object.entries(cells).map(([name, cell]) => [name, [copyOf(cell)]]));
     const [token, own] = [prefix + key, copyOf(tags)];
+    const onBegun = storage.holdFinish();
+    await this.#store(key, columns, onBegun).finally(onBegun);
+    if (tags !== undefined) await link.ask({ op: 'tag', partition, key: token, tags: own });
+  }
+
+  async #store(key: string, columns: Columns, onBegun: () => void): Promise<void> {
+    const { link, storage, partition } = this.#parts;
+    const token = prefix + key;
     for (;;) {
       const [known] = await this.#find([key]);
       if (known === undefined) {
-        const { isRepeated } = await storage.putOnce(columns, { partition, token, isKey: true });
-        if (!isRepeated) break;
+        const { isRepeated } = await storage.putOnce(columns, { partition, token, isKey: true, onBegun });
+        if (!isRepeated) return;
         // Somebody else was faster, or the row was removed and its key is still known.
         if ((await this.#find([key])).length === 0) await link.ask({ op: 'forget', partition, token, ifGone: true });
         continue;
       }
       try {
-        await storage.putData(columns, { partition, rows: [known.row, 1] });
-        break;
+        await storage.putData(columns, { partition, rows: [known.row, 1], onBegun });
+        return;
       } catch (error) {
         if (!(error instanceof BatchError && error.code === 'gone')) throw error;
       }
     }
-    if (tags !== undefined) await link.ask({ op: 'tag', partition, key: token, tags: own });
   }
 
   /** Reads cells of a row. Default: all that it has. Undefined: there is no such key. @throws BatchError */

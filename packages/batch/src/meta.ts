@@ -3,7 +3,7 @@ import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
 import { namesFrom } from './options.ts';
-import { handedOut, originOf, runsFrom } from './some-rows.ts';
+import { handedOut, numbersFor, originOf, runsFrom } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -77,7 +77,8 @@ export const BatchMeta = {
   count: (meta: BatchMeta): number => countOf(checked(meta, ['rows']).rows),
 
   /** The rows, in order. */
-  rows: (meta: BatchMeta): number[] => [...eachOf(checked(meta, ['rows']).rows)],
+  rows: (meta: BatchMeta): number[] =>
+    numbersFor([...eachOf(checked(meta, ['rows']).rows)], meta.partition, originOf(meta)?.task),
 
   /** Row numbers as a meta has them: `[first, count, …]`. */
   runs: (rows: Iterable<number>): Runs => handedOut({ rows: runsFrom(rows) }).rows,

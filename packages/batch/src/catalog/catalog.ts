@@ -67,6 +67,7 @@ export class Catalog implements CatalogState {
   /** The storage that all clients use. */
   storage = '';
   units: UnitList | undefined;
+  copies: number | undefined;
   mark: Mark | undefined;
   loading: readonly Uint8Array[] = [];
   readonly removed: Map<string, number> = new Map();

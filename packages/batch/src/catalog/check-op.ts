@@ -35,7 +35,7 @@ const options = like({
 });
 
 const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = {
-  join: { born: text, storage: text, units: maybe(listOf(text)) },
+  join: { born: text, storage: text, units: maybe(listOf(text)), copies: maybe(positive) },
   mark: { mark: like({ name: text, note: maybe(text) }), replaces: maybe(text) },
   spread: { units: listOf(text) },
   settled: { version: positive },
@@ -135,7 +135,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     forgetsSteps: maybe(isSwitch),
   },
   sweep: { count: positive, lease: positive },
-  swept: { blocks: isRuns, units: maybe(whole) },
+  swept: { blocks: isRuns, born: maybe(text), units: maybe(whole) },
   hold: { ms: whole, saved: maybe(text), by: maybe(text) },
   load: { piece: types.isUint8Array, isLast: isSwitch, from: maybe(whole), born: maybe(text) },
   state: { from: whole, key: maybe(whole) },

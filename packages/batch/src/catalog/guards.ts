@@ -1,4 +1,4 @@
-import { BatchError } from '../errors.ts';
+import { BatchError, wasRestored } from '../errors.ts';
 import type { Change } from './ops.ts';
 import { eachOf, splitRuns } from './runs.ts';
 import type { CatalogState, Put } from './state.ts';
@@ -7,10 +7,10 @@ import type { CatalogState, Put } from './state.ts';
 
 /** Refuses a change whose writer is out of date. @throws BatchError `expired`, `closed` */
 export function checkWriter(catalog: CatalogState, op: Change, now: number): void {
+  if (op.op === 'swept' && op.born !== undefined && op.born !== catalog.born) throw wasRestored();
   // A put that has ended is published again if the answer was lost.
   if (op.op !== 'clear' && (op.op !== 'publish' || !catalog.puts.has(op.put))) return;
-  if (op.op === 'publish' && op.born !== undefined && op.born !== catalog.born)
-    throw new BatchError('closed', 'the catalog was restored after this client was opened');
+  if (op.op === 'publish' && op.born !== undefined && op.born !== catalog.born) throw wasRestored();
   if (op.claim === undefined) return;
   if (catalog.failed.has(op.claim) || (catalog.claims.get(op.claim)?.until ?? Infinity) <= now)
     throw new BatchError('expired', `claim ${op.claim}`);

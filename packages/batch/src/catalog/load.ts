@@ -15,11 +15,11 @@ export function load(state: CatalogState, { piece, isLast, from, born }: Extract
   state.loading = [...before, piece];
   if (!isLast) return null;
   const stored = unpacked(state.loading);
-  const { storage, units, mark, now } = state;
+  const { storage, units, copies, mark, now } = state;
   state.partitions.clear();
   state.rooms.clear();
   // Blocks that nobody needs were not copied.
-  restoreInto(state, { ...stored, storage, units, mark, loading: [], garbage: [] });
+  restoreInto(state, { ...stored, storage, units, copies, mark, loading: [], garbage: [] });
   state.now = Math.max(now, state.now);
   return null;
 }

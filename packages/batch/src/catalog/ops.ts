@@ -54,6 +54,8 @@ export type Change =
       readonly storage: string;
       /** Its units, if they can change. Those of the first caller count, until somebody changes them. */
       readonly units?: readonly string[] | undefined;
+      /** On how many units it keeps each block. */
+      readonly copies?: number | undefined;
     }
   /** The storage has this mark, unless somebody else has replaced the one with the name `replaces`. */
   | { readonly op: 'mark'; readonly mark: Mark; readonly replaces?: string | undefined }
@@ -236,6 +238,8 @@ export type Change =
       /** Blocks were deleted. */
       readonly op: 'swept';
       readonly blocks: Runs;
+      /** What their names began with. */
+      readonly born?: string | undefined;
       /** The version of the units on which they were looked for. */
       readonly units?: number | undefined;
     }
@@ -365,6 +369,8 @@ export interface UnitList {
 
 export interface Joined {
   readonly born: string;
+  /** The most copies that a client has asked for. */
+  readonly copies?: number | undefined;
   /** Absent: the units of this storage cannot change. */
   readonly units?: UnitList | undefined;
   /** Null: nobody has left one. Absent: this catalog is of a build without marks. */

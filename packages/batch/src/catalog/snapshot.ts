@@ -47,6 +47,7 @@ export interface StoredCatalog {
   readonly born: string;
   readonly storage: string;
   readonly units?: UnitList | undefined;
+  readonly copies?: number | undefined;
   readonly saved?: CatalogState['saved'];
   readonly mark?: Mark | undefined;
   readonly loading?: readonly Uint8Array[];
@@ -66,12 +67,13 @@ export interface StoredCatalog {
 
 /** Copies the whole state, so that the catalog can go on while the copy is written. */
 export function snapshotOf(catalog: CatalogState): StoredCatalog {
-  const { born, storage, units, saved, mark, loading, now, nextId, nextBlock } = catalog;
+  const { born, storage, units, copies, saved, mark, loading, now, nextId, nextBlock } = catalog;
   return {
     version: 1,
     born,
     storage,
     ...(units && { units }),
+    ...(copies !== undefined && { copies }),
     ...(saved && { saved }),
     ...(mark && { mark }),
     loading,
@@ -136,8 +138,8 @@ function storedPartition(partition: Partition): StoredPartition {
 
 /** Gives an empty catalog the state of a snapshot. */
 export function restoreInto(catalog: CatalogState, stored: StoredCatalog): void {
-  const { born, storage, units, saved, mark, loading = [], now, nextId, nextBlock } = stored;
-  Object.assign(catalog, { born, storage, units, saved, mark, loading, now, nextId, nextBlock });
+  const { born, storage, units, copies, saved, mark, loading = [], now, nextId, nextBlock } = stored;
+  Object.assign(catalog, { born, storage, units, copies, saved, mark, loading, now, nextId, nextBlock });
   catalog.blocks.restore(stored.blocks);
   for (const [block, note] of stored.notes) catalog.blocks.notes.set(block, note);
   for (const [block, from] of stored.garbage) catalog.garbage.set(block, from);

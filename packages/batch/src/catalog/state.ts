@@ -57,6 +57,8 @@ export interface CatalogState {
   storage: string;
   /** Its units, if they can change. */
   units: UnitList | undefined;
+  /** The most copies that a client has asked for. */
+  copies: number | undefined;
   mark: Mark | undefined;
   /** The pieces of a state that is being restored. */
   loading: readonly Uint8Array[];

@@ -55,8 +55,8 @@ export function oldTokens(partition: Partition): string[] {
 }
 
 /**
- * Whether a put for existing rows has a known token, and stores cells that its rows lack, as after `clear`. The token
- * stays known, since that put may fail. For other rows, the client refuses the put.
+ * Whether a put for existing rows has a known token, and stores only cells that its rows lack, as after `clear`. The token
+ * stays known, since that put may fail. If they lack some, the client stores these. For other rows, it refuses the put.
  */
 export function lacksCells(partition: Partition, { token, rows, columns }: Extract<Change, { op: 'begin' }>): boolean {
   const known = rows === undefined || token === undefined ? undefined : partition.tokens.get(token);
@@ -64,7 +64,7 @@ export function lacksCells(partition: Partition, { token, rows, columns }: Extra
   const [own, meant] = [new Set(eachOf(known)), [...new Set(eachOf(rows))]];
   if (!meant.every((row) => own.has(row))) return false;
   const numbers = columns.map(({ name }) => partition.find(name));
-  return meant.some((row) => partition.has(row) && !partition.isComplete(row, numbers));
+  return meant.every((row) => partition.has(row) && numbers.every((column) => partition.cell(row, column) === 0));
 }
 
 function overlap(one: Runs, other: Runs): boolean {

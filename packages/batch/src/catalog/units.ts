@@ -3,13 +3,14 @@ import type { Change, Joined, Mark, UnitList } from './ops.ts';
 import type { CatalogState } from './state.ts';
 
 /** The first client decides where blocks are. Another storage would not find them. @throws BatchError `bad_request` */
-export function join(state: CatalogState, { born, storage, units }: Extract<Change, { op: 'join' }>): Joined {
+export function join(state: CatalogState, { born, storage, units, copies }: Extract<Change, { op: 'join' }>): Joined {
   state.born ||= born;
   state.storage ||= storage;
   if (state.storage !== storage)
     throw new BatchError('bad_request', `the blocks of this catalog are in ${state.storage}, not in ${storage}`);
   if (units !== undefined) state.units ??= { version: 1, names: units, former: [] };
-  return { born: state.born, units: state.units, mark: state.mark ?? null };
+  if (copies !== undefined) state.copies = Math.max(state.copies ?? 1, copies);
+  return { born: state.born, units: state.units, copies: state.copies, mark: state.mark ?? null };
 }
 
 /** Of two clients that leave a mark at the same time, the first one counts. Returns the mark that does. */

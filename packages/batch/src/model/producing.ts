@@ -60,9 +60,9 @@ export const putColumn: Step = ({ world, batches, partition, table }) => {
   const token = world.pick(undefined, `${name} of ${rows.join()}`);
   return async () => {
     world.say('put', columns, { rows, token });
-    const isWhole = rows.every((row) => table.rows.get(row)?.cells.has(name) ?? true);
-    const isIdle = rows.length === 0 || (isWhole && table.tokens.has(token ?? ''));
-    const codes = isIdle ? [] : model.againstCells(table, rows, columns);
+    const lacksAll = rows.every((row) => table.rows.get(row)?.cells.has(name) === false);
+    const isIdle = rows.length === 0 || (!lacksAll && table.tokens.has(token ?? ''));
+    const codes = isIdle ? model.refill(table, rows, columns) : model.againstCells(table, rows, columns);
     if (
       !(await world.expect(codes, batches.put(columns, { partition, rows: world.anyForm(partition, rows), token }))) ||
       isIdle

@@ -18,6 +18,16 @@ export interface BlockName {
   readonly note?: string | undefined;
 }
 
+/** What the catalog knows while blocks are moved. */
+export interface Settling {
+  /** Whether the units are still those of the catalog. */
+  readonly isCurrent?: () => Promise<boolean>;
+  /** The most copies that any client has asked for. */
+  readonly copies?: number | undefined;
+  /** Hears the place in the list of each block that no unit has. */
+  readonly lacks?: (at: number) => void;
+}
+
 /**
  * What a storage has to do: keep bytes by their name. Everything else is the same for all storages. Each call has a
  * reply for each item, in order, and a failed item harms no other one.
@@ -35,9 +45,8 @@ export interface BlockStore {
   spreadOver?(units: readonly string[], former: readonly string[]): void;
   /**
    * Brings blocks to where they belong after the storage has changed. Returns how many were moved, and fails if some could not be. Absent: none ever is.
-   * `isCurrent` says whether the units are still those of the catalog.
    */
-  settle?(blocks: readonly BlockName[], isCurrent?: () => Promise<boolean>): Promise<number>;
+  settle?(blocks: readonly BlockName[], settling?: Settling): Promise<number>;
   /** Deletes nothing. May be called twice. */
   close(): Promise<void>;
 }

@@ -1,10 +1,24 @@
+import { pause, systemClock, type Clock } from '@muster/base';
 import type { BlockStore } from './block-store.ts';
-import { hashOf, manifestOf, readObject, removeSegments, valueOf, writeObject } from './manifest.ts';
+import {
+  hashOf,
+  isDamage,
+  manifestOf,
+  readObject,
+  removeSegments,
+  valueOf,
+  writeObject,
+  type Manifest,
+} from './manifest.ts';
 
 /** Storages cannot list, so one object has the names of all checkpoints. Its own is too long to be one of them. */
 const index = 'checkpoints'.padEnd(84, '-');
 
-/** Changes of this process go one after the other. */
+/** Milliseconds for which a change holds up the next one, at most. */
+const turnMs = 5_000;
+
+const damaged: Manifest = { version: 2, segments: [] };
+
 let changing: Promise<unknown> = Promise.resolve();
 
 export interface ListedCheckpoint {
@@ -12,6 +26,8 @@ export interface ListedCheckpoint {
   /** When it was taken, in milliseconds since 1970. */
   readonly at: number;
   readonly bytes: number;
+  /** It cannot be restored, only replaced or removed. */
+  readonly isDamaged?: true;
 }
 
 async function namesIn(storage: BlockStore): Promise<string[]> {
@@ -19,35 +35,57 @@ async function namesIn(storage: BlockStore): Promise<string[]> {
   return text.split('\n').filter((name) => name !== '');
 }
 
+/** Runs a change after the earlier ones of this process, since two storages may be one place. One that takes long is not waited for. */
+export async function inTurn<T>(clock: Clock, change: () => Promise<T>): Promise<T> {
+  const [before, over] = [changing, new AbortController()];
+  changing = before.then(() => pause(turnMs, { clock, signal: over.signal, holdsProcess: true }));
+  await before;
+  try {
+    return await change();
+  } finally {
+    over.abort();
+  }
+}
+
 /** Adds a name to the list, or takes it out. Another process may write at the same time, so it looks again. */
-export function setListed(storage: BlockStore, name: string, isListed: boolean): Promise<void> {
-  const change = async (): Promise<void> => {
-    for (let tries = 5; tries > 0; tries -= 1) {
-      const names = await namesIn(storage);
-      if (names.includes(name) === isListed) return;
-      const changed = isListed ? [...names, name] : names.filter((other) => other !== name);
-      if (changed.length > 0) await writeObject(storage, index, Buffer.from(changed.join('\n')));
-      else valueOf((await storage.deleteMany([{ name: index }]))[0]);
-    }
-  };
-  const changed = changing.then(change);
-  changing = changed.catch(() => undefined);
-  return changed;
+export async function setListed(storage: BlockStore, name: string, isListed: boolean): Promise<void> {
+  for (let tries = 5; tries > 0; tries -= 1) {
+    const names = await namesIn(storage);
+    if (names.includes(name) === isListed) return;
+    const changed = isListed ? [...names, name] : names.filter((other) => other !== name);
+    if (changed.length > 0) await writeObject(storage, index, Buffer.from(changed.join('\n')));
+    else valueOf((await storage.deleteMany([{ name: index }]))[0]);
+  }
+}
+
+/** The same as `manifestOf`, but a listed one that is damaged has no segments. Any other object may be part of something else. */
+export async function replaceable(storage: BlockStore, name: string): Promise<Manifest | undefined> {
+  try {
+    return await manifestOf(storage, name);
+  } catch (error) {
+    if (isDamage(error) && (await namesIn(storage)).includes(name)) return damaged;
+    throw error;
+  }
 }
 
 /** The complete checkpoints of a storage, the oldest first. */
 export async function listCheckpoints(storage: BlockStore): Promise<ListedCheckpoint[]> {
   const listed: ListedCheckpoint[] = [];
   for (const name of await namesIn(storage)) {
-    const manifest = await manifestOf(storage, name);
-    if (manifest !== undefined) listed.push({ name, at: manifest.at ?? 0, bytes: manifest.bytes ?? 0 });
+    const manifest = await replaceable(storage, name);
+    if (manifest === damaged) listed.push({ name, at: 0, bytes: 0, isDamaged: true });
+    else if (manifest !== undefined) listed.push({ name, at: manifest.at ?? 0, bytes: manifest.bytes ?? 0 });
   }
   return listed.sort((a, b) => a.at - b.at);
 }
 
 /** Returns whether there was one. */
-export async function removeCheckpoint(storage: BlockStore, name: string): Promise<boolean> {
-  const manifest = await manifestOf(storage, name);
+export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock = systemClock): Promise<boolean> {
+  return inTurn(clock, () => remove(storage, name));
+}
+
+async function remove(storage: BlockStore, name: string): Promise<boolean> {
+  const manifest = await replaceable(storage, name);
   if (manifest !== undefined) {
     valueOf((await storage.deleteMany([{ name }]))[0]);
     await removeSegments(storage, manifest);

@@ -6,7 +6,7 @@ import { BatchError, hadRows } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
 import { readState, readStatus } from '../status.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
-import { setListed } from './checkpoint-list.ts';
+import { inTurn, replaceable, setListed } from './checkpoint-list.ts';
 import {
   hashOf,
   manifestOf,
@@ -33,7 +33,7 @@ const together = 64;
 
 interface Writing {
   readonly link: CatalogLink;
-  readonly from: BlockStore;
+  readonly from: Pick<BlockStore, 'getMany'>;
   readonly to: BlockStore;
   readonly name: string;
   readonly nameOf: (block: number, notes: Readonly<Record<string, string>>) => BlockName;
@@ -53,9 +53,9 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
   await link.ask({ op: 'hold', ms: holdMs, by: prefix });
   try {
     const state = await readState(link);
-    await manifestOf(to, name); // Refuses a wrong name before all is copied.
+    await replaceable(to, name); // Refuses a wrong name before all is copied.
     for (let at = 0; at < state.length; at += segmentBytes) await write(state.subarray(at, at + segmentBytes));
-    const { blocks: triples, notes } = values.unpack(state) as StoredCatalog;
+    const { blocks: triples, notes, born, now, nextId } = values.unpack(state) as StoredCatalog;
     const known = Object.fromEntries(notes);
     const all = Array.from({ length: triples.length / 3 }, (_, at) => triples[3 * at] as number);
     let ready: { readonly block: number; readonly bytes: Uint8Array }[] = [];
@@ -77,12 +77,18 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
       }
     }
     await flush();
-    const manifest: Manifest = { version: 2, prefix, at: wallClock(), bytes: written, segments };
-    await setListed(to, name, true);
-    const replaced = await manifestOf(to, name);
-    mayBeSaved = true;
-    await writeObject(to, name, Buffer.from(JSON.stringify(manifest)));
-    saved = name;
+    const stamp = now + nextId;
+    const manifest: Manifest = { version: 2, prefix, at: wallClock(), bytes: written, born, stamp, segments };
+    const replaced = await inTurn(link.clock, async () => {
+      await setListed(to, name, true);
+      const earlier = await replaceable(to, name);
+      // One that began later has overtaken this one.
+      if (earlier?.born === born && (earlier.stamp ?? 0) > stamp) return undefined;
+      mayBeSaved = true;
+      await writeObject(to, name, Buffer.from(JSON.stringify(manifest)));
+      saved = name;
+      return earlier;
+    });
     if (replaced !== undefined) await removeSegments(to, replaced);
     return { objects: segments.length + 1, bytes: written };
   } finally {
@@ -91,7 +97,9 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
   }
 }
 
-interface Reading extends Omit<Writing, 'nameOf'> {}
+interface Reading extends Omit<Writing, 'nameOf'> {
+  readonly from: BlockStore;
+}
 
 export async function readCheckpoint({ link, from, to, name }: Reading): Promise<CheckpointFacts & { born: string }> {
   const manifest = await manifestOf(from, name);

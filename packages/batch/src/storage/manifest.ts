@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Reply } from '@muster/store';
+import { StoreError, type Reply } from '@muster/store';
 import { BatchError, reasonOf } from '../errors.ts';
 import type { BlockStore } from './block-store.ts';
 
@@ -18,7 +18,23 @@ export interface Manifest {
   /** When it was taken, in milliseconds since 1970, and its size. */
   readonly at?: number;
   readonly bytes?: number;
+  /** The catalog that it is of, and a number that grows with each of its states. */
+  readonly born?: string;
+  readonly stamp?: number;
   readonly segments: readonly Segment[];
+}
+
+class DamagedManifest extends BatchError {}
+
+/** Whether `manifestOf` has failed since the object is no manifest. */
+export const isDamage = (error: unknown): boolean =>
+  error instanceof DamagedManifest ||
+  (error instanceof BatchError && error.cause instanceof StoreError && error.cause.code === 'corrupt');
+
+/** The names of all objects of a checkpoint. */
+export async function objectsOf(storage: BlockStore, name: string): Promise<string[]> {
+  const { prefix = name, segments = [] } = (await manifestOf(storage, name).catch(() => undefined)) ?? {};
+  return [name, ...segments.map((_, at) => `${prefix}.${at}`)];
 }
 
 /** Every storage can have objects with these names and a number. */
@@ -35,11 +51,12 @@ export async function manifestOf(storage: BlockStore, name: string): Promise<Man
   if (found === undefined) return undefined;
   try {
     const manifest = JSON.parse(Buffer.from(found).toString()) as Manifest;
-    if (typeof manifest.version === 'number') return manifest;
-    throw new TypeError('It has no version.');
+    if (manifest.version > 2 || (typeof manifest.version === 'number' && Array.isArray(manifest.segments)))
+      return manifest;
+    throw new TypeError('It has no version, or no segments.');
   } catch (cause) {
-    const why = `the object "${name}" is damaged, or a part of something else; use another name for the checkpoint`;
-    throw new BatchError('storage', why, { cause });
+    const why = `the object "${name}" is damaged, or a part of something else; remove the checkpoint, or use another name`;
+    throw new DamagedManifest('storage', why, { cause });
   }
 }
 

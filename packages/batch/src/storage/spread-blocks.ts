@@ -2,7 +2,7 @@ import { anObject, anything, checkOptions, ClusterError, isInteger, systemClock 
 import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
 import { reasonOf } from '../errors.ts';
-import type { BlockName, BlockStore, NamedBlock } from './block-store.ts';
+import type { BlockName, BlockStore, NamedBlock, Settling } from './block-store.ts';
 
 export interface SpreadOptions {
   /** The places between which blocks are spread, by name. A unit must keep its name. */
@@ -55,6 +55,16 @@ export class SpreadBlocks implements BlockStore {
     return this.#open && this.#units;
   }
 
+  /** Units that keep each block. */
+  get copies(): number {
+    return this.#copies;
+  }
+
+  /** The units that it has opened, by name. */
+  get opened(): ReadonlyMap<string, BlockStore> {
+    return this.#stores;
+  }
+
   spreadOver(units: readonly string[], former: readonly string[]): void {
     const [count, copies] = [new Set(units).size, this.#copies];
     if (!isInteger(copies, 1, count))
@@ -74,7 +84,7 @@ export class SpreadBlocks implements BlockStore {
     );
     const errors = blocks.map((): string[] => []);
     const call = async (unit: string, items: readonly number[]): Promise<void> => {
-      const replies = await this.#ask(unit, items.length, (store) =>
+      const replies = await this.#ask(unit, items.length, options, (store) =>
         store.putMany(
           items.map((at) => blocks[at] as NamedBlock),
           options,
@@ -103,7 +113,7 @@ export class SpreadBlocks implements BlockStore {
     const orders = this.#ordersOf(blocks);
     const errors = blocks.map((): string[] => []);
     const call = async (unit: string, items: readonly number[]): Promise<void> => {
-      const replies = await this.#ask(unit, items.length, (store) =>
+      const replies = await this.#ask(unit, items.length, options, (store) =>
         store.getMany(
           items.map((at) => blocks[at] as BlockName),
           options,
@@ -129,6 +139,7 @@ export class SpreadBlocks implements BlockStore {
 
   /** A unit that was away may still have a block, so all are asked, and a block is gone when all have answered. */
   async deleteMany(blocks: readonly BlockName[], options?: CallOptions): Promise<Reply<void>[]> {
+    const former = this.#former;
     const replies = await Promise.all(
       this.#units.map((unit) =>
         this.#storeOf(unit)
@@ -142,7 +153,7 @@ export class SpreadBlocks implements BlockStore {
     );
     // Those that are left out may be lost for good.
     await Promise.all(
-      this.#former.map((unit) => this.#ask(unit, blocks.length, (store) => store.deleteMany(blocks, options))),
+      former.map((unit) => this.#ask(unit, blocks.length, options, (store) => store.deleteMany(blocks, options))),
     );
     return blocks.map((_, at) => replies.find((each) => each[at]?.ok !== true)?.[at] ?? { ok: true, value: undefined });
   }
@@ -151,7 +162,9 @@ export class SpreadBlocks implements BlockStore {
    * Brings blocks to the units that should have them, after units were added or lost. Returns how many were moved.
    * @throws StoreError if a block could not be brought to one of them. The others were.
    */
-  async settle(blocks: readonly BlockName[], isCurrent?: () => Promise<boolean>): Promise<number> {
+  async settle(blocks: readonly BlockName[], { isCurrent, copies = 1, lacks }: Settling = {}): Promise<number> {
+    const units = this.#units;
+    const kept = Math.min(Math.max(this.#copies, copies), units.length);
     const orders = this.#ordersOf(blocks);
     const errors = new Set<string>();
     /** Of units that are left out. They matter only if nobody else has a block. */
@@ -161,12 +174,12 @@ export class SpreadBlocks implements BlockStore {
       const all = await call.catch((error: unknown): Reply<T>[] =>
         Array.from({ length: count }, () => lost(reasonOf(error))),
       );
-      const found = this.#units.includes(unit) ? errors : formerErrors;
+      const found = units.includes(unit) ? errors : formerErrors;
       for (const reply of all) if (!reply.ok) found.add(`unit ${unit}: ${reasonOf(reply.error)}`);
       return all;
     };
     await Promise.all(
-      [...this.#units, ...this.#former].map(async (unit) =>
+      [...units, ...this.#former].map(async (unit) =>
         has.set(unit, await asked(unit, this.#storeOf(unit).getMany(blocks), blocks.length)),
       ),
     );
@@ -175,16 +188,15 @@ export class SpreadBlocks implements BlockStore {
       return reply?.ok === true ? reply.value : undefined;
     };
     const found = orders.map((order, at) => order.map((unit) => bytesIn(unit, at)).find((each) => each !== undefined));
+    found.forEach((bytes, at) => bytes === undefined && lacks?.(at));
     const wanting = orders.map((order, at) =>
-      found[at] === undefined ? [] : order.slice(0, this.#copies).filter((unit) => bytesIn(unit, at) === undefined),
+      found[at] === undefined ? [] : order.slice(0, kept).filter((unit) => bytesIn(unit, at) === undefined),
     );
-    const surplus = orders.map((order, at) =>
-      order.slice(this.#copies).filter((unit) => bytesIn(unit, at) !== undefined),
-    );
+    const surplus = orders.map((order, at) => order.slice(kept).filter((unit) => bytesIn(unit, at) !== undefined));
     const isSafe = blocks.map(() => true);
     const copy = async (unit: string, items: readonly number[]): Promise<void> => {
-      const copies = items.map((at) => ({ name: (blocks[at] as BlockName).name, bytes: found[at] as Uint8Array }));
-      const replies = await asked(unit, this.#storeOf(unit).putMany(copies), items.length);
+      const some = items.map((at) => ({ name: (blocks[at] as BlockName).name, bytes: found[at] as Uint8Array }));
+      const replies = await asked(unit, this.#storeOf(unit).putMany(some), items.length);
       items.forEach((at, index) => (isSafe[at] &&= replies[index]?.ok === true));
     };
     await each(orders, (_, at) => wanting[at] as readonly string[], copy);
@@ -202,7 +214,7 @@ export class SpreadBlocks implements BlockStore {
     // Two units may be one place, and a mover with other units may have deleted the copies that these were to keep.
     await each(
       orders,
-      (order, at) => (isSafe[at] === true && surplus[at]?.length !== 0 ? order.slice(0, this.#copies) : []),
+      (order, at) => (isSafe[at] === true && surplus[at]?.length !== 0 ? order.slice(0, kept) : []),
       async (unit, items) => {
         const names = items.map((at) => blocks[at] as BlockName);
         const replies = await asked(unit, this.#storeOf(unit).getMany(names), items.length);
@@ -219,13 +231,18 @@ export class SpreadBlocks implements BlockStore {
     await Promise.all([...this.#stores.values()].map((unit) => unit.close()));
   }
 
-  async #ask<T>(unit: string, count: number, work: (store: BlockStore) => Promise<Reply<T>[]>): Promise<Reply<T>[]> {
+  async #ask<T>(
+    unit: string,
+    count: number,
+    options: CallOptions | undefined,
+    work: (store: BlockStore) => Promise<Reply<T>[]>,
+  ): Promise<Reply<T>[]> {
     const all = (detail: string): Reply<T>[] => Array.from({ length: count }, () => lost(detail));
     if ((this.#away.get(unit) ?? 0) > systemClock.now()) return all('it did not answer a moment ago');
     try {
       return await work(this.#storeOf(unit));
     } catch (error) {
-      this.#away.set(unit, systemClock.now() + awayMs);
+      if (options?.signal?.aborted !== true) this.#away.set(unit, systemClock.now() + awayMs);
       return all(reasonOf(error));
     }
   }

@@ -1,16 +1,18 @@
-import { shown } from '@muster/base';
 import type { Begun, BlockList, Change, ColumnForm, Joined, Mark, UnitList } from '../catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from '../catalog/runs.ts';
 import { blocksOf, giveRows, readBlock, type Block, type ReadBlock } from '../columns/block.ts';
-import { fitted, formFor, formOf, lengthOf, pick, type Column, type Columns } from '../columns/column.ts';
+import { lengthOf, pick, type Column, type Columns } from '../columns/column.ts';
 import { gathered } from '../columns/gather.ts';
 import { typeOf } from '../columns/source-type.ts';
-import { BatchError, reasonOf } from '../errors.ts';
+import { BatchError, reasonOf, wasRestored } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { shakeHands } from './handshake.ts';
+import { mustHaveNoCheckpoint, proveUnits, withOwnUnits } from './own-units.ts';
+import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } from './packed.ts';
+import { SpreadBlocks } from './spread-blocks.ts';
 import { BlockCache } from './block-cache.ts';
 import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
@@ -24,6 +26,8 @@ export interface PutTarget extends CallBounds {
   readonly token?: string | undefined;
   /** The token stands for a key. */
   readonly isKey?: boolean | undefined;
+  /** What `holdFinish` has returned to a caller that had to ask something first. */
+  readonly onBegun?: (() => void) | undefined;
   /** The number of the room that is reserved for it. */
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
@@ -35,13 +39,6 @@ export interface PutTarget extends CallBounds {
   readonly acks?: boolean | undefined;
   /** Is called just before the cells become visible. If it throws, they do not. */
   readonly check?: (() => void) | undefined;
-}
-
-/** The columns of a put, as it stores them. */
-interface Packed {
-  readonly count: number;
-  readonly forms: readonly ColumnForm[];
-  readonly blocks: readonly Block[];
 }
 
 interface PutResult {
@@ -68,6 +65,9 @@ const putLease = 60_000;
 const mostSwept = 1_000;
 /** Blocks that are read at a time to move them. */
 const mostSettled = 64;
+/** Milliseconds for which a cancelled put deletes what it has written. */
+const undoMs = 1_000;
+const atOnce = AbortSignal.abort();
 
 /**
  * Moves cells between callers and a storage. The catalog knows the names of all blocks before they are written, and
@@ -75,6 +75,10 @@ const mostSettled = 64;
  */
 export class StorageManager {
   readonly #options: StorageManagerOptions;
+  /** The storage as the caller gave it. */
+  readonly #given: BlockStore;
+  /** Puts whose rows the catalog does not expect yet, and that do not wait for room. */
+  readonly beginning: Set<Promise<void>> = new Set();
   readonly #cache: BlockCache;
   readonly #changed: ChangedRows = new ChangedRows();
   /** What the names of blocks begin with. */
@@ -85,7 +89,8 @@ export class StorageManager {
   #isUnproven = false;
 
   private constructor(options: StorageManagerOptions, { born, units }: Joined) {
-    this.#options = options;
+    this.#given = options.blocks;
+    this.#options = { ...options, blocks: withOwnUnits(options.blocks) };
     this.#cache = new BlockCache(options.cacheBytes);
     this.#born = born;
     if (units !== undefined) this.#learn(units);
@@ -94,7 +99,8 @@ export class StorageManager {
   /** Agrees with the catalog on where blocks are. @throws BatchError `bad_request` if they are in another storage */
   static async open(options: StorageManagerOptions): Promise<StorageManager> {
     const { link, blocks, called: storage } = options;
-    const joined = await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units });
+    const copies = blocks instanceof SpreadBlocks ? blocks.copies : undefined;
+    const joined = await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units, copies });
     const manager = new StorageManager(options, joined);
     if (joined.mark !== undefined) await manager.#prove(joined.mark);
     return manager;
@@ -103,6 +109,22 @@ export class StorageManager {
   async #prove(mark: Mark | null, isReplacement: boolean = this.#options.isReplacement): Promise<void> {
     const nameOf = this.#nameOf.bind(this);
     this.#isUnproven = !(await shakeHands({ ...this.#options, mark, isReplacement, nameOf }));
+    if (this.#isUnproven || !(this.#given instanceof SpreadBlocks)) return;
+    const current = await this.#options.link.ask({ op: 'marked' });
+    if (current !== null) await proveUnits(this.#given, current.name, isReplacement);
+  }
+
+  /** A storage for checkpoints. This client's own one has the units of its catalog. */
+  viewOf(storage: BlockStore): BlockStore {
+    return storage === this.#given ? this.#options.blocks : storage;
+  }
+
+  /** Lets `finish` wait until the result is called. */
+  holdFinish(): () => void {
+    let end: () => void;
+    const held = new Promise<void>((resolve) => (end = resolve));
+    this.beginning.add(held);
+    return () => void (this.beginning.delete(held) && end());
   }
 
   /** Stores columns and returns where they are. Either all of it becomes visible or nothing. @throws BatchError */
@@ -113,13 +135,16 @@ export class StorageManager {
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
   async putOnce(columns: Columns, target: PutTarget): Promise<PutResult> {
     const packed = this.#pack(columns, target, []); // From here on, the caller may change its columns.
+    const onBegun = target.onBegun ?? (target.rows === undefined ? this.holdFinish() : undefined);
     try {
-      return await this.#put(packed, target);
+      return await this.#put(packed, { ...target, onBegun });
     } catch (error) {
       if (!(error instanceof BatchError && error.code === 'schema')) throw error;
       // Cells look like another type if some are null, or if the first put had nulls and this one has none.
       const { columns: known } = await this.#options.link.ask({ op: 'locate', partition: target.partition, rows: [] });
-      return this.#put(this.#pack(unpacked(packed), target, known), target);
+      return await this.#put(this.#pack(unpacked(packed), target, known), { ...target, onBegun });
+    } finally {
+      onBegun?.();
     }
   }
 
@@ -137,7 +162,20 @@ export class StorageManager {
 
   async #put(
     packed: Packed,
-    { partition, rows: existing, token, isKey = false, room, claim, task, step, acks, check, ...bounds }: PutTarget,
+    {
+      partition,
+      rows: existing,
+      token,
+      isKey = false,
+      room,
+      claim,
+      task,
+      step,
+      acks,
+      check,
+      onBegun,
+      ...bounds
+    }: PutTarget,
   ): Promise<PutResult> {
     const { link } = this.#options;
     const { count, forms, blocks } = packed;
@@ -149,10 +187,18 @@ export class StorageManager {
     const bytes = blocks.reduce((sum, block) => sum + block.bytes.length, 0);
     const target = { partition, rows: existing, count, token, room, ...(token !== undefined && { isKey }) };
     const call = { op: 'begin', ...target, columns: forms, blocks: blocks.length, bytes, lease: putLease } as const;
-    const begun = await link.wait(call, { ...bounds, closed: this.#options.closed });
+    // The first call ends where it would have to wait for room, since `finish` must not wait for that.
+    const begun = await link.wait(call, { ...bounds, closed: atOnce }).catch((error: unknown) => {
+      if (!(error instanceof BatchError && error.code === 'closed')) throw error;
+      onBegun?.();
+      return link.wait(call, { ...bounds, closed: this.#options.closed });
+    });
+    onBegun?.();
     if (begun.put === 0) {
       mustBeSame(token, existing, begun.rows);
-      return { meta: await this.#refilled(packed, await this.#locate(partition, begun.rows, forms)), isRepeated: true };
+      const meta = await this.#locate(partition, existing ?? begun.rows, forms);
+      const writer = existing && { claim, task, step, check };
+      return { meta: await this.#refilled(packed, meta, writer), isRepeated: true };
     }
     if (existing !== undefined)
       this.#changed.add(
@@ -169,11 +215,11 @@ export class StorageManager {
     }
     await this.#undo(begun.put, notes);
     mustBeSame(token, existing, earlier);
-    return { meta: await this.#locate(partition, earlier, forms), isRepeated: true };
+    return { meta: await this.#locate(partition, existing ?? earlier, forms), isRepeated: true };
   }
 
   /** Stores those cells of a repeated put again that were cleared from its rows. */
-  async #refilled(packed: Packed, meta: BatchMeta): Promise<BatchMeta> {
+  async #refilled(packed: Packed, meta: BatchMeta, writer: Partial<PutTarget> | undefined): Promise<BatchMeta> {
     const { partition } = meta;
     const lacking = meta.columns.filter(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block === 0));
     if (lacking.length === 0 || countOf(meta.rows) !== packed.count) return meta;
@@ -182,15 +228,24 @@ export class StorageManager {
     const call = { op: 'locate', partition, rows: meta.rows, columns: [], skipsGone: true } as const;
     // Rows that were removed stay so.
     const left = new Set(eachOf((await this.#options.link.ask(call)).rows));
+    // Columns that the same rows lack become visible together.
+    const parts = new Map<string, { readonly places: number[]; readonly names: string[] }>();
     for (const { name, blocks } of lacking) {
       const places = placesWithout(blocks).filter((at) => left.has(rows[at] as number));
-      const target = { partition, rows: runsOf(places.map((at) => rows[at] as number)) };
+      const key = runsOf(places).join();
+      parts.set(key, { places, names: [...(parts.get(key)?.names ?? []), name] });
+    }
+    for (const { places, names } of parts.values()) {
+      const target = { ...writer, partition, rows: runsOf(places.map((at) => rows[at] as number)) };
       try {
-        await this.putData({ [name]: pick(given[name] as Column, places) }, target);
+        await this.putData(
+          Object.fromEntries(names.map((name) => [name, pick(given[name] as Column, places)])),
+          target,
+        );
       } catch (error) {
         if (!(error instanceof BatchError && error.code === 'gone')) throw error;
         const isFewer = countOf((await this.#options.link.ask(call)).rows) < left.size;
-        return isFewer ? this.#refilled(packed, meta) : meta;
+        return isFewer ? this.#refilled(packed, meta, writer) : meta;
       }
     }
     return this.#locate(partition, meta.rows, meta.columns);
@@ -248,6 +303,7 @@ export class StorageManager {
     this.#learn(units);
     const again = await this.#read(current, bounds);
     if (again !== undefined) return this.#gather(current, again);
+    await this.#joined();
     throw new BatchError('storage', `blocks of "${meta.partition}" are missing`);
   }
 
@@ -281,18 +337,26 @@ export class StorageManager {
   }
 
   /** Deletes blocks that nobody needs. What fails is deleted by a later `sweep`. */
-  async remove(garbage: BlockList): Promise<number> {
+  async remove(garbage: BlockList, bounds?: CallBounds): Promise<number> {
     if (garbage.blocks.length === 0) return 0;
     const all = [...eachOf(garbage.blocks)];
     for (const block of all) this.#cache.delete(block);
     const version = this.#units?.version;
-    const replies = await this.#options.blocks.deleteMany(all.map((block) => this.#nameOf(block, garbage.notes)));
+    const replies = await this.#options.blocks.deleteMany(
+      all.map((block) => this.#nameOf(block, garbage.notes)),
+      bounds,
+    );
     const deleted = all.filter((_, at) => replies[at]?.ok === true);
     if (deleted.length === 0) return 0;
-    const units = await this.#options.link.ask({ op: 'swept', blocks: runsOf(deleted), units: version });
+    const call = { op: 'swept', blocks: runsOf(deleted), units: version, born: this.#born } as const;
+    const units = await this.#options.link.ask(call).catch((error: unknown) => {
+      // A client that knows their names since the restore deletes them later.
+      if (!(error instanceof BatchError && error.code === 'closed')) throw error;
+    });
+    if (units === undefined) return 0;
     if (units === null) return deleted.length;
     this.#learn(units);
-    return this.remove(garbage);
+    return this.remove(garbage, bounds);
   }
 
   /** Deletes what failed puts and lost clients have left. Returns the number of blocks. */
@@ -312,26 +376,38 @@ export class StorageManager {
     const { link, blocks: store } = this.#options;
     if (units !== undefined && store.units === undefined)
       throw new BatchError('bad_request', 'the units of this storage cannot change while clients run');
-    // With the names of blocks from before a restore, it would find nothing to move.
-    const { born } = await link.ask({ op: 'join', born: this.#born, storage: this.#options.called });
-    if (born !== this.#born) throw new BatchError('closed', 'the catalog was restored after this client was opened');
+    const { units: now } = await this.#joined();
     if (units !== undefined) {
       store.spreadOver?.(units, []); // Refuses wrong ones.
       this.#learn(this.#units ?? null); // Puts go there only when the catalog knows them.
+      if (now !== undefined && now.version > (this.#units?.version ?? 0)) this.#learn(now);
+      const opened = this.#given instanceof SpreadBlocks ? [...this.#given.opened] : [];
+      const leaving = opened.filter(([name]) => now?.names.includes(name) === true && !units.includes(name));
+      await mustHaveNoCheckpoint(store, new Map(leaving));
       await link.ask({ op: 'spread', units: [...new Set(units)] });
     }
     return this.#settle([]);
   }
 
+  /** @throws BatchError `closed` if this client has the names of blocks from before a restore, and would find none */
+  async #joined(): Promise<Joined> {
+    const joined = await this.#options.link.ask({ op: 'join', born: this.#born, storage: this.#options.called });
+    if (joined.born !== this.#born) throw wasRestored();
+    return joined;
+  }
+
   /** `others`: units to which this client has written, and which the catalog may have forgotten. */
   async #settle(others: readonly string[]): Promise<number> {
     const { link, blocks: store } = this.#options;
-    const units = await link.ask({ op: 'units' });
+    const { units = null, copies } = await this.#joined();
     const isCurrent = async (): Promise<boolean> => (await link.ask({ op: 'units' }))?.version === units?.version;
-    const move = async (names: readonly BlockName[]): Promise<number> => {
+    const move = async (
+      names: readonly BlockName[],
+      lacks: (at: number) => void = () => undefined,
+    ): Promise<number> => {
       const known = this.#units;
       this.#learn(units && { ...units, former: [...units.former, ...others] });
-      const moving = store.settle?.(names, isCurrent); // It keeps to these units, while other calls have the newest.
+      const moving = store.settle?.(names, { isCurrent, copies, lacks }); // It keeps to these units, while other calls have the newest.
       this.#learn(known ?? null);
       return (await moving) ?? 0;
     };
@@ -342,7 +418,9 @@ export class StorageManager {
       const { blocks, notes } = await link.ask({ op: 'blocks', from, count: mostSettled });
       if (blocks.length === 0) break;
       const numbers = [...eachOf(blocks)];
-      moved += await move(numbers.map((block) => this.#nameOf(block, notes))).catch(
+      const lacking: number[] = [];
+      const names = numbers.map((block) => this.#nameOf(block, notes));
+      moved += await move(names, (at) => lacking.push(numbers[at] as number)).catch(
         (cause: unknown) => ((failure = { cause }), 0),
       );
       // A block that was removed in the meantime may have been written again.
@@ -350,6 +428,7 @@ export class StorageManager {
       if (unused.length > 0) await store.deleteMany([...eachOf(unused)].map((block) => this.#nameOf(block, notes)));
       // Another call has overtaken this one, and its units count.
       if (!(await isCurrent())) return moved + (await this.#settle([...others, ...(units?.names ?? [])]));
+      failure ??= await this.#lost(lacking, notes);
       from = (numbers.at(-1) as number) + 1;
     }
     if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
@@ -358,6 +437,23 @@ export class StorageManager {
     if (units !== null) this.#learn(await link.ask({ op: 'settled', version: units.version }));
     if (mark !== null) await this.#prove(mark, true); // Its unit may be lost.
     return moved;
+  }
+
+  /** A failure if rows need one of these blocks, and it is nowhere. Another mover or a `clear` may only have been faster. */
+  async #lost(blocks: readonly number[], notes: BatchMeta['notes']): Promise<{ readonly cause: unknown } | undefined> {
+    const { link, blocks: store } = this.#options;
+    for (const block of blocks) {
+      const name = this.#nameOf(block, notes);
+      const [reply] = await store.getMany([name]);
+      if (reply?.ok === true && reply.value !== undefined) continue;
+      if ((await link.ask({ op: 'blocks', from: block, count: 1 })).blocks[0] === block)
+        return {
+          cause: new Error(
+            `no unit has the object ${name.name}; bring its unit back, or clear the rows that cannot be read`,
+          ),
+        };
+    }
+    return undefined;
   }
 
   /** Others have changed the units. */
@@ -370,8 +466,14 @@ export class StorageManager {
   /** Writes all rows, and what the catalog knows of them, to another place. @throws BatchError */
   async checkpoint(to: BlockStore, name: string): Promise<CheckpointFacts> {
     const { link, blocks } = this.#options;
+    const getMany: BlockStore['getMany'] = async (names) => {
+      const replies = await blocks.getMany(names);
+      if (replies.every((reply) => reply.ok && reply.value !== undefined)) return replies;
+      this.#learn((await this.#joined()).units ?? null); // They may have been moved.
+      return blocks.getMany(names);
+    };
     if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
-    return writeCheckpoint({ link, from: blocks, to, name, nameOf: (block, notes) => this.#nameOf(block, notes) });
+    return writeCheckpoint({ link, from: { getMany }, to, name, nameOf: (block, notes) => this.#nameOf(block, notes) });
   }
 
   /** Reads a checkpoint into a catalog without rows. @throws BatchError `storage` if it is damaged */
@@ -400,22 +502,32 @@ export class StorageManager {
       bytes: giveRows(block, sliceRuns(begun.rows, block.start, block.start + block.count)),
     }));
     const replies = await this.#options.blocks.putMany(named, { timeout: putLease, signal }).catch(async (cause) => {
-      await this.#undo(begun.put, []);
-      throw new BatchError(signal?.aborted ? 'cancelled' : 'storage', reasonOf(cause), { cause });
+      await this.#undo(begun.put, [], signal);
+      throw this.#failure(cause, signal);
     });
     const notes = replies.map((reply) => (reply.ok ? reply.value : undefined));
     const failed = replies.find((reply) => !reply.ok);
     if (failed === undefined || failed.ok) return notes;
-    await this.#undo(begun.put, notes);
-    throw new BatchError('storage', reasonOf(failed.error), { cause: failed.error });
+    await this.#undo(begun.put, notes, signal);
+    throw this.#failure(failed.error, signal);
+  }
+
+  /** The storage is not to blame for a call that its caller has ended. */
+  #failure(cause: unknown, signal: AbortSignal | undefined): BatchError {
+    if (signal?.aborted === true) return new BatchError('cancelled', undefined, { cause });
+    if (this.#options.closed.aborted) return new BatchError('closed', undefined, { cause });
+    return new BatchError('storage', reasonOf(cause), { cause });
   }
 
   /** Removes what a failed put has written. If that fails too, `sweep` does it. */
-  async #undo(put: number, notes: readonly (string | undefined)[]): Promise<void> {
+  async #undo(put: number, notes: readonly (string | undefined)[], signal?: AbortSignal): Promise<void> {
     try {
       const { blocks } = await this.#options.link.ask({ op: 'abandon', put });
       const known = Object.fromEntries([...eachOf(blocks)].map((block, at) => [block, notes[at]] as const));
-      await this.remove({ blocks, notes: known as Record<string, string> });
+      await this.remove(
+        { blocks, notes: known as Record<string, string> },
+        signal?.aborted ? { timeout: undoMs } : undefined,
+      );
     } catch {
       // The error of the put says more.
     }
@@ -442,10 +554,10 @@ export class StorageManager {
     if (missing.length === 0) return found;
     const names = missing.map((block) => this.#nameOf(block, meta.notes));
     const replies = await this.#options.blocks.getMany(names, bounds).catch((cause: unknown) => {
-      throw new BatchError(bounds.signal?.aborted ? 'cancelled' : 'storage', reasonOf(cause), { cause });
+      throw this.#failure(cause, bounds.signal);
     });
     for (const [at, reply] of replies.entries()) {
-      if (!reply.ok) throw new BatchError('storage', reasonOf(reply.error), { cause: reply.error });
+      if (!reply.ok) throw this.#failure(reply.error, bounds.signal);
       if (reply.value === undefined) return undefined;
       const block = readBlock(reply.value, names[at]?.name ?? '');
       found.set(missing[at] as number, block);
@@ -462,63 +574,3 @@ export class StorageManager {
 }
 
 const isUnitList = (answer: Runs | UnitList | null): answer is UnitList => answer !== null && 'version' in answer;
-
-/** The columns as they were when they were packed. */
-function unpacked({ count, forms, blocks }: Packed): Columns {
-  const read = new Map(
-    blocks.map(({ bytes, start }, at) => [
-      at,
-      { ...readBlock(bytes, 'of a put'), indexOf: (row: number) => row - start },
-    ]),
-  );
-  const rows = [...eachOf([0, count])];
-  const { columns } = placesOf(forms, blocks, 0, []);
-  return Object.fromEntries(columns.map((places) => [places.name, gathered(places, rows, read)]));
-}
-
-/** @throws BatchError `bad_request` if the token of a put for existing rows is that of other rows */
-function mustBeSame(token: string | undefined, wanted: Runs | undefined, known: Runs): void {
-  const rows = new Set(wanted && eachOf(known));
-  if ([...eachOf(wanted ?? [])].some((row) => !rows.has(row)))
-    throw new BatchError('bad_request', `the token ${shown(token)} was used for other rows; give each put its own`);
-}
-
-/** `form`: what the catalog is told of a column. `stored`: how its blocks have it. */
-function layoutOf(
-  name: string,
-  column: Column,
-  known: readonly ColumnForm[],
-): { form: ColumnForm; stored: ColumnForm; column: Column } {
-  const own = formOf(name, column);
-  const wanted = known.find((form) => form.name === name && form.type !== own.type);
-  const fit = wanted && fitted(wanted, column);
-  if (wanted !== undefined && fit === undefined && own.type === 'value') {
-    const cell = (column as readonly unknown[]).find((one) => fitted(wanted, [one]) === undefined);
-    throw new BatchError('schema', `"${name}" has the type ${wanted.type}, which cannot hold ${shown(cell)}`);
-  }
-  if (wanted === undefined || fit === undefined) return { form: own, stored: own, column };
-  return { form: formFor(name, wanted.type), stored: formFor(name, fit.type), column: fit.column };
-}
-
-/** The places of the rows that have no cell in a column. */
-function placesWithout(blocks: Runs): number[] {
-  const runs: number[] = [];
-  for (let at = 0, start = 0; at < blocks.length; start += blocks[at + 1] as number, at += 2)
-    if (blocks[at] === 0) runs.push(start, blocks[at + 1] as number);
-  return [...eachOf(runs)];
-}
-
-/** Where a put has its cells. */
-function placesOf(
-  forms: readonly ColumnForm[],
-  blocks: readonly Block[],
-  first: number,
-  notes: readonly (string | undefined)[],
-): Pick<BatchMeta, 'columns' | 'notes'> {
-  const columns = forms.map((form) => ({
-    ...form,
-    blocks: blocks.flatMap(({ columns, count }, at) => (columns.includes(form.name) ? [first + at, count] : [])),
-  }));
-  const known = notes.flatMap((note, at) => (note === undefined ? [] : [[`${first + at}`, note] as const]));
-  return { columns, ...(known.length > 0 && { notes: Object.fromEntries(known) }) };
-}

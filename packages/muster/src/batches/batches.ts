@@ -5,6 +5,7 @@ import type { BatchError, StorageConfig } from '@muster/batch';
 import type * as Operator from '@muster/batch/operator';
 import { connect, nodesFrom } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { read, type Arguments } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret, printJson } from '../commands/looking.ts';
@@ -116,7 +117,7 @@ async function ofCheckpoints(place: string, args: Arguments): Promise<Said> {
     const lines = table<(typeof all)[number]>(
       [
         { head: 'CHECKPOINT', of: (one) => one.name },
-        { head: 'TAKEN', of: ({ at }) => `${duration(wallClock() - at)} ago` },
+        { head: 'TAKEN', of: ({ at, isDamaged }) => (isDamaged ? 'damaged' : `${duration(wallClock() - at)} ago`) },
         { head: 'BYTES', of: ({ bytes }) => bytes, right: true },
       ],
       all,
@@ -128,7 +129,7 @@ async function ofCheckpoints(place: string, args: Arguments): Promise<Said> {
 }
 
 function storageOf(place: string): StorageConfig {
-  if (existsSync(place)) return { kind: 'file', directory: place };
+  if (existsSync(place)) return { kind: existsSync(join(place, 'objects.mdb')) ? 'lmdb' : 'file', directory: place };
   try {
     const config: unknown = JSON.parse(place);
     if (isObject(config)) return config as StorageConfig;

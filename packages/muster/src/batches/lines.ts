@@ -27,7 +27,8 @@ export function batchLines({ partitions, puts, garbage, checkpoint }: CatalogSta
     const left = finished > 0 ? `, ${finished} done by all tasks and not removed` : '';
     return `${printable(name)}: ${rows} rows, ${bytes} bytes, ${writing} rows being written${left}${isFinished ? ', finished' : ''}`;
   });
-  if (sums.length === 0) return ['This catalog has no rows. If you expect some, check its name.'];
+  if (sums.length === 0)
+    return ['This catalog has no rows. If you expect some, check its name, and that --nodes has all nodes.'];
   const saved = checkpoint && [`last checkpoint: ${printable(checkpoint.name)}, ${duration(checkpoint.age)} ago`];
   const rest = `${puts} unfinished puts, ${garbage} objects to delete`;
   return [...table(columns, lines), '', ...sums, rest, ...(saved ?? [])];

@@ -1,0 +1,201 @@
+import { virtualClock } from '@muster/rexi/testing';
+import { expect, it, vi } from 'vitest';
+import { BatchClient, BatchMeta, memoryCatalog, SpreadBlocks } from './index.ts';
+import type { BlockStore, CatalogHandle } from './index.ts';
+
+/** `before.put` runs once, before the next write. */
+function place() {
+  const objects = new Map<string, Uint8Array>();
+  const before: { put?: () => Promise<unknown> } = {};
+  const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
+    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
+  const storage: BlockStore = {
+    async putMany(items) {
+      const { put } = before;
+      delete before.put;
+      await put?.();
+      return each(items, ({ name, bytes }) => void objects.set(name, bytes));
+    },
+    getMany: (items, { signal } = {}) =>
+      signal?.aborted ? Promise.reject(new Error('cancelled')) : each(items, ({ name }) => objects.get(name)),
+    deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
+    close: () => Promise.resolve(),
+  };
+  return { objects, before, storage };
+}
+
+const numbers = Array.from({ length: 60 }, (_, n) => n);
+const client = (storage: BlockStore = place().storage, catalog: CatalogHandle = memoryCatalog()) =>
+  BatchClient.open({ catalog, storage });
+const fill = (batches: BatchClient) => Promise.all(numbers.map((n) => batches.put({ n: [n] })));
+const all = async (batches: BatchClient) => (await batches.get(await batches.list(['n'])))['n'];
+
+function lab() {
+  const units = { a: place(), b: place(), c: place() };
+  const open = (name: string): BlockStore => units[name as 'a'].storage;
+  return { units, spread: (copies = 1) => new SpreadBlocks({ units: { a: open('a'), b: open('b') }, open, copies }) };
+}
+
+async function restored(from: BlockStore): Promise<unknown> {
+  const copy = await client();
+  await copy.restore(from, 'last');
+  return all(copy);
+}
+
+it('Clients of two catalogs that share a storage object keep the units of their own catalogs', async () => {
+  const { spread } = lab();
+  const [shared, first, second] = [spread(), memoryCatalog(), memoryCatalog()];
+  const [one, two] = [await client(shared, first), await client(shared, second)];
+  await one.settle(['c']);
+  await Promise.all([fill(two), fill(one)]);
+  for (const catalog of [first, second]) expect(await all(await client(spread(), catalog))).toEqual(numbers);
+});
+
+it('settle keeps the copies that another client has asked for', async () => {
+  const [{ units, spread }, catalog] = [lab(), memoryCatalog()];
+  await fill(await client(spread(2), catalog));
+  const batches = await client(spread(), catalog);
+  await batches.settle(['a', 'b', 'c']);
+  units.a.objects.clear();
+  expect(await all(batches)).toEqual(numbers);
+});
+
+it('settle forgets no unit while cells are missing, unless their rows are cleared', async () => {
+  const { units, spread } = lab();
+  const batches = await client(spread());
+  await fill(batches);
+  const kept = [...units.a.objects];
+  units.a.objects.clear();
+  await expect(batches.settle(['b', 'c'])).rejects.toThrow('no unit has the object');
+  for (const [name, bytes] of kept) units.a.objects.set(name, bytes);
+  await batches.settle();
+  expect(await all(batches)).toEqual(numbers);
+  units.b.objects.clear();
+  await batches.clear();
+  await batches.settle(['c']);
+});
+
+it('settle leaves out no unit that has a part of a checkpoint', async () => {
+  const { spread } = lab();
+  const batches = await client(spread());
+  await fill(batches);
+  await batches.checkpoint(spread(), 'last');
+  await batches.settle(['a', 'b', 'c']);
+  await expect(batches.settle(['c'])).rejects.toThrow('a part of the checkpoint "last"');
+  expect(await restored(spread())).toEqual(numbers);
+  await batches.removeCheckpoint(spread(), 'last');
+  await batches.settle(['c']);
+});
+
+it('A checkpoint follows cells that are moved while it runs', async () => {
+  const [{ spread }, catalog, to] = [lab(), memoryCatalog(), place()];
+  const [batches, other] = [await client(spread(), catalog), await client(spread(), catalog)];
+  await fill(batches);
+  to.before.put = () => other.settle(['c']);
+  await batches.checkpoint(to.storage, 'last');
+  expect(await restored(to.storage)).toEqual(numbers);
+});
+
+it('A spread storage is refused if any of its units is another place, and may get a new unit', async () => {
+  const [units, catalog] = [{ a: place().storage, b: place().storage }, memoryCatalog()];
+  await client(new SpreadBlocks({ units }), catalog);
+  for (const name of ['a', 'b']) {
+    const storage = new SpreadBlocks({ units: { ...units, [name]: place().storage } });
+    await expect(client(storage, catalog)).rejects.toMatchObject({ code: 'bad_request' });
+  }
+  await client(new SpreadBlocks({ units: { ...units, c: place().storage } }), catalog);
+  const storage = new SpreadBlocks({ units: { ...units, b: place().storage } });
+  await BatchClient.open({ catalog, storage, replacesLostStorage: true });
+  await client(storage, catalog);
+});
+
+it('A cancelled get leaves the units in use', async () => {
+  const batches = await client(lab().spread());
+  const meta = await batches.put({ n: [1] });
+  await expect(batches.get(meta, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'cancelled' });
+  await batches.put({ n: [2] });
+});
+
+it('A slow checkpoint does not replace one that began later', async () => {
+  const [batches, to] = [await client(), place()];
+  await batches.put({ n: [1] });
+  to.before.put = () => batches.put({ n: [2] }).then(() => batches.checkpoint(to.storage, 'last'));
+  await batches.checkpoint(to.storage, 'last');
+  expect(await restored(to.storage)).toEqual([1, 2]);
+  await batches.removeCheckpoint(to.storage, 'last');
+  expect(to.objects.size).toBe(0);
+});
+
+it('A storage that never answers holds up the checkpoints in others only for a while', async () => {
+  const clock = virtualClock();
+  const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: place().storage, clock });
+  const getMany = vi.fn<BlockStore['getMany']>(() => new Promise(() => undefined));
+  void batches.removeCheckpoint({ ...place().storage, getMany }, 'last');
+  await expect.poll(() => getMany.mock.calls.length).toBe(1);
+  const removing = batches.removeCheckpoint(place().storage, 'last');
+  clock.advance(5_000);
+  expect(await removing).toBe(false);
+});
+
+it('A damaged checkpoint is listed beside the others, and can be replaced and removed', async () => {
+  const [batches, { objects, storage }] = [await client(), place()];
+  await batches.put({ n: [1] });
+  for (const name of ['good', 'last', 'old']) await batches.checkpoint(storage, name);
+  for (const name of ['last', 'old', 'foreign']) objects.set(name, Buffer.from('{"vers'));
+  expect((await batches.checkpoints(storage)).map(({ isDamaged }) => isDamaged)).toEqual([true, true, undefined]);
+  expect(await batches.removeCheckpoint(storage, 'old')).toBe(true);
+  await batches.checkpoint(storage, 'last');
+  expect(await restored(storage)).toEqual([1]);
+  await expect(batches.removeCheckpoint(storage, 'foreign')).rejects.toMatchObject({ code: 'storage' });
+});
+
+it('A client from before a restore says so, and leaves the objects of rows that it clears to others', async () => {
+  const [source, to, { storage }, catalog] = [await client(), place(), place(), memoryCatalog()];
+  await source.put({ n: [1] });
+  await source.checkpoint(to.storage, 'last');
+  const [old, batches] = [await client(storage, catalog), await client(storage, catalog)];
+  await batches.restore(to.storage, 'last');
+  await expect(all(old)).rejects.toMatchObject({ code: 'closed' });
+  await old.clear();
+  expect((await batches.status()).garbage).toBe(1);
+});
+
+it('finish comes after the puts that its client has begun, unless they wait for room', async () => {
+  const batches = await client();
+  await batches.open({ schema: { n: 'Float64Array' } });
+  await Promise.all([batches.put({ n: [1, null] }), batches.keys().set('key', { n: null }), batches.finish()]);
+  expect(BatchMeta.count(await batches.list())).toBe(3);
+  const full = await client();
+  await full.open({ rows: 1 });
+  await full.put({ n: [1] });
+  const ends = await Promise.allSettled([full.put({ n: [2] }), full.finish()]);
+  expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
+});
+
+it('The row numbers of a meta keep its partition', async () => {
+  const batches = await client();
+  await batches.put({ n: [1] });
+  await batches.clear(BatchMeta.rows(await batches.put({ n: [2] }, { partition: 'other' })));
+  expect(await all(batches)).toEqual([1]);
+});
+
+it('A repeated put stores only the cells that are missing, and returns the rows that it names', async () => {
+  const batches = await client();
+  await batches.put({ id: [0, 1, 2] });
+  await batches.put({ n: [5, 6, 7] }, { rows: [0, 1, 2], token: 'job' });
+  await batches.put({ n: [50] }, { rows: [0] });
+  await batches.clear([1], ['n']);
+  await batches.clear([2]);
+  const meta = await batches.put({ n: [7, 6, 5] }, { rows: [2, 1, 0], token: 'job' });
+  expect([await all(batches), BatchMeta.rows(meta)]).toEqual([
+    [50, 6],
+    [2, 1, 0],
+  ]);
+});
+
+it('A key that set refuses reads and deletes no other row', async () => {
+  const keys = (await client()).keys();
+  await keys.set(new Date(1_000) as never, { n: 1 });
+  await expect(keys.get(new Date(1_500) as never)).rejects.toMatchObject({ code: 'bad_request' });
+  await expect(keys.delete(new Date(1_500) as never)).rejects.toMatchObject({ code: 'bad_request' });
+});

@@ -1,0 +1,88 @@
+import { BatchError } from '../errors.ts';
+import type { BlockStore } from './block-store.ts';
+import { listCheckpoints } from './checkpoint-list.ts';
+import { hashOf, objectsOf, readObject } from './manifest.ts';
+import { SpreadBlocks } from './spread-blocks.ts';
+
+type Units = readonly [names: readonly string[], former: readonly string[]];
+
+/** The units over which each storage spreads blocks just now. */
+const applied = new WeakMap<BlockStore, Units>();
+
+/** A storage with units of one client's own, since clients of several catalogs may have been given the same object. */
+export function withOwnUnits(store: BlockStore): BlockStore {
+  if (store.units === undefined) return store;
+  let own: Units | undefined;
+  const spreadOver = (...units: Units): void => {
+    store.spreadOver?.(...units);
+    applied.set(store, (own = units));
+  };
+  const mine = (): BlockStore => {
+    if (own !== undefined && applied.get(store) !== own) spreadOver(...own);
+    return store;
+  };
+  return {
+    units: store.units,
+    spreadOver,
+    putMany: (...args) => mine().putMany(...args),
+    getMany: (...args) => mine().getMany(...args),
+    deleteMany: (...args) => mine().deleteMany(...args),
+    settle: async (...args) => (await mine().settle?.(...args)) ?? 0,
+    close: () => store.close(),
+  };
+}
+
+/**
+ * Checkpoints are not moved, since their readers name units by themselves. A unit that is lost holds nothing up.
+ * @throws BatchError `bad_request` if one of these units has a part of a checkpoint
+ */
+export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<string, BlockStore>): Promise<void> {
+  if (units.size === 0) return;
+  const listed = await listCheckpoints(all).catch(() => []);
+  for (const [unit, store] of units)
+    try {
+      for (const { name } of listed)
+        for (const object of await objectsOf(all, name))
+          if ((await readObject(store, object)) !== undefined)
+            throw new BatchError(
+              'bad_request',
+              `the unit ${unit} has a part of the checkpoint "${name}", which settle does not move; ` +
+                'write a checkpoint to another storage, and remove this one',
+            );
+    } catch (error) {
+      if (error instanceof BatchError && error.code === 'bad_request') throw error;
+    }
+}
+
+/**
+ * The mark proves only the unit that has it. So where each block is on one fixed unit, each gets the list of all that were seen.
+ * @throws BatchError `bad_request` if a unit of that list is another place now
+ */
+export async function proveUnits(store: BlockStore, mark: string, isReplacement: boolean): Promise<void> {
+  if (!(store instanceof SpreadBlocks) || store.units !== undefined || store.copies > 1) return;
+  const name = `${hashOf(Buffer.from(mark)).replaceAll('_', '-')}.units.mark`;
+  /** Null: it has none. Undefined: it has not answered. */
+  const listIn = (unit: BlockStore): Promise<string[] | null | undefined> =>
+    readObject(unit, name)
+      .then((bytes) => (bytes === undefined ? null : (JSON.parse(Buffer.from(bytes).toString()) as string[])))
+      .catch(() => undefined);
+  const write = async (unit: BlockStore, names: readonly string[]): Promise<boolean> =>
+    (await unit.putMany([{ name, bytes: Buffer.from(JSON.stringify(names)) }]).catch(() => []))[0]?.ok === true;
+  const units = await Promise.all(
+    [...store.opened].map(async ([id, unit]) => ({ id, unit, list: await listIn(unit) })),
+  );
+  const known = new Set(units.flatMap(({ list }) => list ?? []));
+  const lacking = units.filter(({ list }) => list === null);
+  for (const { id, unit } of isReplacement ? [] : lacking)
+    // Another client may have written it meanwhile.
+    if (known.has(id) && (await listIn(unit)) === null)
+      throw new BatchError(
+        'bad_request',
+        `the unit ${id} is not the one that the other clients of the catalog use. A relative directory is another one in a job. ` +
+          'If it has lost its data, open the storage once with `replacesLostStorage`',
+      );
+  if (lacking.length === 0) return;
+  // No list names a unit before that has one.
+  for (const { id, unit } of lacking) if (await write(unit, [])) known.add(id);
+  await Promise.all(units.filter(({ list }) => list !== undefined).map(({ unit }) => write(unit, [...known])));
+}
