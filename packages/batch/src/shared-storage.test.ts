@@ -130,8 +130,9 @@ it('A storage that never answers holds up the checkpoints in others only for a w
   const clock = virtualClock();
   const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: place().storage, clock });
   const getMany = vi.fn<BlockStore['getMany']>(() => new Promise(() => undefined));
+  getMany.mockResolvedValueOnce([{ ok: true, value: undefined }]); // It falls silent when its list is changed.
   void batches.removeCheckpoint({ ...place().storage, getMany }, 'last');
-  await expect.poll(() => getMany.mock.calls.length).toBe(1);
+  await expect.poll(() => getMany.mock.calls.length).toBe(2);
   const removing = batches.removeCheckpoint(place().storage, 'last');
   clock.advance(5_000);
   expect(await removing).toBe(false);
