@@ -5,7 +5,7 @@ import { manage, natsServer } from '../../packages/backends/src/testing/nats-ser
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
-import { natsCore } from '../../packages/stream/src/nats/index.ts';
+import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
 
 async function closing<T extends { close(): Promise<unknown> }>(opening: Promise<T>): Promise<T> {
@@ -54,6 +54,20 @@ describe.skipIf(lacks('nats-server'))('On a NATS with limits, connector, log and
     for (let n = 0; n < 30; n += 1) await closing(natsCore({ servers, report: () => {} }));
     for (const open of Object.values(natsSubjects({ servers })))
       await expect(open()).rejects.toThrow('max_connections');
+  });
+
+  it('name a limit of subscriptions that leaves no room for answers', async () => {
+    const servers = [(await natsServer('max_subscriptions: 1')).url];
+    await expect(jetStream({ servers, timeout: 3_000 })).rejects.toThrow('maximum subscriptions');
+  });
+
+  it('fail a subscription for which a new connection has no room', async () => {
+    const server = await natsServer();
+    const events = await closing(natsCore({ servers: [server.url], report: () => {} }));
+    await events.subscribe('a');
+    const second = await events.subscribe('b');
+    await server.restartWith('max_subscriptions: 1');
+    await expect(second.read(1)).rejects.toThrow('maximum subscriptions');
   });
 
   it('read a long log in an account that has no room for another consumer', async () => {

@@ -18,6 +18,10 @@ interface Line {
   readonly manager: JetStream.JetStreamManager | undefined;
   /** Begins the subjects of answers. */
   readonly inbox: string;
+  /** Whether the manager has got an answer, for which it subscribes with its first question. */
+  isAnswered?: boolean;
+  /** The last subscription that a limit has refused. The server does not say which it was. */
+  refusal?: BackendError;
 }
 
 interface Listener {
@@ -34,7 +38,7 @@ interface NatsObserver {
   failed?(error: BackendError): void;
   /** It works again, with all subscriptions. */
   back?(): void;
-  /** The user may not publish or subscribe to a subject. */
+  /** The user may not publish or subscribe to a subject, or not to so many. */
   denied?(error: BackendError, subject: string, isSubscription: boolean): void;
 }
 
@@ -210,9 +214,13 @@ export class NatsConnection {
   async ask<T>(question: (manager: JetStream.JetStreamManager) => Promise<T>): Promise<T> {
     const line = this.#working();
     try {
-      return await question(line.manager as JetStream.JetStreamManager);
+      const answer = await question(line.manager as JetStream.JetStreamManager);
+      line.isAnswered = true;
+      return answer;
     } catch (error) {
-      throw line.client.isClosed() ? this.#down : failureOf(error);
+      if (line.client.isClosed()) throw this.#down;
+      const failure = failureOf(error);
+      throw failure.code === 'timeout' && !line.isAnswered ? (line.refusal ?? failure) : failure;
     }
   }
 
@@ -282,7 +290,17 @@ export class NatsConnection {
       throw failureOf(error);
     }
     this.#retry?.cancel();
+    if (this.#listeners.size > 0) this.#confirm([...this.#listeners]);
     for (const observer of [...this.#observers]) observer.back?.();
+  }
+
+  /** A new connection may have a lower limit of subscriptions. Any of these may be among the refused, and would hear nothing. */
+  #confirm(listeners: readonly Listener[]): void {
+    this.flush().catch((error: BackendError) => {
+      if (error.code !== 'refused') return;
+      for (const { subject } of listeners)
+        for (const observer of [...this.#observers]) observer.denied?.(error, subject, true);
+    });
   }
 
   #hearAnswers(client: Transport.NatsConnection, inbox: string): Promise<unknown> {
@@ -315,6 +333,7 @@ export class NatsConnection {
       if (status.type !== 'error') continue;
       const error = failureOf(status.error);
       const { subject, operation } = status.error as Partial<Transport.PermissionViolationError>;
+      if (error.code === 'refused' && client === this.#line?.client) this.#line.refusal = error;
       if (subject === undefined) said = `: ${error.detail}`;
       if (subject !== undefined || error.code === 'refused') this.#requests.fail(error, subject);
       if (subject === undefined) continue;

@@ -20,3 +20,13 @@ it('fails at once, without an uncaught error, when a server with TLS resets behi
     /ECONNRESET|EPIPE|disconnected/,
   );
 });
+
+it("names an account's limit of connections as a cause when a login is cut off", async () => {
+  const server = createServer((socket) => socket.on('error', () => {}).end('INFO {}\r\n')).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const servers = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const connect = (): Promise<never> => Promise.reject(Object.assign(new Error('write EPIPE'), { code: 'EPIPE' }));
+  const options = { servers, transport: { ...transport, connect }, clock: systemClock, timeout: 10_000 };
+  await expect(dial(options)).rejects.toThrow('limit of connections');
+});

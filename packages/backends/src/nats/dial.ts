@@ -4,7 +4,7 @@ import { resolve as fullPath } from 'node:path';
 import type * as Transport from '@nats-io/transport-node';
 import { systemEntropy, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
-import { reasonOf } from '../reason.ts';
+import { innermost, reasonOf } from '../reason.ts';
 import { failureOf } from './errors.ts';
 import { partsOf, type NatsOptions } from './options.ts';
 import { unheld } from './unheld.ts';
@@ -41,7 +41,7 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
         const loaded = tls && (await withContents(tls));
         return await unheld(() => logIn(options, host, login, loaded));
       } catch (error) {
-        refusal = error;
+        refusal = explained(error);
       }
     }
   } catch (error) {
@@ -50,6 +50,14 @@ export async function dial(options: DialOptions, last?: Transport.ServerInfo): P
   const { code, detail } = failureOf(refusal);
   const text = `connecting to NATS at ${given.join(', ')} has failed: ${detail}`;
   throw new BackendError(code === 'timeout' ? 'unreachable' : code, text, { cause: refusal });
+}
+
+/** What the server has said before it closed is lost if the client is still writing. */
+function explained(cause: unknown): unknown {
+  const { code, message } = innermost(cause) as NodeJS.ErrnoException;
+  if ((code !== 'EPIPE' && code !== 'ECONNRESET') || message.includes('TLS')) return cause;
+  const guess = 'a server cuts a login off if the account has reached its limit of connections';
+  return new BackendError('unreachable', `${message} (${guess})`, { cause });
 }
 
 /**

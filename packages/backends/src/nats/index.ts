@@ -5,5 +5,6 @@ export { factsOf, Messages } from './messages.ts';
 export type { Newest, StoredMessage } from './messages.ts';
 export { aStreamName, jetStreamRules, natsRules } from './options.ts';
 export { ReplicaCheck } from './replica-check.ts';
+export { consumersOf, hasLeader, stateOf, streamsOf, subjectsOf } from './state.ts';
 export { haveStream, riskOf, roomIn } from './streams.ts';
 export type { WantedStream } from './streams.ts';

@@ -23,3 +23,28 @@ it('lists every subject that stays, although others are removed between two page
 it('fails to list subjects if so many are removed that one may be skipped', async () => {
   await expect(subjectsWhile(10)).rejects.toMatchObject({ code: 'unreachable' });
 });
+
+/** Of a stream with replicas on 2.9, whose server gives these answers about it, and has one message. */
+function withReplicas(info: object): Messages {
+  const streams = {
+    info: async () => info,
+    getMessage: async () => ({ seq: 2, data: new TextEncoder().encode('hello') }),
+  };
+  const nats = {
+    version: '2.9.10',
+    request: async () => ({ json: () => info }),
+    ask: (question: (manager: object) => unknown) => question({ streams }),
+  };
+  return new Messages(nats as never, { config: { name: 'S', num_replicas: 3 } } as never);
+}
+
+it('neither lists nor removes by the word of a replica that has no leader', async () => {
+  const messages = withReplicas({ cluster: { replicas: [{}, {}] }, state: { last_seq: 1 } });
+  await expect(messages.subjects('S.*')).rejects.toThrow('has no leader');
+  for (const isFinal of [true, false])
+    await expect(messages.remove({ filter: 'S.a' }, isFinal)).rejects.toMatchObject({ code: 'unreachable' });
+});
+
+it('gives a Buffer also when the leader has answered', async () => {
+  expect(String((await withReplicas({}).get({ last_by_subj: 'S.a' }))?.data)).toBe('hello');
+});

@@ -3,8 +3,9 @@ import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 import { Slots, type Timer } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { NatsConnection } from './connection.ts';
-import { isAnswer, refusalOf, type ApiError } from './errors.ts';
+import { isAnswer, refusalOf } from './errors.ts';
 import { Leader } from './leader.ts';
+import { stateOf, subjectsOf } from './state.ts';
 
 /** A message of a stream. */
 export interface StoredMessage {
@@ -20,13 +21,6 @@ export interface Newest extends StoredMessage {
 
 /** The newest message of a subject, or its first one from a sequence on. */
 type Query = { readonly last_by_subj: string } | { readonly next_by_subj: string; readonly seq: number };
-
-/** What the server says about a stream, with some of its subjects in sorted order. */
-interface SubjectsPage {
-  readonly total?: number;
-  readonly state?: { readonly subjects?: object };
-  readonly error?: ApiError;
-}
 
 // A server cuts off a client for which more than 64 MiB wait. Messages have 1 MiB at most, and a third more from the leader.
 const singlesUnderWay = 32;
@@ -88,26 +82,9 @@ export class Messages {
     return this.#hasReplicas && this.#nats.version.startsWith('2.9.');
   }
 
-  /**
-   * The subjects that have messages. The server names 100,000 at a time, from an offset, so each removal moves the later ones. These
-   * pages overlap; those of the client do not, and skip subjects.
-   */
-  async subjects(filter: string): Promise<readonly string[]> {
-    const all = new Set<string>();
-    for (let offset = 0; ;) {
-      const question = JSON.stringify({ subjects_filter: filter, offset });
-      const { total = 0, state } = await this.leader.resending(async () => {
-        const page = (await this.#nats.request(`$JS.API.STREAM.INFO.${this.#stream}`, question)).json<SubjectsPage>();
-        if (page.error) throw refusalOf(page.error);
-        return page;
-      });
-      const some = Object.keys(state?.subjects ?? {});
-      if (offset > 0 && !some.some((subject) => all.has(subject)))
-        throw new BackendError('unreachable', `too much was removed from ${this.#stream} while it was listed`);
-      for (const subject of some) all.add(subject);
-      if (some.length === 0 || offset + some.length >= total) return [...all];
-      offset += Math.ceil(some.length * 0.9);
-    }
+  /** The subjects that have messages. */
+  subjects(filter: string): Promise<readonly string[]> {
+    return subjectsOf(this.#nats, this.#stream, filter, (send) => this.leader.resending(send));
   }
 
   /** Whether the subject has a message from this sequence on. */
@@ -126,8 +103,13 @@ export class Messages {
   ): Promise<void> {
     const [stream, asked] = [this.#stream, isFinal ? this.leader : this.#nats];
     if (!this.removesOneByOne) return void (await asked.ask(({ streams }) => streams.purge(stream, which)));
-    const end = which.seq ?? (await asked.ask(({ streams }) => streams.info(stream))).state.last_seq + 1;
+    const end = which.seq ?? (await this.#lastSequence(isFinal)) + 1;
     for (const filter of new Set([first ?? which.filter, which.filter])) await this.#deleteEach(filter, end);
+  }
+
+  async #lastSequence(mayRepeat: boolean): Promise<number> {
+    const ask = (): Promise<StreamInfo> => stateOf(this.#nats, this.#stream);
+    return (await (mayRepeat ? this.leader.resending(ask) : ask())).state.last_seq;
   }
 
   async #deleteEach(filter: string, end: number): Promise<void> {
@@ -204,7 +186,7 @@ export class Messages {
   async #hiddenNewest(subject: string): Promise<Newest | undefined> {
     let found = await this.#fromLeader({ next_by_subj: subject, seq: 1 });
     if (found === undefined) return undefined;
-    let to = (await this.leader.ask(({ streams }) => streams.info(this.#stream))).state.last_seq;
+    let to = await this.#lastSequence(true);
     while (found.sequence < to) {
       const middle: number = Math.ceil((found.sequence + to) / 2);
       const later = await this.#fromLeader({ next_by_subj: subject, seq: middle });
@@ -218,7 +200,7 @@ export class Messages {
 
   async #fromLeader(query: Query): Promise<StoredMessage | undefined> {
     const found = await this.leader.ask(({ streams }) => streams.getMessage(this.#stream, query));
-    return found ? { data: found.data, sequence: found.seq, headers: found.header } : undefined;
+    return found ? { data: asBuffer(found.data), sequence: found.seq, headers: found.header } : undefined;
   }
 
   /** Speaks to JetStream itself, because the function of its client takes longer than the server. */
@@ -303,7 +285,7 @@ class DirectMessage implements StoredMessage {
   readonly #answer: Msg;
 
   constructor(answer: Msg) {
-    this.data = answer.data;
+    this.data = asBuffer(answer.data);
     this.#answer = answer;
   }
 
@@ -327,6 +309,11 @@ class PulledMessage extends DirectMessage {
   override get sequence(): number {
     return this.#sequence;
   }
+}
+
+/** The client gives a Buffer for some answers and a plain array for others, and `String(bytes)` tells them apart. */
+function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
 }
 
 /** What the subject for its acknowledgement says about a message from a consumer. */

@@ -1,4 +1,4 @@
-import { factsOf } from '@muster/backends/nats';
+import { factsOf, hasLeader } from '@muster/backends/nats';
 import { ClusterError, pause, type Timer } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import type { Msg } from '@nats-io/transport-node';
@@ -9,7 +9,7 @@ import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
-import { ackWait, hasLeader, isLog, trusted, waitingFor, type Places } from './places.ts';
+import { ackWait, isLog, trusted, waitingFor, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Reminders } from './reminders.ts';
 import { Trail } from './trail.ts';

@@ -1,3 +1,4 @@
+import { stateOf } from '@muster/backends/nats';
 import { ClusterError } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
@@ -128,8 +129,7 @@ export class Move {
   /** Publishes the events of a stream under other subjects. Returns the places that they had. */
   async #transfer(stream: string, from: string, to: string): Promise<number[]> {
     const places: number[] = [];
-    const last = (await this.#nats.call((connection) => connection.ask(({ streams }) => streams.info(stream)))).state
-      .last_seq;
+    const last = (await this.#nats.call((connection) => stateOf(connection, stream))).state.last_seq;
     while ((places.at(-1) ?? 0) < last) {
       const ask = { seq: (places.at(-1) ?? 0) + 1, next_by_subj: `${from}.*` };
       const message = await this.#ask(({ streams }) => streams.getMessage(stream, ask));

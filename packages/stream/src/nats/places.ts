@@ -1,5 +1,16 @@
 import { reasonOf, type JetStreamOptions } from '@muster/backends';
-import { haveStream, isAnswer, isUnheard, Leader, type WantedStream } from '@muster/backends/nats';
+import {
+  consumersOf,
+  hasLeader,
+  haveStream,
+  isAnswer,
+  isUnheard,
+  Leader,
+  streamsOf,
+  subjectsOf,
+  type NatsConnection,
+  type WantedStream,
+} from '@muster/backends/nats';
 import { encodeName, wallClock } from '@muster/base';
 import type { ConsumerConfig, ConsumerInfo, JetStreamManager, StoredMsg, StreamInfo } from '@nats-io/jetstream';
 import type { MsgHdrs } from '@nats-io/transport-node';
@@ -201,10 +212,7 @@ export class Places {
   /** All topics, with their streams, also those whose subjects a move has taken. */
   async topics(): Promise<(readonly [topic: string, stream: StreamInfo])[]> {
     const front = `${this.#nats.prefix}-events-`;
-    const all: StreamInfo[] = [];
-    await this.asked(async ({ streams }) => {
-      for await (const stream of streams.list(`${this.#nats.prefix}.>`)) all.push(stream);
-    });
+    const all = await this.#nats.call((connection) => streamsOf(connection, `${this.#nats.prefix}.>`));
     return all
       .filter(({ config }) => config.name.startsWith(front))
       .map((stream) => [nameOf(stream.config.name.slice(front.length), stream.config), stream]);
@@ -343,11 +351,7 @@ export class Places {
 
   /** All pages of the list. */
   consumers(topic: string): Promise<readonly ConsumerInfo[] | undefined> {
-    return this.asked(async ({ consumers }) => {
-      const all: ConsumerInfo[] = [];
-      for await (const one of consumers.list(this.stream(topic))) all.push(one);
-      return all;
-    });
+    return this.#found((connection) => consumersOf(connection, this.stream(topic)));
   }
 
   /** The first message from a place on that names an object, according to the leader. */
@@ -490,11 +494,8 @@ export class Places {
   /** The names of the records that match. */
   async records(topic: string, pattern: string): Promise<string[]> {
     const front = this.#producer(topic, '');
-    const info = await this.asked(({ streams }) =>
-      streams.info(this.#registry, { subjects_filter: `${front}${pattern}` }),
-    );
-    if (info && !hasLeader(info)) throw this.#nats.failure('unreachable', `the stream ${this.#registry} has no leader`);
-    return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(front.length));
+    const subjects = await this.#found((connection) => subjectsOf(connection, this.#registry, `${front}${pattern}`));
+    return (subjects ?? []).map((subject) => subject.slice(front.length));
   }
 
   async recorded(topic: string, name: string): Promise<StoredMsg | undefined> {
@@ -548,12 +549,14 @@ export class Places {
 
   /** Undefined if there is no such thing. @throws ClusterError */
   asked<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
+    return this.#found((connection) => connection.ask(question));
+  }
+
+  #found<T>(find: (connection: NatsConnection) => Promise<T>): Promise<T | undefined> {
     return this.#nats.call((connection) =>
-      connection
-        .ask(question)
-        .catch((error: unknown) =>
-          isAnswer(error, 'noStream', 'noConsumer', 'noMessage') ? undefined : Promise.reject(error),
-        ),
+      find(connection).catch((error: unknown) =>
+        isAnswer(error, 'noStream', 'noConsumer', 'noMessage') ? undefined : Promise.reject(error),
+      ),
     );
   }
 }
@@ -569,11 +572,6 @@ class MessageId {
   encode(): Uint8Array {
     return Buffer.from(`NATS/1.0\r\nNats-Msg-Id: ${this.#id}\r\n\r\n`, 'latin1');
   }
-}
-
-/** Without a leader, any replica answers with what it knows. */
-export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
-  return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
 }
 
 /** The consumer needs no message up to this place. One that has got nothing yet has no floor, only its start. */

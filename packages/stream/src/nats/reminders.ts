@@ -1,10 +1,11 @@
+import { hasLeader } from '@muster/backends/nats';
 import type { ConsumerInfo } from '@nats-io/jetstream';
 import { endsWithin } from '../stopping.ts';
 import type { Attempts } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import type { Gaps } from './gaps.ts';
 import { answerAll, nakAfter, replyTo } from './held.ts';
-import { hasLeader, type Places } from './places.ts';
+import type { Places } from './places.ts';
 
 export interface RemindersOptions {
   readonly nats: Nats;

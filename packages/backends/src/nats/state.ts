@@ -1,0 +1,88 @@
+import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
+import { BackendError } from '../backend-error.ts';
+import type { NatsConnection } from './connection.ts';
+import { refusalOf, type ApiError } from './errors.ts';
+
+/** Where a part of a sorted list lies in the whole. */
+interface Paged {
+  readonly total?: number;
+  /** Most items in one answer. */
+  readonly limit?: number;
+}
+
+interface Page<T> extends Paged {
+  readonly items: readonly T[];
+}
+
+/** Without a leader, any replica answers with what it knows. */
+export function hasLeader({ cluster }: ConsumerInfo | StreamInfo): boolean {
+  return (cluster?.replicas?.length ?? 0) === 0 || (cluster?.leader ?? '') !== '';
+}
+
+/** What the leader of a stream says about it. Without one, it fails like the requests that only a leader answers. */
+export async function stateOf(nats: NatsConnection, stream: string, question = {}): Promise<StreamInfo & Paged> {
+  const info = await answerTo<StreamInfo>(nats, `STREAM.INFO.${stream}`, question);
+  if (hasLeader(info)) return info;
+  throw refusalOf({ code: 503, err_code: 10_008, description: `the stream ${stream} has no leader` });
+}
+
+/** The subjects of a stream that have messages. `ask` may repeat each request. */
+export function subjectsOf(
+  nats: NatsConnection,
+  stream: string,
+  filter: string,
+  ask: <T>(send: () => Promise<T>) => Promise<T> = (send) => send(),
+): Promise<string[]> {
+  return wholeList(`the subjects of ${stream}`, String, async (offset) => {
+    const info = await ask(() => stateOf(nats, stream, { subjects_filter: filter, offset }));
+    return { ...info, items: Object.keys(info.state.subjects ?? {}) };
+  });
+}
+
+/** The streams that take some of these subjects. */
+export function streamsOf(nats: NatsConnection, subject: string): Promise<StreamInfo[]> {
+  return wholeList<StreamInfo>(
+    'the streams',
+    ({ config }) => config.name,
+    async (offset) => {
+      const page = await answerTo<{ streams?: StreamInfo[] }>(nats, 'STREAM.LIST', { subject, offset });
+      return { ...page, items: page.streams ?? [] };
+    },
+  );
+}
+
+export function consumersOf(nats: NatsConnection, stream: string): Promise<ConsumerInfo[]> {
+  return wholeList<ConsumerInfo>(
+    `the consumers of ${stream}`,
+    ({ name }) => name,
+    async (offset) => {
+      const page = await answerTo<{ consumers?: ConsumerInfo[] }>(nats, `CONSUMER.LIST.${stream}`, { offset });
+      return { ...page, items: page.consumers ?? [] };
+    },
+  );
+}
+
+/** The server lists from an offset, so each removal moves the later items. These pages overlap; those of the client do not, and skip items. */
+async function wholeList<T>(
+  what: string,
+  nameOf: (item: T) => string,
+  pageAt: (offset: number) => Promise<Page<T>>,
+): Promise<T[]> {
+  const all = new Map<string, T>();
+  for (let offset = 0; ;) {
+    const { items, total = 0, limit } = await pageAt(offset);
+    if (offset > 0 && !items.some((item) => all.has(nameOf(item))))
+      throw new BackendError('unreachable', `too many of ${what} were removed while they were listed`);
+    for (const item of items) all.set(nameOf(item), item);
+    // For consumers, a cluster of 2.9 gives the length of the page as the total.
+    if (items.length === 0 || (offset + items.length >= total && items.length !== limit)) return [...all.values()];
+    offset += Math.ceil(items.length * 0.9);
+  }
+}
+
+async function answerTo<T>(nats: NatsConnection, api: string, question: object): Promise<T & Paged> {
+  const message = await nats.request(`$JS.API.${api}`, JSON.stringify(question));
+  const answer = message.json<T & Paged & { readonly error?: ApiError }>();
+  if (answer.error) throw refusalOf(answer.error);
+  return answer;
+}
