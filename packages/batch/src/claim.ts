@@ -213,7 +213,9 @@ export function turns(clock: Clock): () => Promise<void> | undefined {
   };
   return () => {
     if (due === Infinity) return plan();
-    return clock.now() <= due ? undefined : new Promise<void>((resolve) => clock.soon(resolve)).then(plan);
+    if (clock.now() <= due) return undefined;
+    // After input, the first of these comes before the timers.
+    return new Promise<void>((resolve) => clock.soon(() => clock.soon(resolve))).then(plan);
   };
 }
 

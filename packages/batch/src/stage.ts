@@ -12,7 +12,7 @@ interface StagePart {
   readonly rows: readonly number[];
   /** Removes the row at this place of the columns from the partition. */
   drop(at: number): void;
-  /** Aborted when the stage ends early. */
+  /** Aborted when the stage ends early. What the function returns or drops after that does not count. */
   readonly signal: AbortSignal;
 }
 
@@ -98,12 +98,14 @@ export class Stage {
     const renewal = renew(claim, this.#parts);
     try {
       await before;
+      const ended = new Set<number>();
       const begun = beginRetry(claim, this.#parts.lease);
       await begun
-        .then(() => this.#settle(claim, claim.meta))
+        .then(() => this.#settle(claim, claim.meta, ended))
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
-          return this.#failed(error, claim.meta);
+          const open = [...claim].filter((row) => !ended.has(row));
+          return this.#failed(error, claim, open);
         });
     } catch (error) {
       this.#over.abort(error);
@@ -113,8 +115,11 @@ export class Stage {
     }
   }
 
-  /** If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed. */
-  async #settle(claim: Claim, meta: BatchMeta): Promise<void> {
+  /**
+   * If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed.
+   * `ended` gets the rows of the halves that are over.
+   */
+  async #settle(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
     await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
@@ -123,12 +128,16 @@ export class Stage {
     } catch (error) {
       this.#over.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
-      if (hasCode(error, 'gone')) return this.#settle(claim, await withoutGone(claim, meta, remaining, error));
+      if (hasCode(error, 'gone')) return this.#settle(claim, await withoutGone(claim, meta, remaining, error), ended);
       if (!(error instanceof RowsFailed)) throw error;
-      if (count > 1) for (const half of BatchMeta.chunk(meta, 2)) await this.#settle(claim, half);
+      if (count > 1)
+        for (const half of BatchMeta.chunk(meta, 2)) {
+          await this.#settle(claim, half, ended);
+          for (const row of BatchMeta.rows(half)) ended.add(row);
+        }
       else {
         await claim.nack(error.message, meta);
-        await this.#failed(error.cause, meta);
+        await this.#failed(error.cause, claim, BatchMeta.rows(meta));
       }
     }
   }
@@ -155,6 +164,8 @@ export class Stage {
       // No row is to blame if a client that the function uses is closed, or its storage or catalog is away.
       throw hasCode(cause, 'closed', 'storage', 'unavailable', 'timeout') ? cause : failedFor(cause);
     }
+    // It may have skipped or dropped rows only because of the signal.
+    signal.throwIfAborted();
     await this.#save(claim, madeOf(rows, dropped, made ?? {}));
   }
 
@@ -175,10 +186,9 @@ export class Stage {
     this.#counts.dropped += dropped.length;
   }
 
-  async #failed(error: unknown, meta: BatchMeta): Promise<void> {
-    const rows = numbersFor(BatchMeta.rows(meta), meta.partition, undefined);
+  async #failed(error: unknown, { meta }: Claim, rows: number[]): Promise<void> {
     this.#counts.failed += rows.length;
-    await this.#parts.onError(error, rows);
+    await this.#parts.onError(error, numbersFor(rows, meta.partition, undefined));
   }
 }
 
@@ -191,7 +201,7 @@ function madeOf(rows: readonly number[], dropped: ReadonlySet<number>, columns: 
   for (const at of dropped)
     if (typeof at !== 'number' || rows[at] === undefined)
       throw wrong(`dropped ${shown(at)}, which is no place among its ${rows.length} rows`);
-  if (typeof columns !== 'object' || Symbol.iterator in columns)
+  if (typeof columns !== 'object' || Symbol.iterator in columns || Symbol.asyncIterator in columns)
     throw wrong(`must return an object with columns, or nothing; got ${shown(columns)}`);
   const places = [...rows.keys()].filter((at) => !dropped.has(at));
   const count = Object.keys(columns).length === 0 ? places.length : lengthOf(columns);

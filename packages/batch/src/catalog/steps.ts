@@ -89,31 +89,42 @@ export function hasShare(
   return fetches === true && step.absent?.includes(rank) === true && !state.failed.has(claim);
 }
 
-/** Whether a claim has shared rows that this rank has not fetched. */
-const awaits = (claim: Claim, { partition, task, rank }: Extract<Op, { op: 'draw' | 'fetch' }>): boolean =>
+/** Whether a claim has shared rows that this rank has not fetched, and still can. */
+const awaits = (
+  { partitions }: CatalogState,
+  [id, claim]: readonly [number, Claim],
+  { partition, task, rank }: Extract<Op, { op: 'draw' | 'fetch' }>,
+): boolean =>
   claim.ranks !== undefined &&
   claim.partition === partition &&
   claim.task === task &&
-  claim.absent?.includes(rank) === true;
+  claim.absent?.includes(rank) === true &&
+  partitions
+    .get(partition)
+    ?.tasks.get(task)
+    ?.steps.get(claim.step ?? '')?.claims[0] === id;
 
 /** Whether the other ranks are past this step. They would never come for rows that are drawn for it. */
-export function isBehind({ claims, partitions }: CatalogState, op: Draw): boolean {
+export function isBehind(state: CatalogState, op: Draw): boolean {
   if (op.step === undefined) return false;
-  const step = partitions.get(op.partition)?.tasks.get(op.task)?.steps.get(op.step);
+  const step = state.partitions.get(op.partition)?.tasks.get(op.task)?.steps.get(op.step);
   // Claims with higher numbers were drawn after the step that this rank has missed.
   const missed = (step?.absent?.includes(op.rank) === true ? step.claims[0] : undefined) ?? Infinity;
-  for (const [id, claim] of claims)
-    if (awaits(claim, op) && (id > missed || (isUnfetched(claim) && Number(claim.step) > Number(op.step)))) return true;
+  for (const [id, claim] of state.claims)
+    if (awaits(state, [id, claim], op) && (id > missed || (isUnfetched(claim) && Number(claim.step) > Number(op.step))))
+      return true;
   return false;
 }
 
 export function fetched(state: CatalogState, op: Extract<Change, { op: 'fetch' }>): null {
   const without = (ranks?: readonly number[]): number[] | undefined => ranks?.filter((rank) => rank !== op.rank);
   const claim = state.claims.get(op.claim);
+  // It will not come back for steps before this one. While it catches up, its claims have no step.
+  const from = claim !== undefined && claim.step === undefined ? 0 : op.claim;
   // A rank that is only slow has its whole lease, and keeps the rows that wait for it.
   if (op.lease !== undefined)
-    for (const each of state.claims.values())
-      if (each === claim || (awaits(each, op) && isUnfetched(each)))
+    for (const [id, each] of state.claims)
+      if (each === claim || (id > from && awaits(state, [id, each], op) && isUnfetched(each)))
         each.until = Math.max(each.until, state.now + op.lease);
   if (claim !== undefined) claim.absent = without(claim.absent);
   const steps = state.partitions.get(op.partition)?.tasks.get(op.task)?.steps;

@@ -205,6 +205,7 @@ export function isBehind(table: Table, step: string, rank: number): boolean {
   if (missed?.state !== 'expired' || !missed.absent.includes(rank)) return false;
   return table.leases
     .slice(table.leases.indexOf(missed) + 1)
+    .filter((lease) => table.steps.get(lease.step ?? '')?.leases.includes(lease))
     .some(({ state, sharers, absent }) => state === 'open' && sharers > 1 && absent.includes(rank));
 }
 

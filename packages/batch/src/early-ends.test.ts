@@ -1,0 +1,95 @@
+import { pause } from '@muster/base';
+import { virtualClock } from '@muster/rexi/testing';
+import { expect, it } from 'vitest';
+import { turns } from './claim.ts';
+import { BatchClient, memoryCatalog } from './index.ts';
+import type { StageWork } from './stage.ts';
+
+const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
+
+async function lab(rows: number) {
+  const clock = virtualClock();
+  const batches = await BatchClient.open({ catalog: memoryCatalog({ clock }), storage: { kind: 'memory' }, clock });
+  await batches.put({ x: range(rows) });
+  const task = async () => (await batches.status()).partitions['main']?.tasks['t'];
+  /** One of two ranks does a step. Returns its rows. */
+  const step = async (at: number, rank: number): Promise<number[]> => {
+    const claim = await batches.claim(['x'], 1, { task: 't', step: at, ranks: 2, rank, lease: 300 });
+    await claim?.ack();
+    return [...(claim ?? [])];
+  };
+  return { clock, batches, task, step };
+}
+
+it.each<[string, StageWork]>([
+  ['returns early', () => undefined],
+  ['drops what it has not finished', (_, { drop }) => drop(1)],
+  ['returns cells that it has not filled', () => ({ y: new Float64Array(2) })],
+])('A stage that is aborted gives its rows back if its function %s', async (_, rest) => {
+  const { batches, task } = await lab(2);
+  const stop = new AbortController();
+  const stage = batches.stage('t', { reads: ['x'], signal: stop.signal }, (...part) => (stop.abort(), rest(...part)));
+  await expect(stage).rejects.toMatchObject({ code: 'cancelled' });
+  expect([await task(), (await batches.list(['y'])).rows]).toMatchObject([{ ready: 2, done: 0 }, []]);
+});
+
+it('A stage refuses an async generator, which would never run', async () => {
+  const { batches, task } = await lab(2);
+  await batches.finish();
+  const work = async function* () {
+    yield await Promise.resolve({ y: [1, 2] });
+  };
+  await expect(batches.stage('t', { reads: ['x'] }, work as never)).rejects.toMatchObject({ code: 'bad_request' });
+  expect(await task()).toMatchObject({ ready: 2 });
+});
+
+it('A stage that loses its lease reports only the rows that had not ended', async () => {
+  const clock = virtualClock();
+  const inner = memoryCatalog({ clock });
+  const call: typeof inner.call = (handler, ops, bounds) =>
+    JSON.stringify(ops).includes('"extend"') ? Promise.resolve([null]) : inner.call(handler, ops, bounds);
+  const batches = await BatchClient.open({ catalog: { call }, storage: { kind: 'memory' }, clock });
+  await batches.put({ x: range(4) });
+  await batches.finish();
+  const failed: number[] = [];
+  const options = { reads: ['x'], lease: 300, onError: (_: unknown, rows: readonly number[]) => failed.push(...rows) };
+  const stage = batches.stage('t', options, async (_, { rows }) => {
+    if (rows.length === 4) throw new Error('too many');
+    if (rows[0] === 2 && failed.length === 0) await pause(350, { clock });
+  });
+  await clock.pass(1_000);
+  expect([await stage, failed]).toEqual([{ done: 4, dropped: 0, failed: 2 }, [2, 3]]);
+});
+
+it('Rows of a step that a rank is past return although it fetches later ones', async () => {
+  const { clock, batches, task, step } = await lab(1);
+  await step(0, 0);
+  await clock.pass(400);
+  await step(0, 1);
+  for (const at of [1, 2, 3, 4]) {
+    await batches.put({ x: [at] });
+    for (const rank of [1, 0]) await step(at, rank);
+    await clock.pass(200);
+  }
+  expect(await task()).toMatchObject({ claimed: 0, ready: 1, done: 4 });
+});
+
+it('No rank is behind a step whose rows were cleared', async () => {
+  const { batches, step } = await lab(1);
+  await step(5, 0);
+  await batches.clear();
+  await batches.put({ x: [1] });
+  expect([await step(0, 1), await step(0, 0)]).toEqual([[1], [1]]);
+});
+
+it('Timers get a turn between synchronous parts, also if the first began after some input', async () => {
+  const order: string[] = [];
+  let now = 0;
+  const soon = (run: () => void) => void setImmediate(() => (order.push('turn'), run()));
+  const turn = turns({ now: () => now, after: () => ({ cancel() {} }), soon });
+  await turn();
+  now = 100;
+  await turn();
+  // Only between two of these do timers run for certain.
+  expect(order).toEqual(['turn', 'turn']);
+});
