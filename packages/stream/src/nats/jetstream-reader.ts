@@ -9,7 +9,7 @@ import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
-import { ackWait, isLog, trusted, waitingFor, type Places } from './places.ts';
+import { ackWait, isLog, trusted, type Places } from './places.ts';
 import { Producers } from './producers.ts';
 import { Reminders } from './reminders.ts';
 import { Trail } from './trail.ts';
@@ -324,8 +324,7 @@ export class JetStreamReader implements Subscription {
   async behind(): Promise<number> {
     const { places, topic, group } = this.#options;
     const [stream, info] = [await places.info(topic), await places.consumer(topic, group)];
-    if (!stream || !info) return 0;
-    return Math.max(waitingFor(info, stream).least, info.num_ack_pending + (await places.undelivered(topic, info)));
+    return stream && info ? places.behind(topic, info, stream) : 0;
   }
 
   readonly hasEnded = (): Promise<boolean> => new Producers(this.#options.places, this.#options.topic).areOver();

@@ -19,7 +19,7 @@ import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
 import { Move } from './move.ts';
-import { isBounded, isLog, nameOf, Places, timeOf, trusted, waitingFor, type Survey } from './places.ts';
+import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
 import { Trimmer } from './trimmer.ts';
 
@@ -45,6 +45,8 @@ interface Known {
   losses: number;
   /** When its room was found. */
   looked: number;
+  /** The last messages have failed, so the stream may be without a leader. */
+  hasFailed?: boolean;
 }
 
 /** What `open` has put on the server for a topic, and must put there again if the server loses it. */
@@ -173,16 +175,24 @@ class JetStream implements Topics {
   ): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
     const unread: Message[] = [];
+    let last = 0;
     for (let left = messages; left.length > 0;) {
       await orUnsent(this.#room(topic, known, signal), left, { signal, onUnsent });
-      // A full stream may refuse one message and take the next, which would then be ahead of it.
-      const fitting = left.slice(0, isBounded(known.stream) ? 1 : known.room);
+      // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
+      const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
       left = left.slice(fitting.length);
       const places = await this.#places.publish(topic, fitting, producer).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
+        known.hasFailed = true;
         throw error;
       });
+      known.hasFailed = false;
+      if (places.some((place, at) => place < (places[at - 1] ?? last)))
+        this.#nats.warn(
+          `NATS has stored events of "${topic}" out of order, since it got a new leader or was full. None is lost. To keep the order, give the producer "batch: { count: 1 }".`,
+        );
+      last = places.at(-1) ?? last;
       onProgress?.();
       const objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
@@ -245,9 +255,9 @@ class JetStream implements Topics {
     // In the lists of a cluster, what is on a server that is away appears as if it were empty.
     if (!(timeOf(stream.created) > 0) || consumers.some(({ name }) => name === ''))
       throw this.#nats.failure('unreachable', `the topic "${topic}" or one of its groups is on a server that is away`);
-    const groups = consumers
-      .filter(({ config }) => config.durable_name)
-      .map((one) => ({ group: nameOf(one.name, one.config), behind: waitingFor(one, stream).least }));
+    const groups: TopicReport['groups'][number][] = [];
+    for (const one of consumers.filter(({ config }) => config.durable_name))
+      groups.push({ group: nameOf(one.name, one.config), behind: await places.behind(topic, one, stream) });
     const producers = await new Producers(places, topic).count();
     const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
     return { topic, events: stream.state.messages, producers, groups, needsMove };

@@ -289,7 +289,8 @@ export class Places {
 
   /**
    * Resolves with the places of the messages. All leave in one turn, on one connection: if that breaks, the server has the
-   * first of them and misses the rest, so that the same batch can be sent again and keeps its order.
+   * first of them and misses the rest, so that the same batch can be sent again and keeps its order. But a leader that
+   * comes in that moment stores only the rest.
    */
   publish(topic: string, messages: readonly Message[], producer: string): Promise<readonly number[]> {
     const [value, object] = [this.subject(topic, false), this.subject(topic, true)];
@@ -322,6 +323,14 @@ export class Places {
     const ask = { seq: delivered.stream_seq + 1, next_by_subj: `${this.#nats.prefix}.events.${this.#token(topic)}.*` };
     const next = await this.asked(({ streams }) => streams.getMessage(this.stream(topic), ask));
     return next ? Math.max(0, ((await this.info(topic))?.state.last_seq ?? 0) - next.seq) + 1 : 0;
+  }
+
+  /** The messages that a consumer has not acknowledged. */
+  async behind(topic: string, consumer: ConsumerInfo, stream: StreamInfo): Promise<number> {
+    const { least, most } = waitingFor(consumer, stream);
+    return least === most
+      ? least
+      : Math.max(least, consumer.num_ack_pending + (await this.undelivered(topic, consumer)));
   }
 
   async info(topic: string): Promise<StreamInfo | undefined> {

@@ -1,5 +1,6 @@
 import { jetstream, jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
+import { ClusterError } from '@muster/base';
 import { MemoryConnector, Store } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { lacks, poll, startNats, type TestServer } from '../../../store/src/testing/servers.ts';
@@ -160,6 +161,55 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     expect(await trimmer.leave()).toBe(3);
     await trimmer.stop();
     expect((await (events as Topics).describe('lagging'))?.groups).toEqual([{ group: 'a', behind: 3 }]);
+  });
+
+  it('counts them also if events were deleted behind an old one', async () => {
+    const events = await open();
+    await events.open('holes', { groups: ['a'] });
+    await events.publish('holes', messages(1, 6), { producer });
+    const reader = await events.subscribe('holes', { group: 'a' });
+    await reader.acknowledge?.((await take(reader, 6)).slice(1));
+    await keeps('holes', 1);
+    const before = await manager.consumers.info('muster-events-holes', 'a');
+    const consumers = vi.spyOn(Places.prototype, 'consumers').mockResolvedValue([before]);
+    onTestFinished(() => consumers.mockRestore());
+    await events.publish('holes', messages(7, 9), { producer });
+    expect((await (events as Topics).describe('holes'))?.groups).toEqual([{ group: 'a', behind: 4 }]);
+  });
+
+  it('warns if a new leader has stored only the end of a batch, and risks that no second time', async () => {
+    const report = vi.fn<(text: string) => void>();
+    const events = await jetStream({ servers: [server.url], report });
+    onTestFinished(() => events.close());
+    await events.open('overtaken', { groups: ['a'] });
+    const batch = messages(1, 4);
+    await events.publish('overtaken', batch.slice(2), { producer });
+    const away = new ClusterError('unavailable', 'No leader.');
+    const publish = vi.spyOn(Places.prototype, 'publish').mockRejectedValueOnce(away);
+    onTestFinished(() => publish.mockRestore());
+    await expect(events.publish('overtaken', batch, { producer })).rejects.toBe(away);
+    expect(report).not.toHaveBeenCalled();
+    await events.publish('overtaken', batch, { producer });
+    expect(publish.mock.calls.map(([, some]) => some.length)).toEqual([4, 1, 3]);
+    expect(report).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('out of order'));
+  });
+
+  it('deletes many events that have expired together without reading each', async () => {
+    const events = await open();
+    await events.open('burst', { groups: ['a'], keep: { ms: 1e9 } });
+    await events.publish('burst', messages(1, 520), { producer });
+    await events.close();
+    const nats = await Nats.open({ servers: [server.url] }, true);
+    onTestFinished(() => nats.close());
+    const places = new Places(nats, {});
+    await places.removeGroup('burst', 'a');
+    await places.setKeep('burst', await manager.streams.info('muster-events-burst'), { ms: 1, bytes: 1e9 });
+    const message = vi.spyOn(places, 'message');
+    const trimmer = new Trimmer({ nats, places, topic: 'burst' });
+    await trimmer.take();
+    await keeps('burst', 0);
+    await trimmer.stop();
+    expect(message.mock.calls.length).toBeLessThan(100);
   });
 
   it('keeps an event that is acknowledged while older ones expire', async () => {

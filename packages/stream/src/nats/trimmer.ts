@@ -203,10 +203,13 @@ export class Trimmer {
       first > 0 && first <= last && (bytes > keep.bytes || isOld(timeOf(time)));
     for (let state = start; isDue(state);) {
       const { first_seq: first } = state;
-      const some = Array.from({ length: Math.min(page, last - first + 1) }, (_, at) => first + at);
+      const next = (length: number): number[] => Array.from({ length }, (_, at) => first + at);
+      const mayBeMany = first + chunk - 1 <= last && isOld(timeOf(state.first_ts));
+      const areMany = mayBeMany && isOld((await places.timeAt(topic, first + chunk - 1)) ?? Infinity);
+      const some = areMany ? [] : next(Math.min(page, last - first + 1));
       const messages = await Promise.all(some.map((place) => places.message(topic, place)));
       let excess = state.bytes - keep.bytes;
-      const expired: number[] = [];
+      const expired = areMany ? next(chunk) : [];
       for (const message of messages) {
         // Another process may have deleted a missing one, whose bytes are in the excess.
         if (message === undefined || (excess <= 0 && !isOld(message.time.getTime()))) break;

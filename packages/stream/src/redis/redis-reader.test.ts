@@ -39,3 +39,22 @@ it('A reader hands back the events that it has missed, and none that it holds', 
   expect(await reader.read(9)).toMatchObject([{ position: '2-0', attempt: 1 }]);
   expect(state.handedBack).toEqual(['2-0']);
 });
+
+it('A reader acknowledges and hands back more events than a call can have arguments', async () => {
+  const positions = new Set<string>();
+  const connection = {
+    clock: systemClock,
+    async run(_script: unknown, _keys: unknown, ...args: string[]) {
+      for (const one of args) if (one.startsWith('1-')) positions.add(one);
+      return [[], 0];
+    },
+  };
+  const reader = new RedisReader({ connection, blocking: connection, key: 'a', group: 'g', consumer: 'c' } as never);
+  const bytes = Buffer.of(1);
+  const all = Array.from({ length: 150_000 }, (_, n) => ({ position: `1-${n}`, bytes, attempt: 1 }));
+  await reader.acknowledge(all);
+  expect(positions.size).toBe(all.length);
+  positions.clear();
+  await reader.handBack(all);
+  expect(positions.size).toBe(all.length);
+});

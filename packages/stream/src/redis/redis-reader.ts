@@ -122,6 +122,8 @@ export class RedisReader implements Subscription {
   }
 
   async acknowledge(deliveries: readonly Delivery[]): Promise<readonly Delivery[]> {
+    if (deliveries.length > scripts.perCall)
+      return (await inParts(deliveries, (some) => this.acknowledge(some))).flat();
     const { connection, group } = this.#options;
     const positions = deliveries.map(({ position }) => position);
     const marked = positions.map((position) => (this.#held.get(position)?.isPlain ? `m${position}` : position));
@@ -149,6 +151,7 @@ export class RedisReader implements Subscription {
   }
 
   async handBack(deliveries: readonly Delivery[], ms: number = 0): Promise<void> {
+    if (deliveries.length > scripts.perCall) return void (await inParts(deliveries, (some) => this.handBack(some, ms)));
     const positions = deliveries.map(({ position }) => position);
     await this.#giveBack(positions, ms, scripts.handBack, `${ms}`, ...positions);
   }
@@ -266,7 +269,7 @@ export class RedisReader implements Subscription {
     this.#nextLook = 0;
     const { connection, group } = this.#options;
     if (isRefusal((error as Error).cause, 'NOGROUP')) {
-      const joining = connection.run(scripts.join, this.#keys, group, '0', this.#options.consumer);
+      const joining = connection.run(scripts.join, this.#keys, group, '0', this.#options.consumer, '1');
       if ((await joining.catch((next: unknown) => this.#mend(next))) === -1) throw takenForDead();
     } else if (isRetryable(error)) await pause(50, { clock: connection.clock, holdsProcess: true });
     else if (!this.#isClosed) throw error;
@@ -296,6 +299,13 @@ export class RedisReader implements Subscription {
   #tell(): void {
     if (this.#remove && this.#left.length > 0) this.#remove(this.#left.splice(0));
   }
+}
+
+/** The parts leave in one turn, in their order. */
+function inParts<T>(all: readonly Delivery[], call: (some: readonly Delivery[]) => Promise<T>): Promise<T[]> {
+  const { perCall } = scripts;
+  const length = Math.ceil(all.length / perCall);
+  return Promise.all(Array.from({ length }, (_, at) => call(all.slice(at * perCall, (at + 1) * perCall))));
 }
 
 function takenForDead(): ClusterError {

@@ -114,10 +114,9 @@ class RedisStreams implements Topics {
     let refusals = 0;
     for (let left = messages; left.length > 0;) {
       const first = left[0]?.number ?? 0;
-      const items = left.flatMap(({ bytes, hasObject, draft = '' }) => [
-        hasObject ? `o${draft}` : 'm',
-        asBuffer(bytes),
-      ]);
+      const items = left
+        .slice(0, scripts.perCall)
+        .flatMap(({ bytes, hasObject, draft = '' }) => [hasObject ? `o${draft}` : 'm', asBuffer(bytes)]);
       const opened = this.#opened.get(`${producer} ${topic}`);
       const { groups = [] } = opened ?? {};
       const args = [producer, `${first}`, `${known}`, `${opened ? groups.length : -1}`, ...groups, ...items];

@@ -165,6 +165,17 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     await expect(reader.read(1)).rejects.toMatchObject({ code: 'fenced' });
   });
 
+  it('fails such a consumer also when it comes back after days', async () => {
+    const events = await opened(redisStreams({ url }));
+    const reader = await events.subscribe('days');
+    (await forget('days')).close();
+    const other = await events.subscribe('days');
+    await events.publish('days', messages(1, 1), { producer: 'one' });
+    (await forget('days')).close();
+    await expect(reader.read(1)).rejects.toMatchObject({ code: 'fenced' });
+    expect(bytesOf(await take(other, 1))).toEqual([1]);
+  });
+
   it('lets a producer go on when the only consumer, which has no group, has died', async () => {
     const events = await opened(redisStreams({ url }));
     await events.open('watched', { behind: 2 });

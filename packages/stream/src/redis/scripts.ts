@@ -3,6 +3,8 @@ import { producerTimes } from '../brokers.ts';
 
 /** Bytes of events that one answer should have at most. It has one event at least. */
 export const pageBytes: number = 8 * 2 ** 20;
+/** Events that one call of a script names at most. They are arguments of a function, for which the stack has a limit. */
+export const perCall = 10_000;
 /** Bytes above which producers note the size of an event, so that readers ask for fewer. */
 const large = 16 * 1024;
 /** Pages that are read on each side of a group's position to count its lag: over 10,000 events, unless they are large. */
@@ -17,7 +19,7 @@ const countedPages = 160;
  *                       h:PRODUCER, when one without a name was heard, or `left`; latest and opened, the last of those and when it has come;
  *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large;
  *                       heard, the last sign of life of any consumer; grace, until when no group of one reader is removed;
- *                       outage, until when nobody is taken for dead;
+ *                       outage, until when nobody is taken for dead; dismissed, some reader without a group was;
  *                       since:GROUP, the last event that was accepted before a group that reads older ones
  *     stream:readers    hash: by event, how many groups that existed then have not acknowledged it; without an entry: one.
  *                       Released consumers delete by this count, so it is kept right. Here, the groups' positions decide
@@ -213,6 +215,7 @@ local function removeDeadTemporaries()
   call('HDEL', key('topic'), 'grace')
   for _, info in ipairs(groupsBut()) do
     if isTemporary(info.name) and isDead(info.name) then
+      call('HSET', key('topic'), 'dismissed', 1)
       leave(info.name, info['last-delivered-id'])
       call('SET', key('alive:' .. info.name), 'gone', 'EX', 86400)
     end
@@ -426,13 +429,15 @@ for _, each in ipairs(call('XINFO', 'CONSUMERS', stream, ARGV[1])) do names[#nam
 return names
 `);
 
-/** group, position after which it begins, consumer. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
+/** group, position after which it begins, consumer, 1 if that has joined before. Answers 1 if it is new, and -1 if it was removed because its reader seemed dead. */
 export const join: Script = script(`
 evenIfFull()
 -- Redis itself lists a consumer only once it has got an event.
 local function enter() call('XGROUP', 'CREATECONSUMER', stream, ARGV[1], ARGV[3]) end
 if find(ARGV[1]) then enter() return 0 end
-if isTemporary(ARGV[1]) and call('GET', key('alive:' .. ARGV[1])) == 'gone' then return -1 end
+-- The mark of the reader expires. That of the topic goes only with a loss of data, after which the reader may go on.
+local mayBeDismissed = ARGV[4] == '1' and figure('dismissed') == 1
+if isTemporary(ARGV[1]) and (mayBeDismissed or call('GET', key('alive:' .. ARGV[1])) == 'gone') then return -1 end
 call('XGROUP', 'CREATE', stream, ARGV[1], ARGV[2], 'MKSTREAM')
 enter()
 if ARGV[2] ~= '$' then
