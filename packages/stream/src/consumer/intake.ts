@@ -1,4 +1,4 @@
-import { ClusterError, holdProcess, onAbort, type Clock, type Timer } from '@muster/base';
+import { ClusterError, holdProcess, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
 import type { Delivery, Subscription } from '../events.ts';
 import { decodeFrame, type Frame } from '../frame.ts';
 import { tickEvery, type HeardProducers } from '../heard-producers.ts';
@@ -39,6 +39,9 @@ export interface IntakeOptions<T> {
 /** Milliseconds for which a careful consumer keeps a user waiting who asks for a further event. */
 const carefulPatience = 5_000;
 
+/** A user who waits for nothing else would starve timers and sockets. They get a turn after so many events, if so many ms have passed. */
+const turn = { events: 16, ms: 20 };
+
 const handed: EventState = { is: 'handed' };
 
 /** Fetches the events of a consumer, and hands them to the user in order. */
@@ -73,6 +76,9 @@ export class Intake<T> {
   /** Why the user gets no more events. */
   #stop: 'closed' | { readonly error: unknown } | undefined;
   #tick: Timer | undefined;
+  #taken = 0;
+  /** When the rest of the process has last got a turn. Undefined while it gets one. */
+  #turned: number | undefined = 0;
   /** Calls of `receive` that wait for something to change. */
   readonly #waiting = new Set<() => void>();
 
@@ -95,7 +101,9 @@ export class Intake<T> {
   /** The next event, if the user may have it now. */
   next(): StreamEvent<T> | undefined {
     const event = this.#ready[this.#at];
-    if (event === undefined || this.#stop || !this.#suspects.admits(event, this.#handed)) return undefined;
+    if (event === undefined || this.#stop || this.#turned === undefined) return undefined;
+    if (!this.#suspects.admits(event, this.#handed)) return undefined;
+    if ((this.#taken += 1) % turn.events === 0) this.#giveTurn(this.#turned);
     this.#at += 1;
     this.#handed += 1;
     event.state = handed;
@@ -103,6 +111,17 @@ export class Intake<T> {
     this.#ahead?.took();
     if (this.#ready.length - this.#at < (this.#ahead?.size ?? this.#options.window()) / 2) this.#read();
     return event;
+  }
+
+  #giveTurn(last: number): void {
+    const { clock } = this.#options;
+    // Another clock may stand still until the user has got the next event.
+    if (clock !== systemClock || clock.now() - last < turn.ms) return;
+    this.#turned = undefined;
+    clock.soon(() => {
+      this.#turned = clock.now();
+      this.#wake();
+    });
   }
 
   async receive(signal: AbortSignal | undefined): Promise<StreamEvent<T> | undefined> {

@@ -1,5 +1,5 @@
 import { pause } from '@muster/base';
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, RowReader } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { isObjectRef, MemoryConnector, Store, type ObjectRef } from '@muster/store';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -61,6 +61,36 @@ describe('dispatch', () => {
     }
     await expect(dispatch(stream, async () => rows())).rejects.toMatchObject({ code: 'bad_options' });
     expect(await stream.receive()).toMatchObject({ attempt: 1 });
+  });
+
+  it('waits for the end of a streamed job whose rows nobody takes, and sees its failure', async () => {
+    const own = new Lab();
+    await own.fill(3);
+    const job = async (n: number) => {
+      const parts = [[1], [2]];
+      const pull = async () => parts.shift() ?? (n === 2 ? Promise.reject(new Error('bad')) : undefined);
+      const rows = new RowReader({ job: 'rows', pull, end: () => {} });
+      if (n === 3) await rows.toArray();
+      return rows;
+    };
+    const over = dispatch(await own.consumer(), job, { clock: own.clock, attempts: 1 });
+    expect(await own.within(0, over)).toMatchObject({ done: 2, failed: 1 });
+  });
+
+  it('hands back the event of a generator that has ended at its signal', async () => {
+    const [own, stop] = [new Lab(), new AbortController()];
+    await own.fill(1);
+    function* rows(signal: AbortSignal) {
+      while (!signal.aborted) yield 1;
+    }
+    const over = dispatch(await own.consumer(), async (_: number, { signal }) => rows(signal), {
+      clock: own.clock,
+      signal: stop.signal,
+      onResult: (result) => {
+        for (const _ of result) stop.abort();
+      },
+    });
+    expect(await own.within(0, over)).toMatchObject({ done: 0, behind: 1 });
   });
 
   it('hands references to a job, a few at a time, and removes each object when its job has succeeded', async () => {

@@ -15,6 +15,7 @@ import {
   type Rules,
   type Timer,
 } from '@muster/base';
+import { RowReader } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
 import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
@@ -342,8 +343,10 @@ class Dispatch<T, Args, Result> {
         this.#fail(unread());
         return 'stopped';
       }
+      if (onResult === undefined && result instanceof RowReader) await readToEnd(result, signal);
       await onResult?.(result, event);
-      return 'done';
+      // A generator has run until now, and may have answered its signal by returning.
+      return signal.aborted && types.isGeneratorObject(result) ? 'stopped' : 'done';
     } catch (error) {
       return { error: errorOf(error), wasAlone: isFirst && number === this.#started };
     }
@@ -369,6 +372,17 @@ class Dispatch<T, Args, Result> {
 
 function unread(): ClusterError {
   return new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
+}
+
+/** A streamed job has only begun when its call returns. */
+async function readToEnd(reader: RowReader<unknown>, signal: AbortSignal): Promise<void> {
+  let rows: AsyncIterable<unknown>;
+  try {
+    rows = reader[Symbol.asyncIterator]();
+  } catch {
+    return; // The user has read it.
+  }
+  for await (const _ of rows) signal.throwIfAborted();
 }
 
 function errorOf(thrown: unknown): Error {

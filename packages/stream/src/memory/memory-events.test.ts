@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StreamProducer } from '../index.ts';
+import { StreamConsumer, StreamProducer } from '../index.ts';
 import { eventsSuite } from '../testing/index.ts';
 import { MemoryEvents } from './memory-events.ts';
 
@@ -18,6 +18,21 @@ it('A loop that sends full batches to MemoryEvents lets the rest of the process 
   for (let n = 0; n < 200; n += 1) await producer.send('t', n);
   expect(hasRun).toBe(true);
   await producer.close();
+});
+
+it('A loop that retries at once lets the rest of the process run', async () => {
+  const events = new MemoryEvents();
+  const consumer = await StreamConsumer.open({ subscriber: events, topic: 't', attempts: 100_000 });
+  const producer = new StreamProducer({ publisher: events });
+  await Promise.all([producer.send('t', 1), producer.close()]);
+  const state = { hasRun: false, isDone: false };
+  setImmediate(() => (state.hasRun = true));
+  for await (const event of consumer) {
+    if (state.hasRun) state.isDone = true;
+    else await event.retry();
+  }
+  expect(state.isDone).toBe(true);
+  await consumer.close();
 });
 
 describe('a member of a group that another member removes', () => {

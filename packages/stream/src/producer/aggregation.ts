@@ -57,7 +57,7 @@ export class Aggregation {
     together.parts.add(part);
     together.bytes += bytes;
     const sent = signal ? this.#cancellable(together, part, signal) : together.sent;
-    if (together.parts.size >= this.#options.count) this.flush();
+    if (together.parts.size >= this.#options.count || together.bytes >= this.#options.bytes) this.flush();
     return sent;
   }
 

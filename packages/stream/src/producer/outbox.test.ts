@@ -61,6 +61,16 @@ describe('Events of a topic leave together', () => {
     },
   );
 
+  it.each([0, 1])('also behind a batch that has waited for a stored value, with %i flushes', async (flushes) => {
+    const { clock, batches, outbox, add } = lab({ ms: Infinity, count: 3 });
+    void add();
+    void outbox.add(10, new Promise((resolve) => clock.after(1, () => resolve(event))));
+    void (flushes > 0 ? outbox.flush() : add());
+    for (const _ of [1, 2, 3]) void add();
+    await clock.pass(10);
+    expect(batches).toEqual([1, 2 - flushes, 3]);
+  });
+
   it('also after a pause behind a full batch', async () => {
     const { clock, batches, add } = lab({ ms: 20, count: 3 });
     for (let round = 0; round < 2; round += 1) {

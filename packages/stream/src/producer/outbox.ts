@@ -182,7 +182,7 @@ export class Outbox {
   #endWait(ready: number): void {
     const next = this.#waiting[ready];
     if (next && next.event !== undefined) return;
-    this.#urgent = Math.max(this.#urgent, Math.min(this.#waiting.length, this.#options.batch.count));
+    this.#urgent ||= Math.min(this.#waiting.length, this.#options.batch.count);
     this.#timer?.cancel();
     this.#timer = undefined;
   }
@@ -190,6 +190,8 @@ export class Outbox {
   /** The first events that are ready, as many as fit one batch. */
   #take(): readonly UnpublishedEvent[] {
     const { batch } = this.#options;
+    // The rest of a batch takes nothing from the next one, which would then wait although it was full.
+    const most = batch.ms > 0 && this.#urgent > 0 ? Math.min(this.#urgent, batch.count) : batch.count;
     let count = 0;
     let bytes = 0;
     for (const waiting of this.#waiting) {
@@ -197,7 +199,7 @@ export class Outbox {
       if (event === undefined) break;
       // Of a value in the store only the key travels, and the size of a lazy value was not known at first.
       bytes += event && (event.isKey || waiting.bytes === 0) ? eventBytes(event) : waiting.bytes;
-      if (count > 0 && (count >= batch.count || bytes > batch.bytes)) break;
+      if (count > 0 && (count >= most || bytes > batch.bytes)) break;
       count += 1;
     }
     return this.#waiting.slice(0, count);

@@ -18,6 +18,19 @@ it('A send that has long waited for room still has its patience when the broker 
   await expect(lab.within(101_000, lab.producer().send('t', 1))).resolves.toBeUndefined();
 });
 
+it('The events of a producer have different ids in different topics', async () => {
+  const producer = lab.producer();
+  await lab.within(0, Promise.all([producer.send('t', 1), producer.send('t', 2), producer.send('u', 3)]));
+  const [t, u] = [await lab.consumer(), await lab.consumer({ topic: 'u' })];
+  const events = [await t.receive(), await t.receive(), await u.receive()];
+  expect(new Set(events.map((event) => event?.id)).size).toBe(3);
+});
+
+it('Values to aggregate leave as soon as they have batch.bytes', async () => {
+  const producer = lab.producer({ aggregate: (values) => values, batch: { bytes: 100, ms: Infinity } });
+  await expect(lab.within(0, producer.send('t', Buffer.alloc(200)))).resolves.toBeUndefined();
+});
+
 describe('A send with a signal', () => {
   it.each<[string, Partial<StreamProducerOptions>]>([
     ['its batch', {}],

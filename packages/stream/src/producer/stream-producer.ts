@@ -54,7 +54,7 @@ interface Sending {
   readonly figures: SentFigures;
   /** A publish goes on when its sends are cancelled. Neither later events nor the end may overtake it. */
   readonly underWay: Pending;
-  /** The number of the next event. */
+  /** The number of the next message. */
   next: number;
   /** Where events are only broadcast, a producer without a name says that it lives, from its first event on. */
   signs?: Timer;
@@ -87,6 +87,8 @@ export class StreamProducer implements AsyncDisposable {
   readonly #largest: number;
   readonly #topics = new Map<string, Sending>();
   readonly #removal: Removal;
+  /** Events of all topics so far. Their default ids count on from here. */
+  #numbered = 0;
   #isClosed = false;
 
   /** @throws ClusterError `bad_options` */
@@ -110,7 +112,10 @@ export class StreamProducer implements AsyncDisposable {
     this.#removal = new Removal(clock);
   }
 
-  /** Registers at a topic before the first event is sent, so that the topic does not end until this producer has ended it. */
+  /**
+   * Registers at a topic before the first event is sent, so that `close` ends it. Where events are stored, the topic does not end before that.
+   * Where they are only broadcast, consumers hear nothing of it: give them `producers`.
+   */
   async open(topic: string): Promise<void> {
     await this.#topic(topic).opened;
   }
@@ -438,7 +443,8 @@ export class StreamProducer implements AsyncDisposable {
   #message({ next }: Pick<Sending, 'next'>, events: readonly PackedEvent[], word?: Frame['sign'] | 'end'): Message {
     const isEnd = word === 'end';
     const sign = isEnd || !this.#sendsSigns ? undefined : (word ?? 'lives');
-    const bytes = encodeFrame({ producer: this.#id, first: next, isEnd, sign, events });
+    const bytes = encodeFrame({ producer: this.#id, first: this.#numbered + 1, isEnd, sign, events });
+    this.#numbered += events.length;
     return { bytes, number: next, hasObject: events.some(({ isKey }) => isKey), draft: events[0]?.draft };
   }
 
