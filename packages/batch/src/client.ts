@@ -334,7 +334,7 @@ export class BatchClient {
   }
 
   async #with<T>(place: StorageConfig | BlockStore, work: (storage: BlockStore) => Promise<T>): Promise<T> {
-    if (isObject(place) && 'putMany' in place) return work(this.#storage.viewOf(place as BlockStore));
+    if (isObject(place) && 'putMany' in place) return work(await this.#storage.viewOf(place as BlockStore));
     const opened = await openStorage(place);
     return work(opened).finally(() => opened.close());
   }

@@ -200,3 +200,78 @@ it('A key that set refuses reads and deletes no other row', async () => {
   await expect(keys.get(new Date(1_500) as never)).rejects.toMatchObject({ code: 'bad_request' });
   await expect(keys.delete(new Date(1_500) as never)).rejects.toMatchObject({ code: 'bad_request' });
 });
+
+/** Two clients of one catalog, whose units can be shut down. */
+async function pair(copies = 1) {
+  const { units, spread } = lab();
+  const [catalog, storage] = [memoryCatalog(), spread(copies)];
+  const [batches, operator] = [await client(storage, catalog), await client(spread(copies), catalog)];
+  const down = () => Promise.reject(new Error('it is shut down'));
+  const shutDown = (name: 'a' | 'b') =>
+    Object.assign(units[name].storage, { putMany: down, getMany: down, deleteMany: down });
+  await fill(operator);
+  return { units, storage, batches, operator, shutDown };
+}
+
+it('A client reads on after another one has left out a unit, which is then shut down', async () => {
+  const { batches, operator, shutDown } = await pair();
+  await operator.settle(['b', 'c']);
+  shutDown('a');
+  expect(await all(batches)).toEqual(numbers);
+});
+
+it('A client writes on after another one has left out a unit, which is then shut down', async () => {
+  const { batches, operator, shutDown } = await pair(2);
+  await operator.settle(['b', 'c']);
+  shutDown('a');
+  await batches.put({ n: [60] });
+  expect(await all(operator)).toEqual([...numbers, 60]);
+});
+
+it('A clear frees the objects after another client has left out a unit, which is then shut down', async () => {
+  const { units, batches, operator, shutDown } = await pair();
+  await operator.settle(['c']);
+  shutDown('a');
+  await batches.clear();
+  expect([...units.c.objects.keys()].filter((name) => !name.endsWith('.mark'))).toEqual([]);
+});
+
+it('A checkpoint in the units of its catalog fails if one of them is left out meanwhile', async () => {
+  const { units, storage, batches, operator } = await pair();
+  await operator.settle(['a']);
+  units.a.before.put = () => operator.settle(['c']);
+  await expect(batches.checkpoint(storage, 'last')).rejects.toMatchObject({ code: 'storage' });
+  await batches.checkpoint(storage, 'last');
+  expect(await restored(units.c.storage)).toEqual(numbers);
+});
+
+it('A client finds the checkpoints in its storage after another one has changed the units', async () => {
+  const { units, storage, batches, operator } = await pair();
+  await operator.settle(['c']);
+  await operator.checkpoint(units.c.storage, 'last');
+  expect(await batches.checkpoints(storage)).toMatchObject([{ name: 'last' }]);
+});
+
+it('Checkpoints stay listed when the unit that has only their list is left out', async () => {
+  const { units, storage, batches } = await pair();
+  await batches.checkpoint(units.b.storage, 'last');
+  for (const [name, bytes] of units.b.objects)
+    if (name.startsWith('checkpoints-') && units.b.objects.delete(name)) units.a.objects.set(name, bytes);
+  await batches.settle(['b']);
+  expect(await batches.checkpoints(storage)).toMatchObject([{ name: 'last' }]);
+});
+
+it('Row numbers beside an empty list of columns are not taken for runs, and a meta without columns still travels', async () => {
+  const batches = await client();
+  await fill(batches);
+  await expect(batches.clear({ rows: [4, 7], columns: [] } as never)).rejects.toMatchObject({ code: 'bad_request' });
+  await batches.clear(structuredClone(BatchMeta.slice(await batches.list([]), 2)));
+  expect(await all(batches)).toEqual([0, 1]);
+});
+
+it('A column of large values is cut into objects also if it begins with nulls', async () => {
+  const { storage, objects } = place();
+  const batches = await client(storage);
+  await batches.put({ n: numbers.map((n) => (n < 16 ? null : 'x'.repeat(100_000))) });
+  expect(Math.max(...[...objects.values()].map(({ length }) => length))).toBeLessThan(2 ** 21);
+});

@@ -59,11 +59,16 @@ function lentRuns(some: SomeRows): Runs {
   );
 }
 
-/** A meta that has travelled is known by its columns, which have a place for each row. */
-function isWhole({ rows, columns }: Pick<Located, 'rows'> & Partial<Located>): boolean {
+/** A meta that has travelled is known by its columns, which have a place for each row, or else by its partition. */
+function isWhole({
+  rows,
+  columns,
+  partition,
+}: Pick<Located, 'rows'> & Partial<Located> & { readonly partition?: string }): boolean {
   const count = countOf(rows);
   return (
     Array.isArray(columns) &&
+    (columns.length > 0 || partition !== undefined) &&
     columns.every((column) => Array.isArray(column?.blocks) && countOf(column.blocks) === count)
   );
 }

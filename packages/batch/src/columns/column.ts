@@ -180,7 +180,9 @@ export function sizeOf({ name, type }: ColumnForm, column: Column): number {
   const sum = (lengths: readonly number[]): number => lengths.reduce((all, length) => all + length, 0);
   if (type === 'string') return sum((column as readonly string[]).map(({ length }) => length + 4));
   if (type.endsWith('[]')) return sum((column as readonly TypedArray[]).map(({ byteLength }) => byteLength));
-  const some = column.slice(0, 16);
+  // From all over the column, since it may begin with nulls or small cells.
+  const step = Math.max(1, column.length / 16);
+  const some = column.slice(0, 16).map((_, at) => column[Math.floor(at * step)]);
   return (packed(name, some).length / some.length) * column.length;
 }
 

@@ -30,7 +30,7 @@ export interface ListedCheckpoint {
   readonly isDamaged?: true;
 }
 
-async function namesIn(storage: BlockStore): Promise<string[]> {
+export async function namesIn(storage: BlockStore): Promise<string[]> {
   const text = Buffer.from((await readObject(storage, index)) ?? []).toString();
   return text.split('\n').filter((name) => name !== '');
 }
@@ -56,6 +56,11 @@ export async function setListed(storage: BlockStore, name: string, isListed: boo
     if (changed.length > 0) await writeObject(storage, index, Buffer.from(changed.join('\n')));
     else valueOf((await storage.deleteMany([{ name: index }]))[0]);
   }
+}
+
+/** Lists these checkpoints again, after the unit that had the list may have been left out. */
+export async function keepListed(storage: BlockStore, names: readonly string[], clock: Clock): Promise<void> {
+  for (const name of names) await inTurn(clock, () => setListed(storage, name, true));
 }
 
 /** The same as `manifestOf`, but a listed one that is damaged has no segments. Any other object may be part of something else. */

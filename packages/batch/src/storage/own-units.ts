@@ -1,6 +1,8 @@
+import type { UnitList } from '../catalog/ops.ts';
 import { BatchError } from '../errors.ts';
+import type { CatalogLink } from '../link.ts';
 import type { BlockStore } from './block-store.ts';
-import { listCheckpoints } from './checkpoint-list.ts';
+import { namesIn } from './checkpoint-list.ts';
 import { hashOf, objectsOf, readObject } from './manifest.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 
@@ -34,14 +36,16 @@ export function withOwnUnits(store: BlockStore): BlockStore {
 
 /**
  * Checkpoints are not moved, since their readers name units by themselves. A unit that is lost holds nothing up.
+ * Returns the names that are listed, also on these units.
  * @throws BatchError `bad_request` if one of these units has a part of a checkpoint
  */
-export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<string, BlockStore>): Promise<void> {
-  if (units.size === 0) return;
-  const listed = await listCheckpoints(all).catch(() => []);
+export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<string, BlockStore>): Promise<string[]> {
+  if (units.size === 0) return [];
+  const lists = await Promise.all([all, ...units.values()].map((store) => namesIn(store).catch(() => [])));
+  const listed = [...new Set(lists.flat())];
   for (const [unit, store] of units)
     try {
-      for (const { name } of listed)
+      for (const name of listed)
         for (const object of await objectsOf(all, name))
           if ((await readObject(store, object)) !== undefined)
             throw new BatchError(
@@ -52,6 +56,21 @@ export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<s
     } catch (error) {
       if (error instanceof BatchError && error.code === 'bad_request') throw error;
     }
+  return listed;
+}
+
+/** A storage whose writes fail once a unit that it has used is left out, since `settle` sees only complete checkpoints. */
+export function whileUnitsStay(store: BlockStore, link: CatalogLink, known: () => UnitList | undefined): BlockStore {
+  const used = new Set<string>();
+  const putMany: BlockStore['putMany'] = async (...args) => {
+    for (const name of known()?.names ?? []) used.add(name);
+    const replies = await store.putMany(...args);
+    const units = await link.ask({ op: 'units' });
+    const left = [...used].find((name) => units?.names.includes(name) === false);
+    if (left === undefined) return replies;
+    throw new BatchError('storage', `settle has left out the unit ${left} while the checkpoint was written`);
+  };
+  return { ...store, putMany };
 }
 
 /**

@@ -10,7 +10,8 @@ import type { BatchMeta } from '../meta.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { shakeHands } from './handshake.ts';
-import { mustHaveNoCheckpoint, proveUnits, withOwnUnits } from './own-units.ts';
+import { keepListed } from './checkpoint-list.ts';
+import { mustHaveNoCheckpoint, proveUnits, whileUnitsStay, withOwnUnits } from './own-units.ts';
 import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } from './packed.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 import { BlockCache } from './block-cache.ts';
@@ -115,8 +116,10 @@ export class StorageManager {
   }
 
   /** A storage for checkpoints. This client's own one has the units of its catalog. */
-  viewOf(storage: BlockStore): BlockStore {
-    return storage === this.#given ? this.#options.blocks : storage;
+  async viewOf(storage: BlockStore): Promise<BlockStore> {
+    if (storage !== this.#given) return storage;
+    if (this.#units !== undefined) this.#learn(await this.#options.link.ask({ op: 'units' }));
+    return this.#options.blocks;
   }
 
   /** Lets `finish` wait until the result is called. */
@@ -293,7 +296,12 @@ export class StorageManager {
       const columns = meta.columns.map((own, at) => ({ ...own, arrow: own.arrow ?? known[at]?.arrow }));
       return this.#gather({ ...meta, columns }, new Map());
     }
-    const blocks = await this.#read(meta, bounds);
+    const version = this.#units?.version;
+    const blocks = await this.#read(meta, bounds).catch(async (error: unknown) => {
+      const isStorage = error instanceof BatchError && error.code === 'storage';
+      if (isStorage && (await this.#hasNewerUnits(version, bounds))) return undefined;
+      throw error;
+    });
     if (blocks !== undefined) return this.#gather(meta, blocks);
     // Cells were replaced, removed or moved since the rows were listed.
     const [current, units] = await Promise.all([
@@ -347,6 +355,8 @@ export class StorageManager {
       bounds,
     );
     const deleted = all.filter((_, at) => replies[at]?.ok === true);
+    if (deleted.length < all.length && (await this.#hasNewerUnits(version, bounds)))
+      return this.remove(garbage, bounds);
     if (deleted.length === 0) return 0;
     const call = { op: 'swept', blocks: runsOf(deleted), units: version, born: this.#born } as const;
     const units = await this.#options.link.ask(call).catch((error: unknown) => {
@@ -381,12 +391,16 @@ export class StorageManager {
       store.spreadOver?.(units, []); // Refuses wrong ones.
       this.#learn(this.#units ?? null); // Puts go there only when the catalog knows them.
       if (now !== undefined && now.version > (this.#units?.version ?? 0)) this.#learn(now);
-      const opened = this.#given instanceof SpreadBlocks ? [...this.#given.opened] : [];
-      const leaving = opened.filter(([name]) => now?.names.includes(name) === true && !units.includes(name));
-      await mustHaveNoCheckpoint(store, new Map(leaving));
+      await this.#mayLeave(now?.names.filter((name) => !units.includes(name)) ?? []);
       await link.ask({ op: 'spread', units: [...new Set(units)] });
     }
     return this.#settle([]);
+  }
+
+  /** Returns the names of the checkpoints in the storage. @throws BatchError `bad_request` if these units have a part of one */
+  #mayLeave(units: readonly string[]): Promise<string[]> {
+    const opened = this.#given instanceof SpreadBlocks ? [...this.#given.opened] : [];
+    return mustHaveNoCheckpoint(this.#options.blocks, new Map(opened.filter(([name]) => units.includes(name))));
   }
 
   /** @throws BatchError `closed` if this client has the names of blocks from before a restore, and would find none */
@@ -434,7 +448,9 @@ export class StorageManager {
     if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
     const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
     if (mark !== null) await move([mark]).catch(() => undefined);
+    const checkpoints = await this.#mayLeave(units?.former ?? []); // One may have ended since the first look.
     if (units !== null) this.#learn(await link.ask({ op: 'settled', version: units.version }));
+    await keepListed(store, checkpoints, link.clock);
     if (mark !== null) await this.#prove(mark, true); // Its unit may be lost.
     return moved;
   }
@@ -456,6 +472,15 @@ export class StorageManager {
     return undefined;
   }
 
+  /** Looks for units after this version, and takes them. A unit that fails may have been left out, and shut down. */
+  async #hasNewerUnits(version: number | undefined, bounds: CallBounds = {}): Promise<boolean> {
+    if (version === undefined) return false;
+    const units = await this.#options.link.ask({ op: 'units' }, bounds).catch(() => null);
+    if (units === null || units.version <= version) return false;
+    this.#learn(units);
+    return true;
+  }
+
   /** Others have changed the units. */
   #learn(units: UnitList | null): void {
     if (units === null || this.#options.blocks.units === undefined) return;
@@ -473,7 +498,9 @@ export class StorageManager {
       return blocks.getMany(names);
     };
     if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
-    return writeCheckpoint({ link, from: { getMany }, to, name, nameOf: (block, notes) => this.#nameOf(block, notes) });
+    const nameOf = this.#nameOf.bind(this);
+    const target = to === blocks && this.#units !== undefined ? whileUnitsStay(to, link, () => this.#units) : to;
+    return writeCheckpoint({ link, from: { getMany }, to: target, name, nameOf });
   }
 
   /** Reads a checkpoint into a catalog without rows. @throws BatchError `storage` if it is damaged */
@@ -501,6 +528,7 @@ export class StorageManager {
       ...this.#nameOf(begun.block + at),
       bytes: giveRows(block, sliceRuns(begun.rows, block.start, block.start + block.count)),
     }));
+    const version = this.#units?.version;
     const replies = await this.#options.blocks.putMany(named, { timeout: putLease, signal }).catch(async (cause) => {
       await this.#undo(begun.put, [], signal);
       throw this.#failure(cause, signal);
@@ -508,6 +536,7 @@ export class StorageManager {
     const notes = replies.map((reply) => (reply.ok ? reply.value : undefined));
     const failed = replies.find((reply) => !reply.ok);
     if (failed === undefined || failed.ok) return notes;
+    if (await this.#hasNewerUnits(version, { signal })) return this.#write(blocks, begun, { signal });
     await this.#undo(begun.put, notes, signal);
     throw this.#failure(failed.error, signal);
   }
