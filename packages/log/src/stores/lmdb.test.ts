@@ -1,11 +1,12 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { open as openLmdb } from 'lmdb';
 import { LmdbConnection } from '@muster/backends/lmdb';
+import { systemClock, type Clock } from '@muster/base';
 import { packRecord } from '../backend/record.ts';
 import type { Log, LogFence } from '../log.ts';
 import { bundledSuite } from '../testing/bundled-suite.ts';
@@ -314,6 +315,21 @@ it.each([false, true])('neither writes nor reads after its directory was removed
   const calls = [waiting, log.append([Buffer.from('2')]), log.end(), store.list?.(''), store.remove('a')];
   await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/logs\.mdb was removed or replaced/)));
   await store.close();
+});
+
+it('fails a follower that has waited for long when its directory is moved away', async () => {
+  const directory = place();
+  let longWaits = 0;
+  const after: Clock['after'] = (ms, run) => {
+    if (ms === 30_000 && (longWaits += 1) === 2) renameSync(directory, place());
+    return systemClock.after(1, run);
+  };
+  const writer = await lmdbLogs({ directory });
+  await writer.open('a').append([Buffer.from('1')]);
+  const store = await lmdbLogs({ directory, clock: { ...systemClock, after } });
+  const follower = store.open('a').follow()[Symbol.asyncIterator]();
+  await expect(follower.next().then(() => follower.next())).rejects.toThrow(/was removed or replaced/);
+  await Promise.all([writer.close(), store.close()]);
 });
 
 it.each(['first', 'second'])(

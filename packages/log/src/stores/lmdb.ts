@@ -41,7 +41,9 @@ export interface LmdbLogs extends LogStore {
 /** A page ends with so many records, or as soon as it has so many bytes: reading it blocks this process. */
 const [pageRecords, pageBytes] = [256, 4 * 1024 * 1024];
 /** A database tells of a write before others can read it, and its writer may be held up: followers look again after these ms. */
-const settleMs = [10, 50, 250, 1_000, 5_000, 30_000];
+const settleMs = [10, 50, 250, 1_000, 5_000];
+/** Milliseconds between their later looks, because nothing tells of a directory that was moved away. */
+const idleMs = 30_000;
 const nothing = new Uint8Array(0);
 
 /**
@@ -334,8 +336,7 @@ class LmdbBackend implements LateBackend {
   #look(step: number): void {
     this.#watchers.wakeAll();
     this.#settling?.cancel();
-    const ms = settleMs[step];
-    if (ms !== undefined) this.#settling = this.#clock.after(ms, () => this.#look(step + 1));
+    this.#settling = this.#clock.after(settleMs[step] ?? idleMs, () => this.#look(step + 1));
   }
 
   watch(log: string, wake: () => void): () => void {

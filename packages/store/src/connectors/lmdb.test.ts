@@ -14,6 +14,7 @@ const root = newFolder('lmdb-connector');
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 let directories = 0;
 const fresh = (): string => join(root, `${(directories += 1)}`);
+const stopped = { ...systemClock, now: () => 0 };
 
 connectorSuite({ describe, it }, 'lmdbConnector', {
   open: () => lmdbConnector({ directory: fresh(), fsync: false }),
@@ -87,19 +88,29 @@ describe('an lmdb connector', () => {
 
   it('evicts from the copy that has replaced its directory', async () => {
     const [directory, copy] = [fresh(), fresh()];
-    let later = 0;
-    const clock = { ...systemClock, now: () => systemClock.now() + later };
-    const connector = await lmdbConnector({ directory, clock });
+    const connector = await lmdbConnector({ directory, clock: stopped });
     const key = await connector.put(pattern(10));
     await (await lmdbConnector({ directory: copy })).close();
     copyFileSync(join(directory, 'objects.mdb'), join(copy, 'objects.mdb'));
     rmSync(directory, { recursive: true });
     renameSync(copy, directory);
-    later += 1_000;
     await connector.evict(key);
-    await connector.put(pattern(1));
-    expect(await connector.exists(key)).toBe(false);
-    await connector.close();
+    const later = await lmdbConnector({ directory });
+    expect(await later.exists(key)).toBe(false);
+    await Promise.all([connector.close(), later.close()]);
+  });
+
+  it('neither puts into a database that was just moved away, nor calls an object missing by it', async () => {
+    const directory = fresh();
+    const open = (): ReturnType<typeof lmdbConnector> => lmdbConnector({ directory, clock: stopped, report: () => {} });
+    const [writer, reader] = [await open(), await open()];
+    await reader.get(await writer.put(pattern(10)));
+    renameSync(directory, fresh());
+    const key = await writer.put(pattern(3));
+    await expect(reader.get(key)).rejects.toMatchObject({ code: 'lost' });
+    const later = await open();
+    expect(await later.stat(key)).toEqual({ size: 3 });
+    await Promise.all([writer.close(), reader.close(), later.close()]);
   });
 
   it('creates its directory again if it was removed while in use', async () => {

@@ -52,7 +52,7 @@ export async function lmdbConnector(options: LmdbConnectorOptions): Promise<Conn
   });
 }
 
-/** Milliseconds between two looks whether the database was removed. */
+/** Milliseconds between two looks whether the database was removed, while reads find their objects. */
 const lookEvery = 1_000;
 
 interface LmdbBackendOptions {
@@ -85,7 +85,7 @@ class LmdbBackend implements Backend {
   }
 
   read(id: string): Uint8Array | undefined {
-    return this.#current().getBinary(id);
+    return this.#current().getBinary(id) ?? this.#missing();
   }
 
   write(id: string, bytes: Uint8Array): Promise<unknown> {
@@ -109,7 +109,7 @@ class LmdbBackend implements Backend {
   }
 
   size(id: string): number | undefined {
-    return this.#current().getBinaryFast(id)?.length;
+    return this.#current().getBinaryFast(id)?.length ?? this.#missing();
   }
 
   remove(id: string): Promise<unknown> {
@@ -124,17 +124,22 @@ class LmdbBackend implements Backend {
 
   /** Whether somebody has removed the directory while it was in use. */
   #isGone(): boolean {
-    const now = this.#options.clock.now();
-    if (now >= this.#nextLook) {
-      this.#nextLook = now + lookEvery;
-      this.#isRemoved ||= this.#connection.isRemoved();
-    }
-    return this.#isRemoved;
+    return (this.#isRemoved ||= this.#connection.isRemoved());
+  }
+
+  #checkThere(): void {
+    if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed`);
+    this.#nextLook = this.#options.clock.now() + lookEvery;
+  }
+
+  /** A database that has taken the place of this one may have the object. */
+  #missing(): undefined {
+    this.#checkThere();
   }
 
   /** The database with all that other processes have committed. By itself, lmdb shows that only after a timer. */
   #current(): LmdbConnection['database'] {
-    if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed`);
+    if (this.#isRemoved || this.#options.clock.now() >= this.#nextLook) this.#checkThere();
     this.#connection.database.resetReadTxn();
     return this.#connection.database;
   }
