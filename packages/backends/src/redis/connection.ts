@@ -158,8 +158,8 @@ export class RedisConnection {
     }
   }
 
-  /** The keys that begin with `prefix`, of all servers, some at a time. It fails if keys may have changed their server meanwhile. */
-  async *scan(prefix: string): AsyncGenerator<readonly Buffer[]> {
+  /** The keys that begin with `prefix`, perhaps of one type, of all servers, some at a time. It fails if keys may have changed their server meanwhile. */
+  async *scan(prefix: string, type?: 'stream'): AsyncGenerator<readonly Buffer[]> {
     const { topology } = this.#shared.servers;
     const owners = async (): Promise<readonly (string | undefined)[]> => {
       await topology.catchingUp?.();
@@ -171,7 +171,7 @@ export class RedisConnection {
       const socket = this.#socket(address);
       let cursor = '0';
       do {
-        const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000'];
+        const args = ['SCAN', cursor, 'MATCH', pattern, 'COUNT', '1000', ...(type ? ['TYPE', type] : [])];
         const [next, keys] = await this.#attempt<[Buffer, Buffer[]]>('', args, address, 0);
         // A cursor means something else to another process.
         if (this.#lane.sockets.get(address) !== socket)

@@ -44,6 +44,14 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     again: () => redisLogs({ url, prefix: `muster:${places}:` }),
   });
 
+  it('lists neither the objects nor the topics that share its prefix', async () => {
+    const store = await opened({ url, prefix: 'muster:shop:' });
+    await command(server, 'SET', 'muster:shop:object', 'a');
+    for (const topic of ['{orders}', '={orders}']) await command(server, 'XADD', `muster:shop:${topic}`, '*', 'v', 'a');
+    for (const name of ['orders', '{mine}']) await store.open(name).append([Buffer.from('a')]);
+    expect([...((await store.list?.('')) ?? [])].sort()).toEqual(['orders', '{mine}']);
+  });
+
   it('lists no logs of another prefix, although its own looks like a pattern', async () => {
     const [own, other] = await Promise.all(['muster:[x]*', 'muster:x-'].map((prefix) => redisLogs({ url, prefix })));
     await own?.open('mine').append([Buffer.from('a')]);

@@ -94,6 +94,11 @@ if not newest or newest[2][2]:sub(2, 1 + #ARGV[2]) ~= ARGV[2] then return end
 local last = string.match(newest[1], '^%d+')
 call('XTRIM', KEYS[1], 'MINID', tonumber(ARGV[1]) < tonumber(last) and ARGV[1] or last)`);
 
+/** Whether a stream holds records. */
+const isLog = redisScript(`
+local newest = call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
+return newest and newest[2][1] == 'r' and 1 or 0`);
+
 /** Stores a name as the owner of a key unless it has one, and answers with the owner. It always writes, for WAIT. */
 const claim = redisScript(`
 local owner = call('GET', KEYS[1]) or ARGV[1]
@@ -204,8 +209,12 @@ class RedisBackend implements LogBackend {
 
   async *list(): AsyncGenerator<readonly string[]> {
     const skipped = Buffer.byteLength(this.#prefix);
-    for await (const keys of this.#connection.scan(this.#prefix)) {
-      const rests = keys.map((key) => key.subarray(skipped)).filter(([mark]) => mark !== 0xff);
+    for await (const keys of this.#connection.scan(this.#prefix, 'stream')) {
+      // An event system with the same prefix has streams too, whose names are in braces.
+      const areLogs = await Promise.all(
+        keys.map(async (key) => !key.includes('{', skipped) || (await this.#connection.run(isLog, [key])) === 1),
+      );
+      const rests = keys.filter((_, at) => areLogs[at]).map((key) => key.subarray(skipped));
       yield await Promise.all(rests.map((rest) => this.#nameOf(rest)));
     }
   }
