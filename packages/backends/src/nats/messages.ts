@@ -216,10 +216,15 @@ export class Messages {
     return undefined;
   }
 
-  /** Some versions do not answer direct requests for a stream that is missing. */
+  /** Some versions do not answer direct requests for a stream that is missing, or that allows them no more. */
   readonly #check = (): Promise<unknown> =>
     (this.#checking ??= this.#nats
       .ask(({ streams }) => streams.info(this.#stream))
+      .then(({ config }) => {
+        if (config.allow_direct) return;
+        this.#isDirect = false;
+        throw new BackendError('unreachable', `allow_direct of the stream ${this.#stream} was turned off`);
+      })
       .finally(() => (this.#checking = undefined)));
 
   /** Undefined: the account has no room for another one, or a cluster has given it to a member that is away. */

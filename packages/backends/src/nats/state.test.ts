@@ -25,3 +25,12 @@ it('lists all consumers of a cluster that gives the length of a page as the tota
   const nats = server((page) => ({ total: page.length, consumers: page.map((name) => ({ name })) }));
   expect((await consumersOf(nats, 'S')).map(({ name }) => name)).toEqual(names);
 });
+
+it('fails rather than give a list without those whose servers have not answered', async () => {
+  const nats = server(() => ({ total: 0, missing: ['silent'] }));
+  for (const list of [streamsOf, consumersOf])
+    await expect(list(nats, 'S')).rejects.toMatchObject({
+      code: 'unreachable',
+      detail: expect.stringContaining('silent') as string,
+    });
+});

@@ -8,6 +8,8 @@ interface Paged {
   readonly total?: number;
   /** Most items in one answer. */
   readonly limit?: number;
+  /** The names of those that are left out, because their servers have not answered. */
+  readonly missing?: readonly string[];
 }
 
 interface Page<T> extends Paged {
@@ -57,7 +59,9 @@ export function consumersOf(nats: NatsConnection, stream: string): Promise<Consu
     ({ name }) => name,
     async (offset) => {
       const page = await answerTo<{ consumers?: ConsumerInfo[] }>(nats, `CONSUMER.LIST.${stream}`, { offset });
-      return { ...page, items: page.consumers ?? [] };
+      const items = page.consumers ?? [];
+      // One whose servers are known to be away is there without a name, as if it had read nothing. That may last, and callers see it.
+      return { ...page, items, ...(items.some(({ name }) => name === '') && { missing: [] }) };
     },
   );
 }
@@ -70,7 +74,9 @@ async function wholeList<T>(
 ): Promise<T[]> {
   const all = new Map<string, T>();
   for (let offset = 0; ;) {
-    const { items, total = 0, limit } = await pageAt(offset);
+    const { items, total = 0, limit, missing } = await pageAt(offset);
+    if (missing?.length)
+      throw new BackendError('unreachable', `${missing[0]}, one of ${what}, is on a server that is away`);
     if (offset > 0 && !items.some((item) => all.has(nameOf(item))))
       throw new BackendError('unreachable', `too many of ${what} were removed while they were listed`);
     for (const item of items) all.set(nameOf(item), item);

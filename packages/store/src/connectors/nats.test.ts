@@ -102,6 +102,15 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     },
   );
 
+  it('goes on reading after direct requests to its stream were turned off', async () => {
+    const { stream, ...rest } = options();
+    const connector = await natsConnector({ ...rest, stream });
+    const key = await connector.put(pattern(10));
+    await manager.streams.update(stream, { allow_direct: false });
+    expect(await connector.stat(key)).toEqual({ size: 10 });
+    await connector.close();
+  });
+
   it('does not get an evicted object from a mirror of its stream', async () => {
     const { stream, ...rest } = options();
     const connector = await natsConnector({ ...rest, stream });

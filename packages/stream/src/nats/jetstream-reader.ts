@@ -542,7 +542,8 @@ export class JetStreamReader implements Subscription {
     this.#mayMiss = false;
     if (this.#trimmer) return;
     const arrival = { reply: '', attempt: 1, deliveries: 1, losses: this.#losses, came: nats.clock.now() };
-    for (const message of await places.forgotten(topic))
+    const failed = (error: unknown): Promise<never> => ((this.#mayMiss = true), Promise.reject(error));
+    for (const message of await places.forgotten(topic).catch(failed))
       if (!this.#held.has(`${message.place}`)) this.#offer({ ...message, position: `${message.place}`, ...arrival });
   }
 
