@@ -93,3 +93,71 @@ it('Timers get a turn between synchronous parts, also if the first began after s
   // Only between two of these do timers run for certain.
   expect(order).toEqual(['turn', 'turn']);
 });
+
+it('A stage with concurrency does the rows that its onError gives back at the end', async () => {
+  const { clock, batches } = await lab(1);
+  await batches.open({ attempts: 1 });
+  await batches.finish();
+  const onError = () => pause(50, { clock }).then(() => batches.retry('t'));
+  let calls = 0;
+  const stage = batches.stage('t', { reads: ['x'], concurrency: 2, onError }, () => {
+    if ((calls += 1) === 1) throw new Error('busy');
+  });
+  await clock.pass(1_000);
+  expect(await stage).toEqual({ done: 1, dropped: 0, failed: 1 });
+});
+
+it('A stage aborts its function when its client is closed', async () => {
+  const { batches, task } = await lab(2);
+  let isAborted = false;
+  const stage = batches.stage('t', { reads: ['x'] }, async (_, { signal }) => {
+    await batches.close();
+    isAborted = signal.aborted;
+  });
+  await expect(stage).rejects.toMatchObject({ code: 'closed' });
+  expect([isAborted, await task()]).toMatchObject([true, { ready: 2 }]);
+});
+
+it('A stage does not take an error that is returned for success', async () => {
+  const { batches, task } = await lab(2);
+  await batches.finish();
+  const stage = batches.stage('t', { reads: ['x'] }, () => new Error('down') as never);
+  await expect(stage).rejects.toMatchObject({ code: 'bad_request' });
+  expect(await task()).toMatchObject({ ready: 2 });
+});
+
+it('A drop that comes too late says so', async () => {
+  const { batches } = await lab(1);
+  await batches.finish();
+  let late = (): void => undefined;
+  await batches.stage('t', { reads: ['x'] }, (_, { drop }) => void (late = () => drop(0)));
+  expect(late).toThrow('after it had returned');
+});
+
+it.each([2_000, 12_000])('Small puts do not overtake a large one while a row goes each %i ms', async (ms) => {
+  const { clock, batches } = await lab(10);
+  await batches.open({ rows: 10, removeAfter: ['t'] });
+  const order: number[] = [];
+  const put = (rows: number) => batches.put({ x: range(rows) }).then(() => order.push(rows));
+  const stage = batches.stage('t', { reads: ['x'], size: 1 }, () => pause(ms, { clock }));
+  const puts = [put(8), pause(100, { clock }).then(() => put(1))];
+  await clock.pass(10 * ms);
+  expect(order).toEqual([8, 1]);
+  await batches.finish();
+  await clock.pass(10 * ms);
+  await Promise.all([stage, ...puts]);
+});
+
+it.each([
+  ['no row is claimed', false, 6_000],
+  ['a claim does not end', true, 66_000],
+])('A large put for which no room comes lets others pass if %s', async (_, isClaimed, ms) => {
+  const { clock, batches } = await lab(5);
+  await batches.open({ rows: 10 });
+  if (isClaimed) await batches.claim(['x'], 1, { task: 't', lease: 600_000 });
+  const large = batches.put({ x: range(8) }).catch(() => undefined);
+  const small = pause(100, { clock }).then(() => batches.put({ x: [1] }));
+  await clock.pass(ms);
+  expect((await batches.list(['x'])).rows).toEqual([0, 6]);
+  await Promise.all([small, large, batches.finish()]);
+});

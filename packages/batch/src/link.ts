@@ -187,6 +187,7 @@ export class CatalogLink {
     // Most calls need not wait, and so can share a message.
     let answer: ResultOf<O> = await this.ask(op, { timeout: Math.max(timeout, defaultTimeout), signal }, timeout);
     let call = op;
+    let waiter: number | undefined;
     for (let attempt = 0; answer === 'empty' || answer === 'full';) {
       const left = until - this.clock.now();
       if (left <= 0) throw new BatchError('timeout', `${op.op} waited for ${timeout} ms`);
@@ -197,7 +198,12 @@ export class CatalogLink {
         left === Infinity ? undefined : this.clock.after(Math.min(left + silentMs, 2 ** 30), () => over.abort());
       const release = timeout === Infinity ? undefined : holdProcess();
       try {
-        answer = accepted<O>(await this.#park(call, Math.min(left, parkMs), over, [signal, closed]));
+        const parked = {
+          ...call,
+          waiter: (waiter ??= this.newKey()),
+          ...(answer === 'full' && left > parkMs && { returns: true }),
+        };
+        answer = accepted<O>(await this.#park(parked, Math.min(left, parkMs), over, [signal, closed]));
         [call, attempt] = [op, 0];
         const undo = signal?.aborted === true || closed?.aborted === true ? undoOf(op, answer) : undefined;
         if (undo !== undefined) {
@@ -218,12 +224,12 @@ export class CatalogLink {
 
   /** A signal asks the catalog to answer now. To hang up would lose the rows or the room of an answer that is on its way. */
   async #park(
-    op: Op,
+    op: Op & { readonly waiter: number },
     ms: number,
     over: AbortController,
     signals: readonly (AbortSignal | undefined)[],
   ): Promise<unknown> {
-    const waiter = this.newKey();
+    const { waiter } = op;
     const hangUp = (): void => over.abort();
     let timer: Timer | undefined;
     const stop = (): void => {
@@ -237,11 +243,7 @@ export class CatalogLink {
     };
     const forgets = signals.map((one) => one && onAbort(one, stop));
     try {
-      return await this.#catalog.call(
-        'wait',
-        { op: { ...op, waiter }, ms },
-        { signal: over.signal, timeout: Infinity },
-      );
+      return await this.#catalog.call('wait', { op, ms }, { signal: over.signal, timeout: Infinity });
     } finally {
       timer?.cancel();
       for (const forget of forgets) forget?.();

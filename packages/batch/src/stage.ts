@@ -66,18 +66,25 @@ export class Stage {
   }
 
   async run(): Promise<StageCounts> {
-    const { signal, concurrency } = this.#parts;
+    const { signal, closed, concurrency } = this.#parts;
     const over = this.#over;
     const cancel = (): void => over.abort(new BatchError('cancelled', undefined, { cause: signal?.reason }));
     if (signal?.aborted === true) cancel();
-    const forget = signal && onAbort(signal, cancel);
+    const forgets = [signal && onAbort(signal, cancel), onAbort(closed, () => over.abort(new BatchError('closed')))];
     const slots = new Slots(concurrency);
     const running = new Set<Promise<unknown>>();
     try {
       for (;;) {
         await slots.take(over.signal);
+        const isLast = running.size === 0;
         const claim = await this.#parts.claim(over.signal);
-        if (claim === undefined) break;
+        if (claim === undefined) {
+          await Promise.all(running);
+          // Otherwise `onError` may have given rows back meanwhile.
+          if (isLast || this.#counts.failed === 0) break;
+          slots.give();
+          continue;
+        }
         // Rows that have failed may kill this process, so no others are in work beside them.
         const before = isRetry(claim) ? Promise.all(running) : undefined;
         const working = this.#finish(claim, before).finally(() => (running.delete(working), slots.give()));
@@ -88,7 +95,7 @@ export class Stage {
       over.abort(error);
     }
     await Promise.all(running);
-    forget?.();
+    for (const forget of forgets) forget?.();
     over.signal.throwIfAborted();
     return this.#counts;
   }
@@ -147,7 +154,11 @@ export class Stage {
     const rows = BatchMeta.rows(meta);
     const cells = await this.#parts.storage.getData(meta, { signal });
     const dropped = new Set<number>();
-    const drop = (at: number): void => void dropped.add(at);
+    let hasReturned = false;
+    const drop = (at: number): void => {
+      if (hasReturned) throw wrong(`called drop(${shown(at)}) after it had returned; await all of its work`);
+      dropped.add(at);
+    };
     let made: Columns | void;
     try {
       const result = this.#parts.work(cells, {
@@ -166,6 +177,7 @@ export class Stage {
     }
     // It may have skipped or dropped rows only because of the signal.
     signal.throwIfAborted();
+    hasReturned = true;
     await this.#save(claim, madeOf(rows, dropped, made ?? {}));
   }
 
@@ -195,12 +207,14 @@ export class Stage {
 const failedFor = (cause: unknown): RowsFailed =>
   new RowsFailed(cause instanceof Error ? cause.message : shown(cause), { cause });
 
+const wrong = (what: string): BatchError => new BatchError('bad_request', `the function of the stage ${what}`);
+
 /** Checks what the function has returned. A wrong shape is a mistake of the program, not of a row. @throws BatchError `bad_request` */
 function madeOf(rows: readonly number[], dropped: ReadonlySet<number>, columns: Columns): Made {
-  const wrong = (what: string): BatchError => new BatchError('bad_request', `the function of the stage ${what}`);
   for (const at of dropped)
     if (typeof at !== 'number' || rows[at] === undefined)
       throw wrong(`dropped ${shown(at)}, which is no place among its ${rows.length} rows`);
+  if (columns instanceof Error) throw wrong(`must throw its errors; it returned ${shown(columns.message)}`);
   if (typeof columns !== 'object' || Symbol.iterator in columns || Symbol.asyncIterator in columns)
     throw wrong(`must return an object with columns, or nothing; got ${shown(columns)}`);
   const places = [...rows.keys()].filter((at) => !dropped.has(at));

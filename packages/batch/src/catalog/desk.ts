@@ -28,8 +28,19 @@ export type Record = (entry: LoggedCall) => OpOutcome<Change>[];
 interface ParkedCall {
   readonly op: Op;
   /** Tries again. False: it still has to wait. */
-  readonly retry: () => boolean;
-  readonly refuse: (answer: Refused) => void;
+  retry: () => boolean;
+  refuse: (answer: Refused) => void;
+  /** Its caller was told to ask again, and it keeps its place so long. */
+  keptUntil?: number | undefined;
+  /** When it began to wait, or last saw rows go. */
+  movedAt: number;
+  readonly waiter: unknown;
+}
+
+/** What a caller adds to a call that waits. `returns`: it asks again if it is told to. */
+interface Waiter {
+  readonly waiter?: unknown;
+  readonly returns?: unknown;
 }
 
 export interface DeskOptions {
@@ -48,6 +59,11 @@ const idleAnswers: { readonly [Name in Change['op']]?: OpOutcome } = {
 
 /** Tokens in one entry of the log. */
 const mostForgotten = 1_000;
+
+/** For so long, a put keeps its place while its caller asks again. */
+const returnMs = 1_000;
+/** For so long, a put expects room from rows that are claimed. Their consumer may itself wait behind it. */
+const patienceMs = 60_000;
 
 const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer === 'full';
 
@@ -112,7 +128,7 @@ export class Desk {
 
   /** Answers a call as soon as it has not to wait any more. When the signal is aborted, it is answered as it is then. */
   wait(call: unknown, record: Record, signal: AbortSignal): Promise<OpOutcome> {
-    const { waiter, ...op } = (call ?? {}) as { readonly waiter?: unknown };
+    const { waiter, returns, ...op } = (call ?? {}) as Waiter;
     const [first] = this.ask([op], record) as [OpOutcome];
     const { room = 0, partition } = op as { readonly room?: number; readonly partition?: string };
     // Its room is too small, and may be what it would wait for.
@@ -121,16 +137,25 @@ export class Desk {
       return this.wait(call, record, signal);
     }
     if (!isWaiting(first) || signal.aborted) return Promise.resolve(first);
+    const { catalog, now } = this.#options;
     const queue = this.#queueOf(op as Op);
+    const kept =
+      first === 'full' ? [...queue].find((each) => each.keptUntil !== undefined && each.waiter === waiter) : undefined;
+    const rowsBefore = catalog.partitions.get(partition ?? '')?.rows ?? 0;
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        queue.delete(waiting);
+        if (waiting.keptUntil === undefined) queue.delete(waiting);
         this.#stops.delete(waiter);
-        signal.removeEventListener('abort', giveUp);
+        signal.removeEventListener('abort', endTurn);
       };
       const giveUp = (): void => {
         leave();
         resolve(first);
+      };
+      const endTurn = (): void => {
+        if (returns === true && this.#expectsRoom(waiting, catalog.partitions.get(partition ?? ''), rowsBefore))
+          waiting.keptUntil = now() + returnMs;
+        giveUp();
       };
       const retry = (): boolean => {
         try {
@@ -148,11 +173,22 @@ export class Desk {
         leave();
         resolve(answer);
       };
-      const waiting: ParkedCall = { op: apartFromKeys(this.#options.catalog, op as Op), retry, refuse };
-      signal.addEventListener('abort', giveUp);
+      const place = kept ?? { op: apartFromKeys(catalog, op as Op), waiter, movedAt: now() };
+      const waiting: ParkedCall = Object.assign(place, { retry, refuse, keptUntil: undefined });
+      signal.addEventListener('abort', endTurn);
       queue.add(waiting);
       if (waiter !== undefined) this.#stops.set(waiter, giveUp);
+      if (kept !== undefined) this.wake();
     });
+  }
+
+  /** Whether room is on its way. If not, it may take the puts behind this one to make some, as for incomplete groups. */
+  #expectsRoom(waiting: ParkedCall, partition: Partition | undefined, rowsBefore: number): boolean {
+    if (partition === undefined) return false;
+    const now = this.#options.now();
+    if (partition.rows < rowsBefore) waiting.movedAt = now;
+    const isInWork = [...partition.tasks.values()].some(({ claimed }) => claimed > 0);
+    return partition.rows < rowsBefore || (isInWork && now - waiting.movedAt < patienceMs);
   }
 
   /** Runs one call in an entry of its own, with what has to be recorded before and after it. */
@@ -217,9 +253,11 @@ export class Desk {
 
   #refuseWaiting(partition: string): void {
     for (const queue of this.#queues.values())
-      for (const { op, refuse } of queue)
-        if ('partition' in op && op.partition === partition)
-          refuse({ refused: 'gone', detail: `the partition "${partition}" was removed` });
+      for (const call of queue)
+        if ('partition' in call.op && call.op.partition === partition) {
+          call.keptUntil = undefined;
+          call.refuse({ refused: 'gone', detail: `the partition "${partition}" was removed` });
+        }
   }
 
   /** Ends what is overdue. */
@@ -233,7 +271,13 @@ export class Desk {
   wake(): void {
     const { catalog } = this.#options;
     for (const [name, queue] of this.#queues) {
-      for (const { op, retry } of queue) {
+      for (const call of queue) {
+        const { op, retry, keptUntil } = call;
+        if (keptUntil !== undefined) {
+          if (keptUntil > this.#options.now()) break;
+          queue.delete(call);
+          continue;
+        }
         const isDone = !catalog.mustWait(op) && retry();
         // A put must not be overtaken by smaller ones for ever. A claim for fewer rows may overtake, while there are any.
         if (!isDone && (isAdding(op) || catalog.mustWait({ ...op, least: 1 } as Op))) break;
