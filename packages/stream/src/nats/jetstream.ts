@@ -1,5 +1,5 @@
 import type { JetStreamOptions } from '@muster/backends';
-import { jetStreamRules, riskOf } from '@muster/backends/nats';
+import { hasLeader, jetStreamRules, riskOf } from '@muster/backends/nats';
 import type { ConsumerConfig, StreamInfo } from '@nats-io/jetstream';
 import { checkOptions, oneOf, systemEntropy, type Rules, type Timer } from '@muster/base';
 import { IdSource } from '@muster/store';
@@ -47,6 +47,18 @@ interface Known {
   looked: number;
   /** The last messages have failed, so the stream may be without a leader. */
   hasFailed?: boolean;
+}
+
+/** How far a batch has come. */
+interface Progress {
+  /** The messages that the server has not confirmed. */
+  left: readonly Message[];
+  /** The place of the last one that it has, and when its stream was made. */
+  last: number;
+  created: string;
+  /** Those with objects, until it is known whether a reader will get them. */
+  objects: readonly { readonly message: Message; readonly place: number }[];
+  readonly unread: Message[];
 }
 
 /** What `open` has put on the server for a topic, and must put there again if the server loses it. */
@@ -112,6 +124,8 @@ class JetStream implements Topics {
   readonly #opened = new Map<string, Opened>();
   /** By topic and producer: the numbers of its drafts, and whether their events are still to come. */
   readonly #drafts = new Map<string, Map<number, boolean>>();
+  /** By the batches that have failed, which their producers publish again. */
+  readonly #interrupted = new WeakMap<readonly Message[], Progress>();
   /** How often the connection was lost. */
   #losses = 0;
 
@@ -168,20 +182,49 @@ class JetStream implements Topics {
       opened.seen = survey.consumers.map(({ config }) => config).filter((config) => config.durable_name);
   }
 
-  async publish(
-    topic: string,
-    messages: readonly Message[],
-    { producer, signal, onProgress, onUnsent }: PublishOptions,
-  ): Promise<readonly Message[]> {
+  async publish(topic: string, messages: readonly Message[], options: PublishOptions): Promise<readonly Message[]> {
     const known = await this.#topic(topic);
-    const unread: Message[] = [];
-    let last = 0;
-    for (let left = messages; left.length > 0;) {
+    const earlier = this.#interrupted.get(messages);
+    // The server knows a repeated message only for two minutes, and after a restart only if it was not deleted. Its object may be gone.
+    const progress =
+      earlier && (await this.#stillHolds(topic, earlier))
+        ? earlier
+        : { left: messages, last: 0, created: '', objects: [], unread: [] };
+    if (earlier) this.#interrupted.delete(messages);
+    try {
+      await this.#continue(topic, known, progress, options);
+    } catch (error) {
+      if (progress.last > 0) this.#interrupted.set(messages, progress);
+      throw error;
+    }
+    return progress.unread;
+  }
+
+  /** False if the server has lost messages that it had confirmed. */
+  async #stillHolds(topic: string, { created, last }: Progress): Promise<boolean> {
+    const stream = await this.#haveTopic(topic);
+    if (!hasLeader(stream)) throw this.#nats.failure('unreachable', `the stream ${stream.config.name} is away`);
+    return stream.created === created && stream.state.last_seq >= last;
+  }
+
+  async #continue(topic: string, known: Known, progress: Progress, options: PublishOptions): Promise<void> {
+    const { producer, signal, onProgress, onUnsent } = options;
+    for (;;) {
+      const { left, last, objects } = progress;
+      if (last > 0) {
+        const isNeeded = await this.#areNeeded(
+          topic,
+          known,
+          objects.map(({ place }) => place),
+        );
+        progress.unread.push(...objects.filter((_, at) => !isNeeded[at]).map(({ message }) => message));
+        progress.objects = [];
+      }
+      if (left.length === 0) return;
       await orUnsent(this.#room(topic, known, signal), left, { signal, onUnsent });
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
-      left = left.slice(fitting.length);
       const places = await this.#places.publish(topic, fitting, producer).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
         known.hasFailed = true;
@@ -192,20 +235,15 @@ class JetStream implements Topics {
         this.#nats.warn(
           `NATS has stored events of "${topic}" out of order, since it got a new leader or was full. None is lost. To keep the order, give the producer "batch: { count: 1 }".`,
         );
-      last = places.at(-1) ?? last;
-      onProgress?.();
-      const objects = fitting
+      progress.left = left.slice(fitting.length);
+      progress.last = places.at(-1) ?? last;
+      progress.created ||= known.stream.created;
+      progress.objects = fitting
         .map((message, at) => ({ message, place: places[at] ?? 0 }))
         .filter(({ message }) => message.hasObject);
-      const isNeeded = await this.#areNeeded(
-        topic,
-        known,
-        objects.map(({ place }) => place),
-      );
-      unread.push(...objects.filter((_, at) => !isNeeded[at]).map(({ message }) => message));
       for (const { draft } of fitting) if (draft !== undefined) this.#draftsOf(topic, producer).set(draft, false);
+      onProgress?.();
     }
-    return unread;
   }
 
   async draft(topic: string, drafts: readonly Draft[], { producer }: PublishOptions): Promise<void> {

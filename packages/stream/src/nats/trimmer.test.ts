@@ -194,6 +194,23 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     expect(report).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('out of order'));
   });
 
+  it.each([
+    ['continues a batch behind the part that was accepted before a failure', false, [1, 2, 3, 3, 4]],
+    ['sends all of a batch again if the stream was lost in that failure', true, [1, 2, 3, 1, 2, 3, 4]],
+  ])('%s', async (_, isLost, numbers) => {
+    const [events, topic] = [await open(), `resumed-${isLost}`];
+    await events.open(topic, { groups: ['a'], behind: 4 });
+    const batch = messages(1, 4);
+    const away = new ClusterError('unavailable', 'No server.');
+    const publish = vi.spyOn(Places.prototype, 'publish');
+    onTestFinished(() => publish.mockRestore());
+    const failing = events.publish(topic, batch, { producer, onProgress: () => publish.mockRejectedValueOnce(away) });
+    await expect(failing).rejects.toBe(away);
+    if (isLost) await manager.streams.delete(`muster-events-${topic}`);
+    await events.publish(topic, batch, { producer });
+    expect(publish.mock.calls.flatMap(([, some]) => some.map(({ number }) => number))).toEqual(numbers);
+  });
+
   it('deletes many events that have expired together without reading each', async () => {
     const events = await open();
     await events.open('burst', { groups: ['a'], keep: { ms: 1e9 } });

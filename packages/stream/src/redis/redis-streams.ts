@@ -132,6 +132,9 @@ class RedisStreams implements Topics {
       if (accepted > 0) onProgress?.();
       refusals = accepted > 0 ? 0 : refusals + 1;
       if (refusals % refusalsPerLook === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
+      // After a failure the whole batch comes again, however long its rest has waited.
+      if (refusals % refusalsPerLook === 2 && left.length < messages.length)
+        await this.#connection.run(scripts.remember, keys, producer, `${known}`).catch(() => {});
       if (left.length > 0)
         await orUnsent(waitForRoom(refusals, this.#connection.clock, signal), left, { signal, onUnsent });
     }

@@ -176,6 +176,20 @@ describe.skipIf(lacks('redis-server'))('With a real Redis,', () => {
     expect(bytesOf(await take(other, 1))).toEqual([1]);
   });
 
+  it('remembers the accepted part of a batch for as long as the rest waits', async () => {
+    const events = await opened(redisStreams({ url }));
+    const redis = await EventsConnection.open({ url: server.url });
+    onTestFinished(() => redis.close());
+    await events.open('waiting', { groups: ['a'], behind: 1 });
+    const stop = new AbortController();
+    const publishing = events.publish('waiting', messages(1, 2), { producer: 'one', signal: stop.signal });
+    const key = 'muster:{waiting}:last:one';
+    await poll(async () => (await redis.send(key, ['PEXPIRE', key, '600000'])) === 1 || undefined);
+    await poll(async () => (await redis.send<number>(key, ['PTTL', key])) > 600_000 || undefined);
+    stop.abort();
+    await expect(publishing).rejects.toMatchObject({ code: 'cancelled' });
+  });
+
   it('lets a producer go on when the only consumer, which has no group, has died', async () => {
     const events = await opened(redisStreams({ url }));
     await events.open('watched', { behind: 2 });

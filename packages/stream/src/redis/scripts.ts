@@ -361,6 +361,12 @@ expire()
 return answer
 `);
 
+/** producer, milliseconds for which its last message stays known */
+export const remember: Script = script(`
+local had = call('GET', key('last:' .. ARGV[1]))
+if had then call('SET', key('last:' .. ARGV[1]), had, 'PX', ARGV[2]) end
+`);
+
 /**
  * consumer, milliseconds for which it counts as alive, 1 if it has tried to say so before. Answers with the keys that `sweep` needs.
  * If nobody was heard for long, the server may have been away, so the others get time to come back.
