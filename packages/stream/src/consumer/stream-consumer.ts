@@ -50,7 +50,8 @@ import { DeadLetters } from './dead-letters.ts';
 import { Decisions } from './decisions.ts';
 import { Intake } from './intake.ts';
 import { addConsumer, removeConsumer } from './open-consumers.ts';
-import type { Arrival, Handler, RetryOptions, StreamEvent } from './stream-event.ts';
+import { OwedRetries } from './owed-retries.ts';
+import type { Handler, RetryOptions, StreamEvent } from './stream-event.ts';
 
 export interface StreamConsumerOptions {
   /** The event system. It stays open when the consumer is closed. */
@@ -62,7 +63,10 @@ export interface StreamConsumerOptions {
   readonly from?: From | undefined;
   /** Finds values whose key names no store. Stores that `openStore` or `registerStore` know in this process are found without it. */
   readonly store?: Store | undefined;
-  /** Skips the events for whose metadata this returns false. Their values are not fetched. An error counts as an attempt. */
+  /**
+   * Skips the events for whose metadata this returns false. Their values are not fetched. An error counts as an attempt. It may be asked
+   * several times about an event that you have not got yet, and must give the same answer.
+   */
   readonly filter?: ((metadata: unknown) => boolean) | undefined;
   /**
    * Most events that this consumer has at a time without having acknowledged them. It fetches ahead until it has so many. Default 256,
@@ -174,8 +178,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   readonly #thrown = new WeakMap<StreamEvent<T>, unknown>();
   /** The events that loops are handling. */
   readonly #looping: StreamEvent<T>[] = [];
-  /** Where nothing is stored: retries of the user and of `dispatch` that have not come again, by message and place in it. `close` buries them. */
-  readonly #owed = new Map<Arrival, Map<number, { readonly event: StreamEvent<T>; readonly error: unknown }>>();
+  /** Without a group: retries of the user and of `dispatch` that have not come again. `close` buries them. */
+  readonly #owed: OwedRetries<T>;
   #hasWarned = false;
   #hasDropped = false;
   /** The last promise that `#watch` has seen. */
@@ -223,6 +227,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     this.#attempts = attempts;
     this.#figures = figures;
     this.window = window;
+    this.#owed = new OwedRetries(this.#isBroadcast);
     this.#removal = new Removal(clock);
     const own = isPublisher(subscriber) && isDurable(subscriber) ? subscriber : undefined;
     // A consumer without a group changes nothing for others. But where it is the only one, its letters are all that is left of an event.
@@ -389,8 +394,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     removeConsumer(this);
     this.#intake.close();
     this.#leaving.abort();
-    for (const owed of this.#owed.values()) for (const { event, error } of owed.values()) this.#giveUp(event, error);
-    this.#owed.clear();
+    for (const { event, error } of this.#owed.takeAll()) this.#giveUp(event, error);
     if (this.#looping.length > 0)
       this.#decisions.expect(endsWithin(this.#intake.decided([...this.#looping]), loopPatience, this.#clock));
     await this.#decisions.close();
@@ -477,10 +481,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** Notes a retry that only this consumer can make. */
   #owe(event: StreamEvent<T>, error: unknown): void {
-    if (!this.#isBroadcast || this.#outcomeOf(event)) return;
-    const { arrival, at } = event;
+    const isOwn = this.#isBroadcast || (this.group === undefined && this.#deadLetters !== undefined);
+    if (!isOwn || this.#outcomeOf(event)) return;
     if (this.#leaving.signal.aborted) this.#giveUp(event, error);
-    else this.#owed.set(arrival, (this.#owed.get(arrival) ?? new Map()).set(at, { event, error }));
+    else this.#owed.add(event, error);
   }
 
   /** A retry cannot be made any more, and nobody else has its event. */
@@ -520,8 +524,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** @throws what the filter has thrown for this event, which has thereby used an attempt */
   #checked(event: StreamEvent<T> | undefined): StreamEvent<T> | undefined {
-    const owed = event && this.#owed.size > 0 ? this.#owed.get(event.arrival) : undefined;
-    if (event && owed?.delete(event.at) && owed.size === 0) this.#owed.delete(event.arrival);
+    if (event) this.#owed.delete(event);
     if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
     const error = this.#thrown.get(event);
     this.#watch(this.#retry(event, { error }));

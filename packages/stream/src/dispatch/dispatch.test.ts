@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { pause } from '@muster/base';
 import { ClusterError, RowReader } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
@@ -91,6 +92,45 @@ describe('dispatch', () => {
       },
     });
     expect(await own.within(0, over)).toMatchObject({ done: 0, behind: 1 });
+  });
+
+  it.each(['stream', 'field'])('hands back the event of a %s whose source has ended at its signal', async (kind) => {
+    const { stream, producer } = await lab();
+    await producer.send('frames', 1);
+    const stop = new AbortController();
+    function* source(signal: AbortSignal) {
+      while (!signal.aborted) yield 1;
+    }
+    const job = async (_: unknown, { signal }: { signal: AbortSignal }) =>
+      kind === 'stream' ? Readable.from(source(signal)) : { rows: source(signal) };
+    const over = dispatch(stream, job, {
+      signal: stop.signal,
+      onResult: async (result) => {
+        for await (const _ of 'rows' in result ? Readable.from(result.rows) : result) stop.abort();
+      },
+    });
+    expect(await over).toMatchObject({ done: 0, behind: 1 });
+  });
+
+  it.each([1, 2])('makes one letter of a job that has failed %i times without a group, at close', async (failures) => {
+    const own = new Lab();
+    const { clock } = own;
+    const events = new MemoryEvents({ clock });
+    const stream = await StreamConsumer.open({ subscriber: events, topic: 'frames', clock });
+    const producer = new StreamProducer({ publisher: events, clock });
+    await own.within(0, Promise.all([producer.send('frames', 'bad'), producer.send('frames', 'mended')]));
+    const job = async (event: StreamEvent<unknown>) => {
+      const isBad = (await event.get()) === 'bad';
+      if (event.attempt < (isBad ? failures : 2)) await event.retry();
+      else if (isBad) throw new Error('bad');
+    };
+    const over = dispatch(stream, job, { clock, backoff: 60_000, args: (event) => event });
+    await clock.pass(10);
+    await own.within(1_000, Promise.all([stream.close(), over]));
+    const topic = deadLetterTopic('frames');
+    const letters = await StreamConsumer.open({ subscriber: events, topic, group: deadLetterGroup, clock });
+    expect(await letters.behind()).toBe(1);
+    expect(await (await letters.receive())?.get()).toBe('bad');
   });
 
   it('hands references to a job, a few at a time, and removes each object when its job has succeeded', async () => {

@@ -6,6 +6,7 @@ import {
   backoffDelay,
   checkOptions,
   ClusterError,
+  isObject,
   JobError,
   MusterError,
   pause,
@@ -345,8 +346,8 @@ class Dispatch<T, Args, Result> {
       }
       if (onResult === undefined && result instanceof RowReader) await readToEnd(result, signal);
       await onResult?.(result, event);
-      // A generator has run until now, and may have answered its signal by returning.
-      return signal.aborted && types.isGeneratorObject(result) ? 'stopped' : 'done';
+      // A generator, also one behind a stream, has run until now, and may have answered its signal by returning.
+      return signal.aborted && worksWhileRead(result) ? 'stopped' : 'done';
     } catch (error) {
       return { error: errorOf(error), wasAlone: isFirst && number === this.#started };
     }
@@ -372,6 +373,18 @@ class Dispatch<T, Args, Result> {
 
 function unread(): ClusterError {
   return new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
+}
+
+/** An iterator or a stream, or a plain object with one as a field. */
+function worksWhileRead(result: unknown): boolean {
+  const isPlain = isObject(result) && Object.getPrototypeOf(result) === Object.prototype;
+  return [result, ...(isPlain ? Object.values(result) : [])].some(
+    // A lazy value would be fetched.
+    (value) =>
+      isObject(value) &&
+      !types.isProxy(value) &&
+      (Symbol.asyncIterator in value || (Symbol.iterator in value && 'next' in value)),
+  );
 }
 
 /** A streamed job has only begun when its call returns. */

@@ -71,6 +71,18 @@ describe('Events of a topic leave together', () => {
     expect(batches).toEqual([1, 2 - flushes, 3]);
   });
 
+  it('also if another send was cancelled in between', async () => {
+    const { clock, batches, outbox, add } = lab({ ms: Infinity, count: 3 });
+    const stop = new AbortController();
+    void add();
+    const cancelled = outbox.add(10, event, stop.signal);
+    stop.abort();
+    await expect(cancelled).rejects.toMatchObject({ code: 'cancelled' });
+    for (const _ of [1, 2]) void add();
+    await clock.pass(10);
+    expect(batches).toEqual([3]);
+  });
+
   it('also after a pause behind a full batch', async () => {
     const { clock, batches, add } = lab({ ms: 20, count: 3 });
     for (let round = 0; round < 2; round += 1) {

@@ -118,7 +118,17 @@ export class Outbox {
 
   #withdraw(waiting: UnpublishedEvent, error: unknown): void {
     this.#drop(waiting, error);
+    if (this.#options.batch.ms > 0) this.#vacate(waiting);
     this.#look();
+  }
+
+  /** In a batch that is still being filled, a later event takes its place. That one would otherwise wait alone for the next batch. */
+  #vacate(waiting: UnpublishedEvent): void {
+    const { length } = this.#waiting;
+    const leaving = Math.max(this.#urgent, this.#flight?.events.length ?? 0);
+    const at = this.#waiting.indexOf(waiting, length - ((length - leaving) % this.#options.batch.count));
+    // The only one leaves as an empty batch, which ends the wait.
+    if (at >= 0 && length > 1) this.#waiting.splice(at, 1);
   }
 
   /** It keeps its place in the list until its turn, but no room. */
@@ -174,6 +184,7 @@ export class Outbox {
     for (const { flushes } of taken) for (const resolve of flushes ?? []) resolve();
     this.#flight = undefined;
     if (this.#waiting.length > 0) return this.#look();
+    if (this.#options.batch.ms > 0) this.#stopTimer();
     this.#release?.();
     this.#release = undefined;
   }
@@ -183,6 +194,10 @@ export class Outbox {
     const next = this.#waiting[ready];
     if (next && next.event !== undefined) return;
     this.#urgent ||= Math.min(this.#waiting.length, this.#options.batch.count);
+    this.#stopTimer();
+  }
+
+  #stopTimer(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
   }

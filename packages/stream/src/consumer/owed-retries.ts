@@ -1,0 +1,41 @@
+import type { Arrival, StreamEvent } from './stream-event.ts';
+
+interface Retry<T> {
+  readonly event: StreamEvent<T>;
+  readonly error: unknown;
+}
+
+/** Retries that have not come again, and that no other consumer will make. */
+export class OwedRetries<T> {
+  readonly #isBroadcast: boolean;
+  /** By message and place in it. */
+  readonly #all = new Map<Arrival | string, Map<number, Retry<T>>>();
+
+  constructor(isBroadcast: boolean) {
+    this.#isBroadcast = isBroadcast;
+  }
+
+  add(event: StreamEvent<T>, error: unknown): void {
+    const message = this.#messageOf(event);
+    this.#all.set(message, (this.#all.get(message) ?? new Map()).set(event.at, { event, error }));
+  }
+
+  /** The event has come again. */
+  delete(event: StreamEvent<T>): void {
+    if (this.#all.size === 0) return;
+    const message = this.#messageOf(event);
+    const retries = this.#all.get(message);
+    if (retries?.delete(event.at) && retries.size === 0) this.#all.delete(message);
+  }
+
+  takeAll(): Retry<T>[] {
+    const all = [...this.#all.values()].flatMap((retries) => [...retries.values()]);
+    this.#all.clear();
+    return all;
+  }
+
+  /** What stays the same when the event comes again. */
+  #messageOf({ arrival, position }: StreamEvent<T>): Arrival | string {
+    return this.#isBroadcast ? arrival : position;
+  }
+}
