@@ -105,6 +105,11 @@ export class LmdbConnection {
     return fileAt(this.path) !== this.#shared.file;
   }
 
+  /** Whether the file is there without its lock file. A process that opens it now gets other locks, and the two undo each other's writes. */
+  hasLostLock(): boolean {
+    return fileAt(`${this.path}-lock`) !== this.#shared.lock && !this.isRemoved();
+  }
+
   close(): Promise<void> {
     this.#closed ??= release(this.#shared);
     return this.#closed;

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type * as Lmdb from 'lmdb';
 import { systemClock } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
 import { checkFile } from './check-file.ts';
 import { openFlags } from './flags.ts';
 import { Gate } from './gate.ts';
@@ -11,6 +12,7 @@ import { Reserve } from './reserve.ts';
 /** LMDB's locks belong to the process, so it opens each file only once, under whichever path. */
 export interface SharedDatabase {
   readonly file: string | undefined;
+  readonly lock: string | undefined;
   readonly database: Database;
   readonly reserve: Reserve;
   readonly gate: Gate;
@@ -29,7 +31,7 @@ export function fileAt(path: string): string | undefined {
   return found && `${found.dev}:${found.ino}`;
 }
 
-/** Opens the database, or shares it. */
+/** Opens the database, or shares it. @throws BackendError `refused`; the system's error */
 export function hold(library: typeof Lmdb, options: DatabaseOptions): Promise<SharedDatabase> {
   const directory = fileAt(dirname(options.path));
   const held = (turns.get(directory) ?? Promise.resolve()).then(
@@ -40,10 +42,20 @@ export function hold(library: typeof Lmdb, options: DatabaseOptions): Promise<Sh
   return held;
 }
 
+function filesAt(path: string): Pick<SharedDatabase, 'file' | 'lock'> {
+  return { file: fileAt(path), lock: fileAt(`${path}-lock`) };
+}
+
 function share(path: string): SharedDatabase | undefined {
-  const file = fileAt(path);
-  const known = [...open].find((each) => file !== undefined && each.file === file);
-  if (known) known.users += 1;
+  const { file, lock } = filesAt(path);
+  const known = [...open].find((each) => (file && each.file === file) || (lock && each.lock === lock));
+  if (known === undefined) return undefined;
+  // With one of the old files, lmdb would reset locks that are in use, or go on with locks that no other process sees.
+  if (known.file !== file || known.lock !== lock) {
+    const what = `${known.file === file ? `${path}-lock` : path} was removed or replaced while it was open`;
+    throw new BackendError('refused', `${what}; close the stores of this process that still use it`);
+  }
+  known.users += 1;
   return known;
 }
 
@@ -56,7 +68,7 @@ async function openAnew(library: typeof Lmdb, options: DatabaseOptions): Promise
     database = await gate.open(() => openFile(library, options));
     handleLostPromises(database);
     const fsync = flushesCommits(database);
-    const shared = { file: fileAt(path), database, reserve: new Reserve(path, database), gate, fsync, users: 1 };
+    const shared = { ...filesAt(path), database, reserve: new Reserve(path, database), gate, fsync, users: 1 };
     open.add(shared);
     return shared;
   } catch (error) {

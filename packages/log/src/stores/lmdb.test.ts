@@ -317,6 +317,24 @@ it.each([false, true])('neither writes nor reads after its directory was removed
   await store.close();
 });
 
+it.each([
+  ['logs.mdb-lock', false, ['1']],
+  ['logs.mdb-lock', true, ['1']],
+  ['logs.mdb', false, []],
+])('neither writes nor opens again until it is closed, after %s was removed (alone: %s)', async (file, alone, kept) => {
+  const directory = place();
+  const store = await lmdbLogs({ directory, alone, fsync: false });
+  const log = store.open('a');
+  await log.append([Buffer.from('1')]);
+  rmSync(join(directory, file));
+  await expect(log.append([Buffer.from('2')])).rejects.toThrow(`${file} was removed or replaced`);
+  await expect(lmdbLogs({ directory })).rejects.toThrow('close the stores of this process');
+  await store.close();
+  const later = await lmdbLogs({ directory, fsync: false });
+  expect(await textsIn(later.open('a'))).toEqual(kept);
+  await later.close();
+});
+
 it('fails a follower that has waited for long when its directory is moved away', async () => {
   const directory = place();
   let longWaits = 0;

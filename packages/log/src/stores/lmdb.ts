@@ -131,8 +131,13 @@ class LmdbBackend implements LateBackend {
   }
 
   checkFile(): void {
-    if (!this.#connection.isRemoved()) return;
-    throw new LogError('corrupt', { detail: `${this.#connection.path} was removed or replaced while it was open` });
+    const { path } = this.#connection;
+    const gone = this.#connection.isRemoved() ? path : this.hasLostLock() && `${path}-lock`;
+    if (gone) throw new LogError('corrupt', { detail: `${gone} was removed or replaced while it was open` });
+  }
+
+  hasLostLock(): boolean {
+    return this.#connection.hasLostLock();
   }
 
   /** The database with all that other processes have acknowledged, also since this turn first read. */
@@ -187,6 +192,7 @@ class LmdbBackend implements LateBackend {
   async take(frames: readonly Frame[], after?: number): Promise<void> {
     const newest = frames.at(-1);
     if (newest === undefined) return;
+    if (this.hasLostLock()) this.checkFile();
     const database = this.#database;
     const bytes = frames.reduce((sum, { record }) => sum + record.length, 0);
     const write = (): void => {

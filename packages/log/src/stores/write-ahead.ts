@@ -12,6 +12,8 @@ export interface LateBackend extends LogBackend {
   names(): string[];
   /** @throws LogError if the file is gone, so that new entries would be lost at the close */
   checkFile(): void;
+  /** Then another store may have the directory, and the files in front of the database. */
+  hasLostLock(): boolean;
   /** The last position of a log. 0: it is empty. */
   endOf(log: string): number;
   /** Whether the record that ends there has this id. No id: true. */
@@ -234,7 +236,8 @@ export class WriteAhead implements LogBackend {
     this.#timer?.cancel();
     // Empty files add nothing to a database that is restored later.
     const files = [this.#file, this.#other];
-    if (this.#kept.length === 0) await Promise.allSettled(files.map((each) => each.empty()));
+    if (this.#kept.length === 0 && !this.#database.hasLostLock())
+      await Promise.allSettled(files.map((each) => each.empty()));
     await Promise.all(files.map((each) => each.close()));
     await this.#database.close();
   }

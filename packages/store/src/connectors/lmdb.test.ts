@@ -100,6 +100,29 @@ describe('an lmdb connector', () => {
     await Promise.all([connector.close(), later.close()]);
   });
 
+  it('goes on in a copy that has replaced only its data file', async () => {
+    const [directory, copy] = [fresh(), fresh()];
+    const connector = await lmdbConnector({ directory, fsync: false });
+    const old = await connector.put(pattern(10));
+    copyFileSync(join(directory, 'objects.mdb'), copy);
+    renameSync(copy, join(directory, 'objects.mdb'));
+    const key = await connector.put(pattern(3));
+    expect([await connector.stat(old), await connector.stat(key)]).toEqual([{ size: 10 }, { size: 3 }]);
+    await connector.close();
+  });
+
+  it('keeps what another process has stored after its lock file was removed', async () => {
+    const directory = fresh();
+    const connector = await lmdbConnector({ directory, fsync: false });
+    const theirs = connector.keyFor?.('theirs') ?? '';
+    await connector.put(pattern(10));
+    rmSync(join(directory, 'objects.mdb-lock'));
+    elsewhere(directory, `database.putSync('${theirs}', Buffer.of(7))`);
+    const key = await connector.put(pattern(3));
+    expect([await connector.stat(theirs), await connector.stat(key)]).toEqual([{ size: 1 }, { size: 3 }]);
+    await connector.close();
+  });
+
   it('neither puts into a database that was just moved away, nor calls an object missing by it', async () => {
     const directory = fresh();
     const open = (): ReturnType<typeof lmdbConnector> => lmdbConnector({ directory, clock: stopped, report: () => {} });

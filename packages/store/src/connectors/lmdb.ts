@@ -114,21 +114,23 @@ class LmdbBackend implements Backend {
 
   remove(id: string): Promise<unknown> {
     // A copy in its place has the object too.
-    if (this.#isGone() && existsSync(this.#connection.path)) return this.#reopen().then(() => this.remove(id));
+    if (this.#isGone())
+      return existsSync(this.#connection.path) ? this.#reopen().then(() => this.remove(id)) : Promise.resolve();
     return this.#connection.commit({ entries: 1 }, () => this.#connection.database.remove(id));
   }
 
   async close(): Promise<void> {
+    await this.#reopening?.catch(() => undefined);
     await this.#connection.close();
   }
 
-  /** Whether somebody has removed the directory while it was in use. */
+  /** Whether somebody has removed the database or its lock file while it was in use. */
   #isGone(): boolean {
-    return (this.#isRemoved ||= this.#connection.isRemoved());
+    return (this.#isRemoved ||= this.#connection.isRemoved() || this.#connection.hasLostLock());
   }
 
   #checkThere(): void {
-    if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed`);
+    if (this.#isGone()) throw new Error(`the directory ${this.#options.directory} was removed, or a file in it`);
     this.#nextLook = this.#options.clock.now() + lookEvery;
   }
 
@@ -144,13 +146,12 @@ class LmdbBackend implements Backend {
     return this.#connection.database;
   }
 
-  /** Simultaneous writes share it. */
+  /** Simultaneous writes share it. It closes first, because one of the old files may still be in its place. */
   #reopen(): Promise<void> {
     this.#reopening ??= (async () => {
-      const gone = this.#connection;
+      await this.#connection.close();
       this.#connection = await this.#options.open();
       this.#isRemoved = false;
-      await gone.close();
     })().finally(() => (this.#reopening = undefined));
     return this.#reopening;
   }
