@@ -481,7 +481,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** Notes a retry that only this consumer can make. */
   #owe(event: StreamEvent<T>, error: unknown): void {
-    const isOwn = this.#isBroadcast || (this.group === undefined && this.#deadLetters !== undefined);
+    const isOwn = this.group === undefined || this.#isBroadcast;
     if (!isOwn || this.#outcomeOf(event)) return;
     if (this.#leaving.signal.aborted) this.#giveUp(event, error);
     else this.#owed.add(event, error);

@@ -127,6 +127,8 @@ class Dispatch<T, Args, Result> {
   readonly #handling = new Pending();
   /** Events that are not done with, in their order. */
   readonly #events = new Set<StreamEvent<T>>();
+  /** Those of them that have failed or were retried, with the last error if it is known. */
+  readonly #repeated = new Map<StreamEvent<T>, Error | undefined>();
   /** The last event of each key. */
   readonly #lastOf = new Map<string, Promise<void>>();
   readonly #lookAhead = new LookAhead();
@@ -187,6 +189,15 @@ class Dispatch<T, Args, Result> {
     this.#abort(
       new ClusterError('cancelled', `The consumer was closed, and the job did not end within ${patience} ms.`),
     );
+    this.#owe(this.#events);
+  }
+
+  /** These events get no further attempt here. Without a group, nobody else would make it. */
+  #owe(events: Iterable<StreamEvent<T>>): void {
+    for (const event of events) {
+      const error = this.#repeated.get(event);
+      if (this.#repeated.delete(event)) this.#controls.owe(event, error);
+    }
   }
 
   async #receive(): Promise<void> {
@@ -215,6 +226,7 @@ class Dispatch<T, Args, Result> {
     await untilAborted(handled, this.#kill.signal).catch(() => endsWithin(handled, patience, this.#clock));
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#owe(this.#events);
     let behind = Number.NaN;
     const back = this.#stop.signal.aborted ? this.#controls.handBack([...this.#events]) : Promise.resolve();
     await endsWithin(
@@ -233,11 +245,13 @@ class Dispatch<T, Args, Result> {
   #begin(event: StreamEvent<T>): void {
     const key = this.#keyOf(event);
     this.#events.add(event);
+    if (event.cameWith > 1) this.#repeated.set(event, undefined);
     const before = key === undefined ? undefined : this.#lastOf.get(key);
     const handled = this.#handle(event, before)
       // A consumer that closes has handed the event back, and says what it could not store.
       .catch((error: unknown) => void (this.#controls.closing.aborted || this.#fail(error)))
       .then(() => {
+        if (this.#repeated.size > 0) this.#owe([event]);
         if (event.state.is === 'settled') this.#events.delete(event);
         if (key !== undefined && this.#lastOf.get(key) === handled) this.#lastOf.delete(key);
         if (key !== undefined) this.#widen();
@@ -282,7 +296,6 @@ class Dispatch<T, Args, Result> {
     const { signal } = this.#stop;
     const run = (): Promise<Failure | 'done' | 'stopped'> => this.#queue.add(() => this.#try(event));
     let hasCrashed = false;
-    let last: Error | undefined;
     for (let attempt = event.attempt, tries = 0; !signal.aborted; tries += 1) {
       if (tries > 0) Object.assign(event, { attempt }); // Users must not write it.
       const outcome: Failure | 'done' | 'stopped' = await (hasCrashed ? this.#crashed.add(run) : run());
@@ -300,7 +313,7 @@ class Dispatch<T, Args, Result> {
         return event.acknowledge();
       }
       // After a kill, the error is the job's answer to that.
-      if (outcome !== 'stopped' && !this.#kill.signal.aborted) last = outcome.error;
+      if (outcome !== 'stopped' && !this.#kill.signal.aborted) this.#repeated.set(event, outcome.error);
       if (outcome === 'stopped' || signal.aborted) break;
       const { error, wasAlone } = outcome;
       if (isClosed(error)) return this.#fail(error);
@@ -318,7 +331,6 @@ class Dispatch<T, Args, Result> {
       await pause(delay, { clock: this.#clock, signal, holdsProcess: true });
       this.#pausing -= 1;
     }
-    if (last) this.#controls.owe(event, last);
   }
 
   #failedLate({ id, topic }: StreamEvent<T>, error: Error): void {
@@ -375,16 +387,23 @@ function unread(): ClusterError {
   return new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
 }
 
-/** An iterator or a stream, or a plain object with one as a field. */
+/** Whether it has an iterator or a stream, as itself or up to two levels down. */
 function worksWhileRead(result: unknown): boolean {
-  const isPlain = isObject(result) && Object.getPrototypeOf(result) === Object.prototype;
-  return [result, ...(isPlain ? Object.values(result) : [])].some(
-    // A lazy value would be fetched.
-    (value) =>
-      isObject(value) &&
-      !types.isProxy(value) &&
-      (Symbol.asyncIterator in value || (Symbol.iterator in value && 'next' in value)),
-  );
+  const found = new Set([result]);
+  for (let depth = 0; depth < 2; depth += 1)
+    for (const holder of [...found].filter(mayHoldStream))
+      for (const part of holder instanceof Map || holder instanceof Set ? holder.values() : Object.values(holder))
+        if (mayHoldStream(part)) found.add(part);
+  return [...found]
+    .filter(mayHoldStream)
+    .some(
+      (value) => Symbol.asyncIterator in value || (Symbol.iterator in value && 'next' in value) || 'bodyUsed' in value,
+    );
+}
+
+/** A lazy value would be fetched, and bytes have many fields. */
+function mayHoldStream(value: unknown): value is object {
+  return !types.isProxy(value) && (isObject(value) || Array.isArray(value)) && !ArrayBuffer.isView(value);
 }
 
 /** A streamed job has only begun when its call returns. */

@@ -1,0 +1,67 @@
+import { Readable } from 'node:stream';
+import { Lab } from '../testing/lab.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
+import { StreamConsumer } from '../consumer/stream-consumer.ts';
+import type { StreamEvent } from '../consumer/stream-event.ts';
+import { MemoryEvents } from '../memory/memory-events.ts';
+import { StreamProducer } from '../producer/stream-producer.ts';
+import { dispatch } from './dispatch.ts';
+
+describe('A dispatch that is stopped', () => {
+  class Report {
+    readonly rows: AsyncIterable<unknown>;
+    constructor(rows: AsyncIterable<unknown>) {
+      this.rows = rows;
+    }
+  }
+
+  it.each<[string, (rows: AsyncIterable<Uint8Array>) => unknown]>([
+    ['an instance of a class', (rows) => new Report(rows)],
+    ['a list', (rows) => ['head', rows]],
+    ['a field of a field', (rows) => ({ report: { rows } })],
+    ['a Response', (rows) => new Response(ReadableStream.from(rows))],
+  ])('hands an event back that is aborted while onResult has a stream in %s', async (_, wrap) => {
+    const events = new MemoryEvents();
+    const stream = await StreamConsumer.open({ subscriber: events, topic: 'frames', group: 'thumbnails' });
+    await new StreamProducer({ publisher: events }).send('frames', 1);
+    const stop = new AbortController();
+    const job = async () => wrap(Readable.from([Buffer.of(1)]));
+    const over = dispatch(stream, job, { signal: stop.signal, onResult: () => stop.abort() });
+    expect(await over).toMatchObject({ done: 0, behind: 1 });
+  });
+
+  it.each([100, 60_000])('makes a letter of a retry without a group that waits behind a job of %i ms', async (ms) => {
+    const own = new Lab();
+    const { clock } = own;
+    const events = new MemoryEvents({ clock });
+    const stream = await StreamConsumer.open({ subscriber: events, topic: 'frames', clock });
+    const producer = new StreamProducer({ publisher: events, clock });
+    await own.within(0, Promise.all([producer.send('frames', 'again'), producer.send('frames', 'slow')]));
+    const job = async (event: StreamEvent<unknown>) => {
+      if ((await event.get()) === 'again') await event.retry();
+      else await new Promise<void>((resolve) => clock.after(ms, resolve));
+    };
+    const over = dispatch(stream, job, { clock, key: () => 'same', args: (event) => event });
+    await clock.pass(10);
+    await own.within(20_000, Promise.all([stream.close(), over]));
+    const topic = deadLetterTopic('frames');
+    const letters = await StreamConsumer.open({ subscriber: events, topic, group: deadLetterGroup, clock });
+    expect(await letters.behind()).toBe(1);
+    expect(await (await letters.receive())?.get()).toBe('again');
+  });
+
+  it('warns of a failed job that a replay without a group drops at close', async () => {
+    const own = new Lab();
+    const { clock } = own;
+    const events = new MemoryEvents({ clock });
+    const stream = await StreamConsumer.open({ subscriber: events, topic: 'frames', from: 'oldest', clock });
+    await own.within(0, new StreamProducer({ publisher: events, clock }).send('frames', 1));
+    const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warning.mockRestore());
+    const over = dispatch(stream, () => Promise.reject(new Error('bad')), { clock, backoff: 60_000 });
+    await clock.pass(10);
+    await own.within(1_000, Promise.all([stream.close(), over]));
+    expect(warning).toHaveBeenCalledWith(expect.stringContaining('are dropped'), 'MusterStreamWarning');
+  });
+});
