@@ -130,13 +130,17 @@ export function againstNewRows(table: Table, count: number, room?: Space): strin
 export const againstCells = (table: Table, rows: readonly number[], columns: Record<string, Cells>): string[] =>
   codes({ schema: !fits(table, columns), gone: rows.some((row) => !table.rows.has(row)) });
 
-/** A repeated put stores the cells that its rows lack, column by column. Returns why it fails, if it does. */
+/** A repeated put stores the cells that its rows lack: columns that the same rows lack, together. Returns why it fails, if it does. */
 export function refill(table: Table, rows: readonly number[], columns: Record<string, Cells>): string[] {
+  const parts = new Map<string, { readonly lacking: number[]; readonly cells: Record<string, Cells> }>();
   for (const [name, all] of Object.entries(columns)) {
     const lacks = (at: number): boolean => table.rows.get(rows[at] as number)?.cells.has(name) === false;
     const lacking = rows.filter((_, at) => lacks(at));
     if (all.length !== rows.length || lacking.length === 0) continue;
-    const cells = { [name]: all.filter((_: unknown, at: number) => lacks(at)) };
+    const cells = { ...parts.get(lacking.join())?.cells, [name]: all.filter((_: unknown, at: number) => lacks(at)) };
+    parts.set(lacking.join(), { lacking, cells });
+  }
+  for (const { lacking, cells } of parts.values()) {
     if (!fits(table, cells)) return ['schema'];
     write(table, lacking, cells);
   }
