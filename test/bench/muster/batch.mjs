@@ -75,10 +75,11 @@ export async function client(options) {
 
   /** @param {number} clients */
   async function claimed(clients) {
+    const directory = mkdtempSync(join(tmpdir(), 'muster-bench-'));
+    process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
     const shared = catalog();
-    const all = await Promise.all(
-      Array.from({ length: clients }, () => BatchClient.open({ catalog: shared, storage: { kind: 'memory' } })),
-    );
+    const open = () => BatchClient.open({ catalog: shared, storage: { kind: 'file', directory } });
+    const all = await Promise.all(Array.from({ length: clients }, open));
     await all[0]?.put({ n: Float64Array.from({ length: clients }, (_, n) => n) });
     const found = await Promise.all(all.map((one) => one.claim(['n'], 1, { task: 'bench', lease: 3_600_000 })));
     return found.flatMap((claim) => claim ?? []);
