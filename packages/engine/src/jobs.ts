@@ -1,6 +1,7 @@
 // For jobs modules: what a module of checkpoints needs, and not what executes them.
 export { checkpoint } from './run/checkpoint.ts';
-export type { CheckpointContext, CheckpointJob, CheckpointSettings } from './run/checkpoint.ts';
+export type { CheckpointContext } from './run/attempt.ts';
+export type { CheckpointJob, CheckpointSettings } from './run/checkpoint.ts';
 export { runs } from './run/runs.ts';
 export type { Level } from './run/lines.ts';
 export { defineRun } from './run/definition.ts';

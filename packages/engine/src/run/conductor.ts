@@ -10,7 +10,7 @@ import type { Plan } from '../plan/plan.ts';
 import { fingerprintOf } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
-import type { Notice, Outcome } from './checkpoint.ts';
+import type { Notice, Outcome } from './attempt.ts';
 import type { Ended } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { EngineCluster } from './job-calls.ts';

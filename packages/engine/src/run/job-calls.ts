@@ -1,7 +1,7 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
 import { ClusterError, wallClock } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
-import type { CheckpointOrder, FailureText, Notice, Outcome } from './checkpoint.ts';
+import type { FailureText, LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
 import type { JobLine, LogLine } from './lines.ts';
 import type { WithActors } from './owner-client.ts';
 
@@ -12,7 +12,7 @@ export interface EngineCluster extends WithActors {
 
 export interface JobCall {
   readonly job: string;
-  readonly order: Extract<CheckpointOrder, { readonly do: 'run' }>;
+  readonly order: RunOrder;
   readonly signal: AbortSignal;
   readonly onNotice: (notice: Notice, node: string) => void;
 }
@@ -25,6 +25,8 @@ export type Ended =
       readonly isLost: boolean;
       /** Its node does not answer, so it may still run until its lease has expired. */
       readonly mayRun?: boolean;
+      /** Its error says that a further attempt is pointless. */
+      readonly isFinal?: boolean;
       readonly message: string;
       readonly node: string;
     };
@@ -105,7 +107,7 @@ export class JobCalls {
 class LineReader {
   readonly #cluster: EngineCluster;
   readonly #job: string;
-  readonly #attempt: Extract<CheckpointOrder, { readonly do: 'run' }>['attempt'];
+  readonly #attempt: RunOrder['attempt'];
   readonly #log: (lines: readonly LogLine[]) => void;
   node: string = '';
   count: number = 0;
@@ -114,7 +116,7 @@ class LineReader {
   constructor(
     cluster: EngineCluster,
     job: string,
-    attempt: Extract<CheckpointOrder, { readonly do: 'run' }>['attempt'],
+    attempt: RunOrder['attempt'],
     log: (lines: readonly LogLine[]) => void,
   ) {
     this.#cluster = cluster;
@@ -144,7 +146,7 @@ class LineReader {
   }
 
   async #read(isLast: boolean, timeout: number = 10_000): Promise<number> {
-    const order: CheckpointOrder = { do: 'lines', attempt: this.#attempt, after: this.count, isLast };
+    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, after: this.count, isLast };
     try {
       const lines = await this.#cluster.call(this.#job, order, { node: this.node, timeout });
       this.#take(lines as readonly JobLine[]);
