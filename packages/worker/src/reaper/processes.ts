@@ -30,10 +30,8 @@ const ticks = 100;
 
 /** Undefined: the process does not exist. @throws the system's error if that cannot be determined. */
 export function statOf(pid: number): ProcessStat | undefined {
-  const text = read(`/proc/${pid}/stat`);
-  if (text === undefined) return undefined;
-  // The process name is in parentheses and may contain some, so fields start after the last one.
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  const fields = fieldsOf(pid);
+  if (fields === undefined) return undefined;
   const field = (at: number): number => Number(fields[at]);
   return {
     pid,
@@ -46,6 +44,12 @@ export function statOf(pid: number): ProcessStat | undefined {
     cpuSeconds: (field(11) + field(12) + field(13) + field(14)) / ticks,
     resident: field(21) * pageSize(),
   };
+}
+
+/** The fields of /proc/PID/stat behind the name of the process, which is in parentheses and may contain some. */
+function fieldsOf(pid: number): string[] | undefined {
+  const text = read(`/proc/${pid}/stat`);
+  return text?.slice(text.lastIndexOf(')') + 2).split(' ');
 }
 
 let page: number | undefined;
@@ -80,7 +84,24 @@ export function isAlive({ state }: ProcessStat): boolean {
  * `statOf`
  */
 export function environmentOf(pid: number): string {
-  return `\0${read(`/proc/${pid}/environ`) ?? ''}`;
+  const path = `/proc/${pid}/environ`;
+  let text = read(path);
+  // It looks empty for a moment when the process starts another program, and a daemon does that several times in a row.
+  for (let tries = 3, waited = 0; text === '' && tries > 0; tries -= 1) {
+    for (; waited < maxExecMs && isLoading(pid); waited += 1) Atomics.wait(never, 0, 0, 1);
+    text = read(path);
+  }
+  return `\0${text ?? ''}`;
+}
+
+/** How long to wait for the kernel to load a program. It needs far less, unless the process gets no processor. */
+const maxExecMs = 200;
+const never = new Int32Array(new SharedArrayBuffer(4));
+
+/** Whether the process is in the middle of `exec`: it has memory, but no code yet. */
+function isLoading(pid: number): boolean {
+  const fields = fieldsOf(pid);
+  return fields !== undefined && fields[20] !== '0' && fields[23] === '0';
 }
 
 /**

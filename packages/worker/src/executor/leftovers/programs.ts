@@ -4,7 +4,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Worker } from 'node:worker_threads';
 import { isObject } from '@muster/rexi';
 import { markerName } from '../../reaper/markers.ts';
-import { descendantsOf, environmentOf } from '../../reaper/processes.ts';
+import { descendantsOf, environmentOf, statOf } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
 import { childrenOfThreads } from './forks.ts';
@@ -113,9 +113,11 @@ export class Programs {
     const ofThreads = this.#threadHolder;
     if (ofThreads !== undefined) for (const pid of childrenOfThreads(mainThread)) children.set(pid, ofThreads);
     for (const [child, holder] of children) for (const pid of [child, ...descendantsOf(child)]) known.set(pid, holder);
-    return this.#descendants().map(
-      (pid) => known.get(pid) ?? this.#starters.get(Number(starterIn.exec(environmentOf(pid))?.[1])),
-    );
+    return this.#descendants().flatMap((pid) => {
+      const holder = known.get(pid) ?? this.#starters.get(Number(starterIn.exec(environmentOf(pid))?.[1]));
+      // One that has ended since it was listed has no environment any more.
+      return holder === undefined && (statOf(pid)?.resident ?? 0) === 0 ? [] : [holder];
+    });
   }
 
   #numberOf(holder: Holder): number {
