@@ -237,16 +237,6 @@ it('A dead letter does not put a value through a codec that the event has not us
   expect(await (await letters.receive())?.get()).toEqual(value);
 });
 
-it('dispatch refuses a generator that nobody would read', async () => {
-  const { fill, consumer } = lab();
-  await fill(1);
-  await using reader = await consumer();
-  const rows = async function* () {
-    yield 1;
-  };
-  await expect(dispatch(reader, wrong(rows))).rejects.toMatchObject(refused);
-});
-
 it('dispatch warns of a job that fails after its event was acknowledged', async () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warnings.mockRestore());

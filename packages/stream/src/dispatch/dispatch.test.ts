@@ -53,15 +53,19 @@ describe('dispatch', () => {
     expect(seen).toEqual([1, 2, 3]);
   });
 
-  it('keeps the events of a job that returns a generator which nobody reads', async () => {
+  it.each<[string, (rows: Generator<number>) => unknown]>([
+    ['generator', (rows) => rows],
+    ['Readable', (rows) => Readable.from(rows)],
+    ['ReadableStream', (rows) => ReadableStream.from(rows)],
+  ])('reads a %s that nobody takes to its end, and sees its failure', async (_, wrap) => {
     const { stream, producer } = await lab();
-    await producer.send('frames', 1);
-    await producer.close();
-    function* rows() {
-      yield 1;
+    await Promise.all([producer.send('frames', 1), producer.send('frames', 2), producer.close()]);
+    function* rows(n: number) {
+      yield n;
+      if (n === 2) throw new Error('bad');
     }
-    await expect(dispatch(stream, async () => rows())).rejects.toMatchObject({ code: 'bad_options' });
-    expect(await stream.receive()).toMatchObject({ attempt: 1 });
+    const over = dispatch(stream, async (n: number) => wrap(rows(n)), { attempts: 1 });
+    expect(await over).toMatchObject({ done: 1, failed: 1 });
   });
 
   it('waits for the end of a streamed job whose rows nobody takes, and sees its failure', async () => {

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { types } from 'node:util';
+import { isDeepStrictEqual, types } from 'node:util';
+import { deserialize, serialize } from 'node:v8';
 import {
   aFunction,
   anInteger,
@@ -16,7 +17,6 @@ import {
   type Rules,
   type Timer,
 } from '@muster/base';
-import { RowReader } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
 import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
@@ -62,7 +62,10 @@ export interface DispatchOptions<T, Args, Result> {
   readonly attempts?: number | undefined;
   /** Milliseconds before the second attempt; twice as many before each further one, up to a minute. Default 200. */
   readonly backoff?: number | undefined;
-  /** Takes each result. The event is acknowledged afterwards; if this throws, the job runs again. */
+  /**
+   * Takes each result. The event is acknowledged afterwards; if this throws, the job runs again.
+   * Default: reads a generator or a stream to its end.
+   */
   readonly onResult?: ((result: Result, event: StreamEvent<T>) => void | Promise<void>) | undefined;
   /** Called every second, and at the end. */
   readonly onProgress?: ((progress: DispatchProgress) => void) | undefined;
@@ -96,7 +99,6 @@ export async function dispatch<T, Args, Result>(
 ): Promise<DispatchProgress> {
   checkOptions(options, rules, { of: 'dispatch' });
   mustBe('The job of dispatch', job, aFunction);
-  if (types.isGeneratorFunction(job) && options.onResult === undefined) throw unread();
   return new Dispatch(stream, job, { ...snapshotOf(options, rules), backoff: amountOf(options.backoff) }).run();
 }
 
@@ -350,16 +352,10 @@ class Dispatch<T, Args, Result> {
       const { state } = event;
       if (signal.aborted || (state.is === 'settled' && state.as !== 'acknowledged')) return 'stopped';
       const result = await this.#job(given, { signal });
-      // A job may answer its signal by returning, with its work half done.
+      // A job may answer its signal by returning, with its work half done. So may anything that still works in its result.
       if (signal.aborted) return 'stopped';
-      if (onResult === undefined && types.isGeneratorObject(result)) {
-        this.#fail(unread());
-        return 'stopped';
-      }
-      if (onResult === undefined && result instanceof RowReader) await readToEnd(result, signal);
-      await onResult?.(result, event);
-      // A generator, also one behind a stream, has run until now, and may have answered its signal by returning.
-      return signal.aborted && worksWhileRead(result) ? 'stopped' : 'done';
+      await (onResult ? onResult(result, event) : readToEnd(result, signal));
+      return signal.aborted && !isPlainData(result) ? 'stopped' : 'done';
     } catch (error) {
       return { error: errorOf(error), wasAlone: isFirst && number === this.#started };
     }
@@ -383,36 +379,26 @@ class Dispatch<T, Args, Result> {
   }
 }
 
-function unread(): ClusterError {
-  return new ClusterError('bad_options', 'The job of dispatch is a generator, and runs only if "onResult" reads it.');
-}
-
-/** Whether it has an iterator or a stream, as itself or up to two levels down. */
-function worksWhileRead(result: unknown): boolean {
-  const found = new Set([result]);
-  for (let depth = 0; depth < 2; depth += 1)
-    for (const holder of [...found].filter(mayHoldStream))
-      for (const part of holder instanceof Map || holder instanceof Set ? holder.values() : Object.values(holder))
-        if (mayHoldStream(part)) found.add(part);
-  return [...found]
-    .filter(mayHoldStream)
-    .some(
-      (value) => Symbol.asyncIterator in value || (Symbol.iterator in value && 'next' in value) || 'bodyUsed' in value,
-    );
-}
-
-/** A lazy value would be fetched, and bytes have many fields. */
-function mayHoldStream(value: unknown): value is object {
-  return !types.isProxy(value) && (isObject(value) || Array.isArray(value)) && !ArrayBuffer.isView(value);
-}
-
-/** A streamed job has only begun when its call returns. */
-async function readToEnd(reader: RowReader<unknown>, signal: AbortSignal): Promise<void> {
-  let rows: AsyncIterable<unknown>;
+/** What equals its copy hides no work, at any depth. */
+function isPlainData(result: unknown): boolean {
   try {
-    rows = reader[Symbol.asyncIterator]();
+    return isDeepStrictEqual(result, deserialize(serialize(result)));
   } catch {
-    return; // The user has read it.
+    return false;
+  }
+}
+
+/** A generator or a stream has only begun when its job returns it. */
+async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
+  // A look at a lazy value would fetch it.
+  if (types.isProxy(result) || !isObject(result)) return;
+  if (!types.isGeneratorObject(result) && !(Symbol.asyncIterator in result)) return;
+  let rows = result as AsyncIterable<unknown>;
+  try {
+    const iterator = rows[Symbol.asyncIterator]?.();
+    if (iterator) rows = { [Symbol.asyncIterator]: () => iterator };
+  } catch {
+    return; // The job has read it.
   }
   for await (const _ of rows) signal.throwIfAborted();
 }

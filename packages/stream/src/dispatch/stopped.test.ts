@@ -10,16 +10,20 @@ import { dispatch } from './dispatch.ts';
 
 describe('A dispatch that is stopped', () => {
   class Report {
-    readonly rows: AsyncIterable<unknown>;
+    readonly #rows: AsyncIterable<unknown>;
     constructor(rows: AsyncIterable<unknown>) {
-      this.rows = rows;
+      this.#rows = rows;
+    }
+    rows() {
+      return this.#rows;
     }
   }
 
   it.each<[string, (rows: AsyncIterable<Uint8Array>) => unknown]>([
-    ['an instance of a class', (rows) => new Report(rows)],
+    ['a private field', (rows) => new Report(rows)],
     ['a list', (rows) => ['head', rows]],
-    ['a field of a field', (rows) => ({ report: { rows } })],
+    ['a deep field', (rows) => ({ reports: [{ parts: { rows } }] })],
+    ['a function', (rows) => ({ open: () => rows })],
     ['a Response', (rows) => new Response(ReadableStream.from(rows))],
   ])('hands an event back that is aborted while onResult has a stream in %s', async (_, wrap) => {
     const events = new MemoryEvents();
@@ -29,6 +33,14 @@ describe('A dispatch that is stopped', () => {
     const job = async () => wrap(Readable.from([Buffer.of(1)]));
     const over = dispatch(stream, job, { signal: stop.signal, onResult: () => stop.abort() });
     expect(await over).toMatchObject({ done: 0, behind: 1 });
+  });
+
+  it('acknowledges an event that is aborted while onResult has plain data', async () => {
+    const [own, stop] = [new Lab(), new AbortController()];
+    await own.fill(1);
+    const job = async () => ({ parts: [Buffer.of(1), new Map([[1n, new Date(0)]]), new Float64Array(1), undefined] });
+    const options = { clock: own.clock, signal: stop.signal, onResult: () => stop.abort() };
+    expect(await own.within(0, dispatch(await own.consumer(), job, options))).toMatchObject({ done: 1, behind: 0 });
   });
 
   it.each([100, 60_000])('makes a letter of a retry without a group that waits behind a job of %i ms', async (ms) => {
