@@ -312,6 +312,13 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       await expect(events.publish('progress', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
     });
 
+    it('a publish that finds no room says so', async () => {
+      const [events, stop] = [await open(kind), new AbortController()];
+      await events.open('full', { groups: ['a'], behind: 2 });
+      const options = { producer, signal: stop.signal, onFull: () => stop.abort() };
+      await expect(events.publish('full', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
+    });
+
     it('a publish that is cancelled while it waits for room names the messages that were not accepted', async () => {
       const [events, stop, unsent] = [await open(kind), new AbortController(), [] as number[]];
       await events.open('unsent', { groups: ['a'], behind: 2 });

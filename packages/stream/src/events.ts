@@ -27,6 +27,8 @@ export interface PublishOptions {
   readonly signal?: AbortSignal | undefined;
   /** Call it when some of the messages were accepted and others wait for room. A producer that closes then goes on waiting. */
   readonly onProgress?: (() => void) | undefined;
+  /** Call it each time the event system answers that the topic is full. An outage after that gets the producer's whole `patience`. */
+  readonly onFull?: (() => void) | undefined;
   /** Call it when `signal` ends a wait for room, with the last messages, which were certainly not accepted. Their objects are removed. */
   readonly onUnsent?: ((messages: readonly Message[]) => void) | undefined;
 }

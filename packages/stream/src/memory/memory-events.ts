@@ -65,7 +65,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
   async publish(
     name: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const topic = this.#topic(name);
     const unread: Message[] = [];
@@ -76,6 +76,7 @@ export class MemoryEvents implements DurablePublisher, Subscriber {
         if (hasNews) this.#changed(topic);
         if (hasNews) onProgress?.();
         hasNews = false;
+        onFull?.();
         await orUnsent(this.#change(topic, signal), messages.slice(messages.indexOf(message)), { signal, onUnsent });
         this.#mustBeOpen();
       }

@@ -221,7 +221,7 @@ class JetStream implements Topics {
         progress.objects = [];
       }
       if (left.length === 0) return;
-      await orUnsent(this.#room(topic, known, signal), left, { signal, onUnsent });
+      await orUnsent(this.#room(topic, known, options), left, { signal, onUnsent });
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
@@ -450,7 +450,7 @@ class JetStream implements Topics {
   }
 
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
-  async #room(topic: string, known: Known, signal: AbortSignal | undefined): Promise<void> {
+  async #room(topic: string, known: Known, { signal, onFull }: PublishOptions): Promise<void> {
     const { clock } = this.#nats;
     if (known.losses !== this.#losses || clock.now() - known.looked >= trusted)
       [known.room, known.losses] = [0, this.#losses];
@@ -463,6 +463,7 @@ class JetStream implements Topics {
       const waiting = (isFull ? await this.#trimmer(topic).leave() : undefined) ?? stored;
       known.room = Math.ceil((known.behind - waiting) / 2);
       if (known.room > 0) return;
+      onFull?.();
       await waitForRoom(attempt, clock, signal);
     }
   }

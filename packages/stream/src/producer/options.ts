@@ -25,7 +25,7 @@ export interface StreamProducerOptions extends TopicSettings {
   /** Size limit of the events of a topic that wait to be published, in bytes. Default 64 MiB. */
   readonly room?: number | undefined;
   /**
-   * Milliseconds for which events are published again while the event system is away. Afterwards `send` fails; whether the event was
+   * Milliseconds for which events are published again in each outage of the event system. Afterwards `send` fails; whether the event was
    * accepted is then unknown. `close` gives up when no event was accepted for so long, or for 5 s if that is more. Default 60,000.
    */
   readonly patience?: number | undefined;

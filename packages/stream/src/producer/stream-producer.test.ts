@@ -18,6 +18,24 @@ it('A send that has long waited for room still has its patience when the broker 
   await expect(lab.within(101_000, lab.producer().send('t', 1))).resolves.toBeUndefined();
 });
 
+it.each(['onFull', 'onProgress'] as const)('A send has its whole patience in an outage after %s', async (word) => {
+  const away = new ClusterError('unavailable', 'The connection is broken.');
+  vi.spyOn(lab.events, 'publish')
+    .mockRejectedValue(away)
+    .mockRejectedValueOnce(away)
+    .mockImplementationOnce(async (_topic, _messages, options) => {
+      options[word]?.();
+      await pause(100_000, { clock: lab.clock });
+      throw away;
+    });
+  const failed = vi.fn<(error: unknown) => void>();
+  lab.producer().send('t', 1).catch(failed);
+  await lab.clock.pass(159_000);
+  expect(failed).not.toHaveBeenCalled();
+  await lab.clock.pass(4_000);
+  expect(failed).toHaveBeenCalledWith(away);
+});
+
 it('The events of a producer have different ids in different topics', async () => {
   const producer = lab.producer();
   await lab.within(0, Promise.all([producer.send('t', 1), producer.send('t', 2), producer.send('u', 3)]));

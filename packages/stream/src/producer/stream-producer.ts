@@ -455,16 +455,21 @@ export class StreamProducer implements AsyncDisposable {
     signal: AbortSignal,
     onUnsent?: PublishOptions['onUnsent'],
   ): Promise<readonly Message[]> {
-    const options = { producer: this.#id, signal, onProgress: () => sending.progressed?.() };
     let calls = 0;
-    // A later call cannot know what an earlier one has left with the event system.
-    const publish = async (): Promise<readonly Message[]> =>
-      this.#options.publisher.publish(topic, messages, (calls += 1) === 1 ? { ...options, onUnsent } : options);
-    return this.#retrying(() => sending.underWay.add(publish()), signal);
+    const publish = async (answered: () => void): Promise<readonly Message[]> =>
+      this.#options.publisher.publish(topic, messages, {
+        producer: this.#id,
+        signal,
+        onProgress: () => (answered(), sending.progressed?.()),
+        onFull: answered,
+        // A later call cannot know what an earlier one has left with the event system.
+        onUnsent: (calls += 1) === 1 ? onUnsent : undefined,
+      });
+    return this.#retrying((answered) => sending.underWay.add(publish(answered)), signal);
   }
 
-  /** Retries until the event system is back, or for as long as `patience` says. */
-  #retrying<T>(call: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  /** Retries until the event system is back, or for as long as `patience` says. That begins anew after `answered`. */
+  #retrying<T>(call: (answered: () => void) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { patience = 60_000, entropy = systemEntropy } = this.#options;
     const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
     // From the first failure on: until then the call may have waited for room.
@@ -472,7 +477,8 @@ export class StreamProducer implements AsyncDisposable {
     const isTemporary = (error: unknown): boolean =>
       isRetryable(error) && clock.now() + backoff.first < (deadline ??= clock.now() + patience);
     const options = { clock, signal, backoff, entropy, isTemporary, holdsProcess: true };
-    return untilAborted(retry(call, options), signal);
+    const attempt = (): Promise<T> => call(() => (deadline = undefined));
+    return untilAborted(retry(attempt, options), signal);
   }
 
   /** Removes the values of events that no reader will get. */

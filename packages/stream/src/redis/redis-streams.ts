@@ -106,7 +106,7 @@ class RedisStreams implements Topics {
   async publish(
     topic: string,
     messages: readonly Message[],
-    { producer, signal, onProgress, onUnsent }: PublishOptions,
+    { producer, signal, onProgress, onFull, onUnsent }: PublishOptions,
   ): Promise<readonly Message[]> {
     const key = await this.#key(topic);
     const keys = keysOf(key, `last:${producer}`, `drafts:${producer}`);
@@ -130,6 +130,7 @@ class RedisStreams implements Topics {
       unread.push(...left.filter(({ number }) => unwanted.has(number)));
       left = left.slice(accepted);
       if (accepted > 0) onProgress?.();
+      else onFull?.();
       refusals = accepted > 0 ? 0 : refusals + 1;
       if (refusals % refusalsPerLook === 1) await this.#dismissDead(key).catch(() => {}); // The next look may succeed.
       // After a failure the whole batch comes again, however long its rest has waited.
