@@ -305,18 +305,11 @@ for (const kind of ['memory', 'redis-server', 'nats-server'] as const)
       expect(await rest(events, 'hasty')).toBeUndefined();
     });
 
-    it('a publish that waits for room tells of its progress', async () => {
+    it.each(['onProgress', 'onFull'])('a publish that waits for room calls %s', async (word) => {
       const [events, stop] = [await open(kind), new AbortController()];
-      await events.open('progress', { groups: ['a'], behind: 2 });
-      const options = { producer, signal: stop.signal, onProgress: () => stop.abort() };
-      await expect(events.publish('progress', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
-    });
-
-    it('a publish that finds no room says so', async () => {
-      const [events, stop] = [await open(kind), new AbortController()];
-      await events.open('full', { groups: ['a'], behind: 2 });
-      const options = { producer, signal: stop.signal, onFull: () => stop.abort() };
-      await expect(events.publish('full', messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
+      await events.open(word, { groups: ['a'], behind: 2 });
+      const options = { producer, signal: stop.signal, [word]: () => stop.abort() };
+      await expect(events.publish(word, messages(1, 5), options)).rejects.toMatchObject({ code: 'cancelled' });
     });
 
     it('a publish that is cancelled while it waits for room names the messages that were not accepted', async () => {

@@ -69,6 +69,17 @@ describe('At the end of a broadcast topic,', () => {
     expect(await lab.letters()).toMatchObject([{ attempts: 1, error: expect.stringMatching(/^bad /) as unknown }]);
   });
 
+  it.each(['events', 'values'])('close makes a dead letter where a loop over the %s was left', async (kind) => {
+    await lab.fill(2);
+    const consumer = await lab.consumer({}, broadcast);
+    const loop = async () => {
+      for await (const _ of kind === 'values' ? consumer.values() : consumer) break;
+      await consumer.close();
+    };
+    await lab.within(1_000, loop());
+    expect(await lab.letters()).toMatchObject([{ value: 1, attempts: 1, error: expect.stringContaining('was left') }]);
+  });
+
   it('the loop goes on until a dead letter that has failed is made', async () => {
     await lab.fill(1);
     const consumer = await lab.consumer({}, broadcast);

@@ -319,7 +319,8 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
   }
 
   /**
-   * The values themselves. The next ones are fetched meanwhile.
+   * The values themselves. The next ones are fetched meanwhile. Asking for a value acknowledges the one before, and `pipeline` and
+   * `Readable.from` ask ahead: if a failed write must lose nothing, await each write in a loop.
    * @throws StoreError if a value cannot be fetched. That counts as an attempt, unless the store is away or closed.
    */
   async *values(): AsyncGenerator<T, void, undefined> {
@@ -449,16 +450,12 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** With wrong options the event goes back at once. Otherwise a loop would acknowledge it. */
   #retryAsked(event: StreamEvent<T>, given: RetryOptions | null): Promise<void> {
-    const retry = (options: RetryOptions): Promise<void> => {
-      if (event.cameWith < this.#attempts) this.#owe(event, options.error);
-      return this.#retry(event, options);
-    };
     try {
       checkKnown(given, retryRules, 'retry()');
     } catch (error) {
-      return retry({ error: given?.error ?? error }).then(() => Promise.reject(error));
+      return this.#retry(event, { error: given?.error ?? error }, true).then(() => Promise.reject(error));
     }
-    return retry({ after: amountOf(given?.after), error: given?.error });
+    return this.#retry(event, { after: amountOf(given?.after), error: given?.error }, true);
   }
 
   /** Warns once if the user's decision comes too late, and the event's fate is the opposite of it. */
@@ -533,7 +530,9 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
 
   /** A loop has ended early. The events behind its own go back too, so that they stay behind it and other members get them. */
   async #leave(event: StreamEvent<T>, error: unknown): Promise<void> {
-    const stored = this.#retry(event, { error }).catch((cause: unknown) => this.#intake.fail(cause));
+    // An error and `break` look the same here. Only a user who has asked for letters wants one, or a warning, for each `break`.
+    const isOwed = this.#options.deadLetters !== undefined;
+    const stored = this.#retry(event, { error }, isOwed).catch((cause: unknown) => this.#intake.fail(cause));
     await endsWithin(Promise.all([stored, this.#intake.handBack([], stored)]), leavePatience, this.#clock);
   }
 
@@ -560,9 +559,10 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     return stored;
   }
 
-  #retry(event: StreamEvent<T>, options: RetryOptions): Promise<void> {
+  #retry(event: StreamEvent<T>, options: RetryOptions, isOwed = false): Promise<void> {
     const { after = 0, error = 'its consumer has handed it back' } = options;
     if (event.cameWith >= this.#attempts) return this.#reject(event, error, event.attempt);
+    if (isOwed) this.#owe(event, options.error);
     const outcome = this.#outcomeOf(event);
     if (outcome) return outcome;
     this.#figures.retried.add();
