@@ -90,9 +90,9 @@ export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host` at its start. A password may hold any sign, and a user name may be a token. */
+/** A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host` and `token@host:port` at its start. A password may hold any sign, and a user name may be a token. */
 export function withoutSecrets(text: string): string {
-  return text.replace(/(:\/\/).*@|^[^\s:/]+:(?!\/\/)\S*@/s, '$1***@');
+  return text.replace(/(:\/\/).*@|^[^\s:/]+:(?!\/\/)\S*@|^[^\s:/]+@(?=\S+:\d)/s, '$1***@');
 }
 
 function shownText(text: string): string {
