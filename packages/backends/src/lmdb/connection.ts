@@ -105,9 +105,10 @@ export class LmdbConnection {
     return fileAt(this.path) !== this.#shared.file;
   }
 
-  /** Whether the file is there without its lock file. A process that opens it now gets other locks, and the two undo each other's writes. */
+  /** Whether the lock file was replaced, or the file is there without it. Then others use the directory without seeing this user. */
   hasLostLock(): boolean {
-    return fileAt(`${this.path}-lock`) !== this.#shared.lock && !this.isRemoved();
+    const lock = fileAt(`${this.path}-lock`);
+    return lock !== this.#shared.lock && (lock !== undefined || !this.isRemoved());
   }
 
   close(): Promise<void> {

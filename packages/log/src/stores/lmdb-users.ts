@@ -52,7 +52,8 @@ export function enter(connection: LmdbConnection, alone: boolean): () => void {
   stores.push(alone);
   return () => {
     stores.pop();
-    if (alone) rmSync(mark, { force: true });
+    // A successor with the same process id may have made the file anew.
+    if (alone && !connection.hasLostLock()) rmSync(mark, { force: true });
   };
 }
 

@@ -1,6 +1,15 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -333,6 +342,34 @@ it.each([
   const later = await lmdbLogs({ directory, fsync: false });
   expect(await textsIn(later.open('a'))).toEqual(kept);
   await later.close();
+});
+
+it('leaves the newest entries of its successor alone when it closes after its database was removed', async () => {
+  const [directory, crashed] = [place(), place()];
+  // The database must not get the entry by itself.
+  const clock: Clock = { ...systemClock, after: (ms, run) => systemClock.after(ms * 1_000, run) };
+  const options = { directory, alone: true, fsync: false, clock };
+  const old = await lmdbLogs(options);
+  for (const file of ['logs.mdb', 'logs.mdb-lock']) rmSync(join(directory, file));
+  const successor = await lmdbLogs(options);
+  await successor.open('a').append([Buffer.from('1')], { after: 0 });
+  await old.close();
+  execFileSync('cp', ['-a', directory, crashed]);
+  await successor.close();
+  const later = await lmdbLogs({ directory: crashed, fsync: false });
+  expect(await textsIn(later.open('a'))).toEqual(['1']);
+  await later.close();
+});
+
+it('lets no other process in beside its successor when it closes after its directory was replaced', async () => {
+  const directory = place();
+  const old = await lmdbLogs({ directory, alone: true, fsync: false });
+  rmSync(directory, { recursive: true });
+  const successor = await lmdbLogs({ directory, alone: true, fsync: false });
+  await old.close();
+  expect(readdirSync(directory)).toContain(`alone-${process.pid}`);
+  await successor.close();
+  expect(readdirSync(directory)).not.toContain(`alone-${process.pid}`);
 });
 
 it('fails a follower that has waited for long when its directory is moved away', async () => {
