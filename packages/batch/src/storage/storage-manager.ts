@@ -10,9 +10,9 @@ import type { BatchMeta } from '../meta.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { shakeHands } from './handshake.ts';
-import { keepListed } from './checkpoint-list.ts';
-import { mustHaveNoCheckpoint, proveUnits, whileUnitsStay, withOwnUnits } from './own-units.ts';
+import { proveUnits, whileUnitsStay, withOwnUnits } from './own-units.ts';
 import { layoutOf, mustBeSame, placesOf, placesWithout, unpacked, type Packed } from './packed.ts';
+import { moveAll, settle, type Mover } from './settle.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 import { BlockCache } from './block-cache.ts';
 import { ChangedRows } from './changed-rows.ts';
@@ -64,8 +64,6 @@ export interface StorageManagerOptions {
 const putLease = 60_000;
 /** Blocks that `sweep` deletes at a time. */
 const mostSwept = 1_000;
-/** Blocks that are read at a time to move them. */
-const mostSettled = 64;
 /** Milliseconds for which a cancelled put deletes what it has written. */
 const undoMs = 1_000;
 const atOnce = AbortSignal.abort();
@@ -378,29 +376,22 @@ export class StorageManager {
     }
   }
 
-  /**
-   * Moves blocks to where they belong: on these units, or on those of the last call. Returns how many.
-   * @throws BatchError `storage` if some could not be moved
-   */
-  async settle(units?: readonly string[]): Promise<number> {
-    const { link, blocks: store } = this.#options;
-    if (units !== undefined && store.units === undefined)
-      throw new BatchError('bad_request', 'the units of this storage cannot change while clients run');
-    const { units: now } = await this.#joined();
-    if (units !== undefined) {
-      store.spreadOver?.(units, []); // Refuses wrong ones.
-      this.#learn(this.#units ?? null); // Puts go there only when the catalog knows them.
-      if (now !== undefined && now.version > (this.#units?.version ?? 0)) this.#learn(now);
-      await this.#mayLeave(now?.names.filter((name) => !units.includes(name)) ?? []);
-      await link.ask({ op: 'spread', units: [...new Set(units)] });
-    }
-    return this.#settle([]);
+  /** Moves blocks to where they belong. Returns how many. @throws BatchError `storage` if some could not be moved */
+  settle(units?: readonly string[]): Promise<number> {
+    return settle(this.#mover(), units);
   }
 
-  /** Returns the names of the checkpoints in the storage. @throws BatchError `bad_request` if these units have a part of one */
-  #mayLeave(units: readonly string[]): Promise<string[]> {
-    const opened = this.#given instanceof SpreadBlocks ? [...this.#given.opened] : [];
-    return mustHaveNoCheckpoint(this.#options.blocks, new Map(opened.filter(([name]) => units.includes(name))));
+  #mover(): Mover {
+    return {
+      link: this.#options.link,
+      store: this.#options.blocks,
+      opened: this.#given instanceof SpreadBlocks ? this.#given.opened : new Map(),
+      known: () => this.#units,
+      learn: (units) => this.#learn(units),
+      joined: () => this.#joined(),
+      nameOf: (block, notes) => this.#nameOf(block, notes),
+      renewMark: (mark) => this.#prove(mark, true),
+    };
   }
 
   /** @throws BatchError `closed` if this client has the names of blocks from before a restore, and would find none */
@@ -408,68 +399,6 @@ export class StorageManager {
     const joined = await this.#options.link.ask({ op: 'join', born: this.#born, storage: this.#options.called });
     if (joined.born !== this.#born) throw wasRestored();
     return joined;
-  }
-
-  /** `others`: units to which this client has written, and which the catalog may have forgotten. */
-  async #settle(others: readonly string[]): Promise<number> {
-    const { link, blocks: store } = this.#options;
-    const { units = null, copies } = await this.#joined();
-    const isCurrent = async (): Promise<boolean> => (await link.ask({ op: 'units' }))?.version === units?.version;
-    const move = async (
-      names: readonly BlockName[],
-      lacks: (at: number) => void = () => undefined,
-    ): Promise<number> => {
-      const known = this.#units;
-      this.#learn(units && { ...units, former: [...units.former, ...others] });
-      const moving = store.settle?.(names, { isCurrent, copies, lacks }); // It keeps to these units, while other calls have the newest.
-      this.#learn(known ?? null);
-      return (await moving) ?? 0;
-    };
-    this.#learn(units);
-    let moved = 0;
-    let failure: { readonly cause: unknown } | undefined;
-    for (let from = 0; store.settle !== undefined;) {
-      const { blocks, notes } = await link.ask({ op: 'blocks', from, count: mostSettled });
-      if (blocks.length === 0) break;
-      const numbers = [...eachOf(blocks)];
-      const lacking: number[] = [];
-      const names = numbers.map((block) => this.#nameOf(block, notes));
-      moved += await move(names, (at) => lacking.push(numbers[at] as number)).catch(
-        (cause: unknown) => ((failure = { cause }), 0),
-      );
-      // A block that was removed in the meantime may have been written again.
-      const { blocks: unused } = await link.ask({ op: 'unused', blocks });
-      if (unused.length > 0) await store.deleteMany([...eachOf(unused)].map((block) => this.#nameOf(block, notes)));
-      // Another call has overtaken this one, and its units count.
-      if (!(await isCurrent())) return moved + (await this.#settle([...others, ...(units?.names ?? [])]));
-      failure ??= await this.#lost(lacking, notes);
-      from = (numbers.at(-1) as number) + 1;
-    }
-    if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
-    const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
-    if (mark !== null) await move([mark]).catch(() => undefined);
-    const checkpoints = await this.#mayLeave(units?.former ?? []); // One may have ended since the first look.
-    if (units !== null) this.#learn(await link.ask({ op: 'settled', version: units.version }));
-    await keepListed(store, checkpoints, link.clock);
-    if (mark !== null) await this.#prove(mark, true); // Its unit may be lost.
-    return moved;
-  }
-
-  /** A failure if rows need one of these blocks, and it is nowhere. Another mover or a `clear` may only have been faster. */
-  async #lost(blocks: readonly number[], notes: BatchMeta['notes']): Promise<{ readonly cause: unknown } | undefined> {
-    const { link, blocks: store } = this.#options;
-    for (const block of blocks) {
-      const name = this.#nameOf(block, notes);
-      const [reply] = await store.getMany([name]);
-      if (reply?.ok === true && reply.value !== undefined) continue;
-      if ((await link.ask({ op: 'blocks', from: block, count: 1 })).blocks[0] === block)
-        return {
-          cause: new Error(
-            `no unit has the object ${name.name}; bring its unit back, or clear the rows that cannot be read`,
-          ),
-        };
-    }
-    return undefined;
   }
 
   /** Looks for units after this version, and takes them. A unit that fails may have been left out, and shut down. */
@@ -511,7 +440,7 @@ export class StorageManager {
     const { born, ...facts } = await readCheckpoint({ link, from, to: blocks, name });
     this.#born = born;
     if (before !== undefined && (await link.ask({ op: 'units' }))?.version !== before.version)
-      await this.#settle([...before.names, ...(this.#units?.names ?? [])]);
+      await moveAll(this.#mover(), [...before.names, ...(this.#units?.names ?? [])]);
     return facts;
   }
 

@@ -1,0 +1,115 @@
+import type { Joined, Mark, UnitList } from '../catalog/ops.ts';
+import { eachOf } from '../catalog/runs.ts';
+import { BatchError, reasonOf } from '../errors.ts';
+import type { CatalogLink } from '../link.ts';
+import type { BatchMeta } from '../meta.ts';
+import type { BlockName, BlockStore } from './block-store.ts';
+import { keepListed } from './checkpoint-list.ts';
+import { mustHaveNoCheckpoint } from './own-units.ts';
+
+/** The client that moves blocks. Its other calls go on, and may learn newer units at any time. */
+export interface Mover {
+  readonly link: CatalogLink;
+  readonly store: BlockStore;
+  /** The units that its storage has opened so far, by name. */
+  readonly opened: ReadonlyMap<string, BlockStore>;
+  /** The units that it uses. Undefined: they cannot change. */
+  known(): UnitList | undefined;
+  /** It uses these units from now on. */
+  learn(units: UnitList | null): void;
+  /** @throws BatchError `closed` if the catalog was restored since the client was opened */
+  joined(): Promise<Joined>;
+  nameOf(block: number, notes: BatchMeta['notes']): BlockName;
+  /** Leaves a new mark if no unit has this one. */
+  renewMark(mark: Mark): Promise<void>;
+}
+
+/** Blocks that are read at a time to move them. */
+const mostSettled = 64;
+
+/**
+ * Moves blocks to where they belong: on these units, or on those of the last call. Returns how many.
+ * @throws BatchError `storage` if some could not be moved
+ */
+export async function settle(mover: Mover, units?: readonly string[]): Promise<number> {
+  const { link, store } = mover;
+  if (units !== undefined && store.units === undefined)
+    throw new BatchError('bad_request', 'the units of this storage cannot change while clients run');
+  const { units: now } = await mover.joined();
+  if (units !== undefined) {
+    store.spreadOver?.(units, []); // Refuses wrong ones.
+    mover.learn(mover.known() ?? null); // Puts go there only when the catalog knows them.
+    if (now !== undefined && now.version > (mover.known()?.version ?? 0)) mover.learn(now);
+    await mayLeave(mover, now?.names.filter((name) => !units.includes(name)) ?? []);
+    await link.ask({ op: 'spread', units: [...new Set(units)] });
+  }
+  return moveAll(mover, []);
+}
+
+/** `others`: units to which this client has written, and which the catalog may have forgotten. */
+export async function moveAll(mover: Mover, others: readonly string[]): Promise<number> {
+  const { link, store } = mover;
+  const { units = null, copies } = await mover.joined();
+  const isCurrent = async (): Promise<boolean> => (await link.ask({ op: 'units' }))?.version === units?.version;
+  const move = async (names: readonly BlockName[], lacks: (at: number) => void = () => undefined): Promise<number> => {
+    const known = mover.known();
+    mover.learn(units && { ...units, former: [...units.former, ...others] });
+    const moving = store.settle?.(names, { isCurrent, copies, lacks }); // It keeps to these units, while other calls have the newest.
+    mover.learn(known ?? null);
+    return (await moving) ?? 0;
+  };
+  mover.learn(units);
+  let moved = 0;
+  let failure: { readonly cause: unknown } | undefined;
+  for (let from = 0; store.settle !== undefined;) {
+    const { blocks, notes } = await link.ask({ op: 'blocks', from, count: mostSettled });
+    if (blocks.length === 0) break;
+    const numbers = [...eachOf(blocks)];
+    const lacking: number[] = [];
+    const names = numbers.map((block) => mover.nameOf(block, notes));
+    moved += await move(names, (at) => lacking.push(numbers[at] as number)).catch(
+      (cause: unknown) => ((failure = { cause }), 0),
+    );
+    // A block that was removed in the meantime may have been written again.
+    const { blocks: unused } = await link.ask({ op: 'unused', blocks });
+    if (unused.length > 0) await store.deleteMany([...eachOf(unused)].map((block) => mover.nameOf(block, notes)));
+    // Another call has overtaken this one, and its units count.
+    if (!(await isCurrent())) return moved + (await moveAll(mover, [...others, ...(units?.names ?? [])]));
+    failure ??= await lost(mover, lacking, notes);
+    from = (numbers.at(-1) as number) + 1;
+  }
+  if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
+  const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
+  if (mark !== null) await move([mark]).catch(() => undefined);
+  const checkpoints = await mayLeave(mover, units?.former ?? []); // One may have ended since the first look.
+  if (units !== null) mover.learn(await link.ask({ op: 'settled', version: units.version }));
+  await keepListed(store, checkpoints, link.clock);
+  if (mark !== null) await mover.renewMark(mark); // Its unit may be lost.
+  return moved;
+}
+
+/** A failure if rows need one of these blocks, and it is nowhere. Another mover or a `clear` may only have been faster. */
+async function lost(
+  mover: Mover,
+  blocks: readonly number[],
+  notes: BatchMeta['notes'],
+): Promise<{ readonly cause: unknown } | undefined> {
+  const { link, store } = mover;
+  for (const block of blocks) {
+    const name = mover.nameOf(block, notes);
+    const [reply] = await store.getMany([name]);
+    if (reply?.ok === true && reply.value !== undefined) continue;
+    if ((await link.ask({ op: 'blocks', from: block, count: 1 })).blocks[0] === block)
+      return {
+        cause: new Error(
+          `no unit has the object ${name.name}; bring its unit back, or clear the rows that cannot be read`,
+        ),
+      };
+  }
+  return undefined;
+}
+
+/** Returns the names of the checkpoints in the storage. @throws BatchError `bad_request` if these units have a part of one */
+function mayLeave({ store, opened }: Mover, units: readonly string[]): Promise<string[]> {
+  return mustHaveNoCheckpoint(store, new Map([...opened].filter(([name]) => units.includes(name))));
+}
