@@ -161,3 +161,18 @@ it.each([
   expect((await batches.list(['x'])).rows).toEqual([0, 6]);
   await Promise.all([small, large, batches.finish()]);
 });
+
+it('Small puts do not overtake a large one while producers take long to fill their rooms', async () => {
+  const { clock, batches } = await lab(0);
+  await batches.open({ rows: 10, removeAfter: ['t'] });
+  const stage = batches.stage('t', { reads: ['x'] }, () => undefined);
+  const room = await batches.reserve(5);
+  const order: number[] = [];
+  const put = (rows: number) => batches.put({ x: range(rows) }).then(() => order.push(rows));
+  const puts = [put(8), pause(100, { clock }).then(() => put(1))];
+  await clock.pass(20_000);
+  await batches.put({ x: range(5) }, { room });
+  await Promise.all(puts);
+  expect(order).toEqual([8, 1]);
+  await Promise.all([stage, batches.finish()]);
+});

@@ -48,3 +48,10 @@ export class BatchError extends MusterError<BatchErrorCode> {
     this.detail = detail;
   }
 }
+
+/** `what` may have row numbers where a meta has runs. */
+export const unclearRows = (what: string): BatchError =>
+  new BatchError(
+    'bad_request',
+    `${what} does not say which rows it means; pass row numbers, a whole meta, or { partition, rows: BatchMeta.runs([4, 7]) }`,
+  );

@@ -16,6 +16,7 @@ import { Desk } from './catalog/desk.ts';
 import { isRefused } from './catalog/ops.ts';
 import type { Begun, Claimed, OpOutcome, Op, Refused, Reserved, ResultOf } from './catalog/ops.ts';
 import { BatchError } from './errors.ts';
+import { isUncounted } from './some-rows.ts';
 
 /** How long a call may take. */
 export interface CallBounds {
@@ -160,10 +161,11 @@ export class CatalogLink {
 
   /** Makes one call. All calls can be repeated without harm, which is what happens after a lost answer. @throws BatchError */
   async ask<O extends Op>(
-    op: O,
+    given: O,
     bounds: CallBounds = {},
     patience: number | undefined = bounds.timeout,
   ): Promise<ResultOf<O>> {
+    const op = 'rows' in given && isUncounted(given.rows) ? { ...given, isUncounted: true } : given;
     const { timeout = defaultTimeout, signal } = bounds;
     const start = this.clock.now();
     // A timeout of 0 asks for one answer.

@@ -3,7 +3,7 @@ import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
 import { BatchError } from './errors.ts';
 import { namesFrom } from './options.ts';
-import { handedOut, numbersFor, originOf, runsFrom } from './some-rows.ts';
+import { counted, handedOut, numbersFor, originOf, runsFrom } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -11,6 +11,8 @@ import { handedOut, numbersFor, originOf, runsFrom } from './some-rows.ts';
  */
 export interface BatchMeta extends Located {
   readonly partition: string;
+  /** The number of rows, in a meta without columns. */
+  readonly count?: number;
 }
 
 /** The block of each row. */
@@ -98,7 +100,7 @@ export const BatchMeta = {
       if (found === undefined) throw wrong(`these rows have no column "${name}"`);
       return found;
     });
-    return { ...meta, columns };
+    return counted({ ...meta, columns });
   },
 
   /** Cuts the rows into `count` parts whose sizes differ by one at most. */

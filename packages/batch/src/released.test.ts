@@ -4,7 +4,7 @@ import { Catalog, type LoggedCall } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { restoreInto, type StoredCatalog } from './catalog/snapshot.ts';
 import { values } from './columns/column.ts';
-import { BatchClient, type BlockStore, type CatalogHandle } from './index.ts';
+import { BatchClient, memoryCatalog, type BatchMeta, type BlockStore, type CatalogHandle } from './index.ts';
 
 /** What the build b9d60ac has written for one program: a catalog's log, its snapshot, its cells and the checkpoint `monday`. */
 const stored = JSON.parse(readFileSync(new URL('released-b9d60ac.json', import.meta.url), 'utf8')) as {
@@ -63,4 +63,30 @@ it.each(['log', 'snapshot', 'checkpoint'])('A pipeline of b9d60ac goes on from i
     main: { tasks: { train: { done: 2 } } },
     pages: { rows: 3 },
   });
+});
+
+it.each(['log', 'snapshot', 'checkpoint'])(
+  'A meta of b9d60ac without columns names its rows after its %s',
+  async (source) => {
+    await using batches = await openFrom(source);
+    await batches.clear({ partition: 'main', rows: [3, 2], columns: [] } as BatchMeta);
+    expect(await batches.get(await batches.list(['text']))).toEqual({ text: ['a', 'b', 'c', 'f'] });
+  },
+);
+
+it('A new catalog takes such a meta once a client of b9d60ac has opened it, also after a restore', async () => {
+  const [catalog, storage] = [memoryCatalog(), storageWith({})];
+  const meta: BatchMeta = { partition: 'main', rows: [1, 2], columns: [] };
+  await using batches = await BatchClient.open({ catalog, storage });
+  await batches.put({ n: [0, 1, 2, 3] });
+  const clearCopy = async () => {
+    await batches.checkpoint(storage, 'last');
+    await using copy = await BatchClient.open({ catalog: memoryCatalog(), storage });
+    await copy.restore(storage, 'last');
+    await copy.clear(meta);
+    return await copy.get(await copy.list());
+  };
+  await expect(clearCopy()).rejects.toMatchObject({ code: 'bad_request' });
+  await catalog.call('ask', [{ op: 'join', born: 'old', storage: 'a storage of its own' }]);
+  expect(await clearCopy()).toEqual({ n: [0, 3] });
 });

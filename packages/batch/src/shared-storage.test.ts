@@ -275,3 +275,45 @@ it('A column of large values is cut into objects also if it begins with nulls', 
   await batches.put({ n: numbers.map((n) => (n < 16 ? null : 'x'.repeat(100_000))) });
   expect(Math.max(...[...objects.values()].map(({ length }) => length))).toBeLessThan(2 ** 21);
 });
+
+it('Of two settles of one client the later one counts, although the first has more to look at', async () => {
+  const { units, batches } = await pair();
+  await Promise.all([batches.settle(['c']), batches.settle(['a', 'b'])]);
+  expect([...units.c.objects.keys()]).toEqual([]);
+});
+
+it('A unit that comes back with an old list hides no checkpoint', async () => {
+  const { units, storage, batches } = await pair();
+  await batches.checkpoint(units.c.storage, 'first');
+  await batches.settle(['b']);
+  await batches.checkpoint(storage, 'last');
+  // One of the two is asked first.
+  for (const [name, bytes] of units.c.objects) if (name.startsWith('checkpoints-')) units.a.objects.set(name, bytes);
+  await batches.settle(['a', 'b', 'c']);
+  expect(await batches.checkpoints(storage)).toContainEqual(expect.objectContaining({ name: 'last' }));
+});
+
+it.each([
+  ['a', 'b'],
+  ['b', 'a'],
+] as const)(
+  'The unit %s comes back with a checkpoint that was replaced, and restore gets the new one',
+  async (back, other) => {
+    const { units, spread } = lab();
+    const storage = spread();
+    const batches = await client(storage);
+    await batches.settle([other]);
+    await batches.checkpoint(units[back].storage, 'last');
+    await fill(batches);
+    await batches.checkpoint(storage, 'last');
+    await batches.settle(['a', 'b']);
+    expect(await restored(spread())).toEqual(numbers);
+  },
+);
+
+it('settle adds no unit on which another catalog has a checkpoint of the same name', async () => {
+  const { units, storage, batches } = await pair();
+  await batches.checkpoint(storage, 'last');
+  await (await client()).checkpoint(units.c.storage, 'last');
+  await expect(batches.settle(['a', 'b', 'c'])).rejects.toThrow('the unit c has another checkpoint "last"');
+});

@@ -76,3 +76,17 @@ it.each([[undefined], [[4]]])('A claim cannot write rows after it has acknowledg
   await expect(claim.put({ answer: ['stale'] }, [4])).rejects.toMatchObject({ code: 'expired' });
   expect(await batches.get(await batches.list(['answer']))).toEqual({ answer: ['second'] });
 });
+
+it.each(names)('%s tells a meta without columns that has travelled from row numbers in its shape', async (name) => {
+  const { batches, call } = await lab();
+  const none = await batches.list([]);
+  for (const some of [
+    { partition: 'main', rows: [4, 2], columns: [] },
+    { ...none, rows: [4, 2] },
+  ])
+    await expect(call(name, some)).rejects.toThrow(/row numbers/);
+  for (const form of [() => two(none), (meta: BatchMeta) => BatchMeta.select(two(meta), [])]) {
+    const fresh = await lab();
+    expect(await fresh.call(name, JSON.parse(JSON.stringify(form(fresh.meta))))).toEqual([4, 7]);
+  }
+});

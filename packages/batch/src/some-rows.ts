@@ -1,7 +1,7 @@
 import { isInteger, isObject, shown } from '@muster/base';
 import type { Located } from './catalog/ops.ts';
 import { countOf, isRuns, runsOf, type Runs } from './catalog/runs.ts';
-import { BatchError } from './errors.ts';
+import { BatchError, unclearRows } from './errors.ts';
 
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<Located, 'rows'>;
@@ -30,8 +30,18 @@ export function handedOut<Some extends Pick<Located, 'rows'> & { readonly partit
   task?: string,
 ): Some {
   origins.set(some.rows, { areRuns: true, partition: some.partition, task });
-  return some;
+  return counted(some);
 }
+
+/** Columns have a place for each row. A meta without any gets a count, so that it too is known after it has travelled. */
+export const counted = <Some extends Pick<Located, 'rows'> & Partial<Located>>(some: Some): Some =>
+  some.columns?.length === 0 ? Object.assign(some, { count: countOf(some.rows) }) : some;
+
+/** Runs from what may be a meta of an earlier build, or row numbers. Only the catalog knows whether it has had such a client. */
+const uncounted = new WeakSet<Runs>();
+
+/** Of what `runsFrom` has returned. */
+export const isUncounted = (runs: Runs | undefined): boolean => runs !== undefined && uncounted.has(runs);
 
 /** Notes that a caller gets these row numbers of a task. */
 export function numbersFor(rows: number[], partition: string, task: string | undefined): number[] {
@@ -42,7 +52,12 @@ export function numbersFor(rows: number[], partition: string, task: string | und
 /** A list of the callee's own. @throws BatchError `bad_request` for what are no rows, or may be row numbers as well as runs */
 export function runsFrom(some: SomeRows): Runs {
   const runs = lentRuns(some);
-  if (isRuns(runs)) return [...runs];
+  if (isRuns(runs)) {
+    const own = [...runs];
+    const { columns, count = 0 } = some as Partial<Located> & { readonly count?: number };
+    if (columns?.length === 0 && !areRuns(runs) && count !== countOf(runs)) uncounted.add(own);
+    return own;
+  }
   const wrong = (runs as unknown[]).filter((part, at) => !isInteger(part, at % 2));
   throw new BatchError('bad_request', `row numbers are whole, from 0 on; got ${shown(wrong[0])}`);
 }
@@ -53,10 +68,7 @@ function lentRuns(some: SomeRows): Runs {
     if (Symbol.iterator in some) return runsOf(some);
     if (Array.isArray(some.rows) && (areRuns(some.rows) || some.rows.length === 0 || isWhole(some))) return some.rows;
   }
-  throw new BatchError(
-    'bad_request',
-    `${shown(some)} does not say which rows it means; pass row numbers, a whole meta, or { partition, rows: BatchMeta.runs([4, 7]) }`,
-  );
+  throw unclearRows(shown(some));
 }
 
 /** A meta that has travelled is known by its columns, which have a place for each row, or else by its partition. */

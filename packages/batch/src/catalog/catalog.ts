@@ -69,6 +69,7 @@ export class Catalog implements CatalogState {
   units: UnitList | undefined;
   copies: number | undefined;
   mark: Mark | undefined;
+  hasOldMetas = false;
   loading: readonly Uint8Array[] = [];
   readonly removed: Map<string, number> = new Map();
   now = 0;

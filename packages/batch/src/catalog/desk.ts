@@ -1,7 +1,7 @@
 import { refusalOf } from './ops.ts';
 import type { Catalog, LoggedCall } from './catalog.ts';
 import { checkOp } from './check-op.ts';
-import { checkWriter, narrowed } from './guards.ts';
+import { checkRows, checkWriter, narrowed } from './guards.ts';
 import type { OpOutcome, Change, Op, Question, Refused } from './ops.ts';
 import type { Partition } from './partition.ts';
 import { isAdding } from './room.ts';
@@ -62,8 +62,11 @@ const mostForgotten = 1_000;
 
 /** For so long, a put keeps its place while its caller asks again. */
 const returnMs = 1_000;
-/** For so long, a put expects room from rows that are claimed. Their consumer may itself wait behind it. */
+/** For so long, a put expects room from rows that are claimed or reserved. Their holder may itself wait behind it. */
 const patienceMs = 60_000;
+
+/** The rows that take room. */
+const rowsOf = (partition: Partition | undefined): number => (partition ? partition.rows + partition.writing : 0);
 
 const isWaiting = (answer: unknown): boolean => answer === 'empty' || answer === 'full';
 
@@ -108,7 +111,10 @@ export class Desk {
     ops.forEach((given, at) => {
       try {
         checkOp(given);
-        if (isChange(given)) checkWriter(catalog, given, now());
+        if (isChange(given)) {
+          checkRows(catalog, given);
+          checkWriter(catalog, given, now());
+        }
       } catch (error) {
         answers[at] = refusalOf(error);
         return;
@@ -141,7 +147,7 @@ export class Desk {
     const queue = this.#queueOf(op as Op);
     const kept =
       first === 'full' ? [...queue].find((each) => each.keptUntil !== undefined && each.waiter === waiter) : undefined;
-    const rowsBefore = catalog.partitions.get(partition ?? '')?.rows ?? 0;
+    const rowsBefore = rowsOf(catalog.partitions.get(partition ?? ''));
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         if (waiting.keptUntil === undefined) queue.delete(waiting);
@@ -186,9 +192,10 @@ export class Desk {
   #expectsRoom(waiting: ParkedCall, partition: Partition | undefined, rowsBefore: number): boolean {
     if (partition === undefined) return false;
     const now = this.#options.now();
-    if (partition.rows < rowsBefore) waiting.movedAt = now;
-    const isInWork = [...partition.tasks.values()].some(({ claimed }) => claimed > 0);
-    return partition.rows < rowsBefore || (isInWork && now - waiting.movedAt < patienceMs);
+    const hasFewer = rowsOf(partition) < rowsBefore;
+    if (hasFewer) waiting.movedAt = now;
+    const isInWork = partition.writing > 0 || [...partition.tasks.values()].some(({ claimed }) => claimed > 0);
+    return hasFewer || (isInWork && now - waiting.movedAt < patienceMs);
   }
 
   /** Runs one call in an entry of its own, with what has to be recorded before and after it. */

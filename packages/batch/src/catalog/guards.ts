@@ -1,9 +1,15 @@
-import { BatchError, wasRestored } from '../errors.ts';
+import { BatchError, unclearRows, wasRestored } from '../errors.ts';
 import type { Change } from './ops.ts';
 import { eachOf, splitRuns } from './runs.ts';
 import type { CatalogState, Put } from './state.ts';
 
 // These rules apply before a call reaches the log, so that every build gets the same state from it.
+
+/** Only earlier builds made metas with neither columns nor a count. @throws BatchError `bad_request` if none has used the catalog */
+export function checkRows(catalog: CatalogState, op: Change): void {
+  if ('isUncounted' in op && !catalog.hasOldMetas)
+    throw unclearRows('an object with rows and an empty list of columns');
+}
 
 /** Refuses a change whose writer is out of date. @throws BatchError `expired`, `closed` */
 export function checkWriter(catalog: CatalogState, op: Change, now: number): void {

@@ -56,6 +56,8 @@ export type Change =
       readonly units?: readonly string[] | undefined;
       /** On how many units it keeps each block. */
       readonly copies?: number | undefined;
+      /** Its metas without columns have a count. */
+      readonly counts?: true;
     }
   /** The storage has this mark, unless somebody else has replaced the one with the name `replaces`. */
   | { readonly op: 'mark'; readonly mark: Mark; readonly replaces?: string | undefined }

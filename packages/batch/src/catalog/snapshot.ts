@@ -50,6 +50,8 @@ export interface StoredCatalog {
   readonly copies?: number | undefined;
   readonly saved?: CatalogState['saved'];
   readonly mark?: Mark | undefined;
+  /** Absent: true. */
+  readonly hasOldMetas?: boolean;
   readonly loading?: readonly Uint8Array[];
   readonly removed?: readonly (readonly [string, number])[];
   readonly now: number;
@@ -76,6 +78,7 @@ export function snapshotOf(catalog: CatalogState): StoredCatalog {
     ...(copies !== undefined && { copies }),
     ...(saved && { saved }),
     ...(mark && { mark }),
+    hasOldMetas: catalog.hasOldMetas,
     loading,
     removed: [...catalog.removed],
     now,
@@ -140,6 +143,7 @@ function storedPartition(partition: Partition): StoredPartition {
 export function restoreInto(catalog: CatalogState, stored: StoredCatalog): void {
   const { born, storage, units, copies, saved, mark, loading = [], now, nextId, nextBlock } = stored;
   Object.assign(catalog, { born, storage, units, copies, saved, mark, loading, now, nextId, nextBlock });
+  catalog.hasOldMetas ||= stored.hasOldMetas ?? true;
   catalog.blocks.restore(stored.blocks);
   for (const [block, note] of stored.notes) catalog.blocks.notes.set(block, note);
   for (const [block, from] of stored.garbage) catalog.garbage.set(block, from);

@@ -60,6 +60,8 @@ export interface CatalogState {
   /** The most copies that a client has asked for. */
   copies: number | undefined;
   mark: Mark | undefined;
+  /** It may have had a client whose metas without columns have no count. */
+  hasOldMetas: boolean;
   /** The pieces of a state that is being restored. */
   loading: readonly Uint8Array[];
   /** The next row of the partitions that were removed last. */

@@ -3,13 +3,17 @@ import type { Change, Joined, Mark, UnitList } from './ops.ts';
 import type { CatalogState } from './state.ts';
 
 /** The first client decides where blocks are. Another storage would not find them. @throws BatchError `bad_request` */
-export function join(state: CatalogState, { born, storage, units, copies }: Extract<Change, { op: 'join' }>): Joined {
+export function join(
+  state: CatalogState,
+  { born, storage, units, copies, counts }: Extract<Change, { op: 'join' }>,
+): Joined {
   state.born ||= born;
   state.storage ||= storage;
   if (state.storage !== storage)
     throw new BatchError('bad_request', `the blocks of this catalog are in ${state.storage}, not in ${storage}`);
   if (units !== undefined) state.units ??= { version: 1, names: units, former: [] };
   if (copies !== undefined) state.copies = Math.max(state.copies ?? 1, copies);
+  state.hasOldMetas ||= counts !== true;
   return { born: state.born, units: state.units, copies: state.copies, mark: state.mark ?? null };
 }
 

@@ -58,7 +58,7 @@ export async function setListed(storage: BlockStore, name: string, isListed: boo
   }
 }
 
-/** Lists these checkpoints again, after the unit that had the list may have been left out. */
+/** Lists these checkpoints again, after the unit that had the list may have been left out, or one with an old list added. */
 export async function keepListed(storage: BlockStore, names: readonly string[], clock: Clock): Promise<void> {
   for (const name of names) await inTurn(clock, () => setListed(storage, name, true));
 }

@@ -1,9 +1,9 @@
 import type { UnitList } from '../catalog/ops.ts';
-import { BatchError } from '../errors.ts';
+import { BatchError, reasonOf } from '../errors.ts';
 import type { CatalogLink } from '../link.ts';
 import type { BlockStore } from './block-store.ts';
 import { namesIn } from './checkpoint-list.ts';
-import { hashOf, objectsOf, readObject } from './manifest.ts';
+import { hashOf, manifestOf, objectsOf, readObject, removeSegments, valueOf } from './manifest.ts';
 import { SpreadBlocks } from './spread-blocks.ts';
 
 type Units = readonly [names: readonly string[], former: readonly string[]];
@@ -34,15 +34,21 @@ export function withOwnUnits(store: BlockStore): BlockStore {
   };
 }
 
+/** The names of checkpoints in the lists of all units, since one that was away has an old list. A unit that is lost holds nothing up. */
+export async function listedIn(units: ReadonlyMap<string, BlockStore>): Promise<string[]> {
+  const lists = await Promise.all([...units.values()].map((store) => namesIn(store).catch(() => [])));
+  return [...new Set(lists.flat())];
+}
+
 /**
  * Checkpoints are not moved, since their readers name units by themselves. A unit that is lost holds nothing up.
- * Returns the names that are listed, also on these units.
  * @throws BatchError `bad_request` if one of these units has a part of a checkpoint
  */
-export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<string, BlockStore>): Promise<string[]> {
-  if (units.size === 0) return [];
-  const lists = await Promise.all([all, ...units.values()].map((store) => namesIn(store).catch(() => [])));
-  const listed = [...new Set(lists.flat())];
+export async function mustHaveNoCheckpoint(
+  all: BlockStore,
+  units: ReadonlyMap<string, BlockStore>,
+  listed: readonly string[],
+): Promise<void> {
   for (const [unit, store] of units)
     try {
       for (const name of listed)
@@ -56,7 +62,37 @@ export async function mustHaveNoCheckpoint(all: BlockStore, units: ReadonlyMap<s
     } catch (error) {
       if (error instanceof BatchError && error.code === 'bad_request') throw error;
     }
-  return listed;
+}
+
+/**
+ * Readers may ask a new unit first, so it must not bring back a checkpoint that was replaced while it was left out.
+ * @throws BatchError `bad_request` if one of these units has one of another catalog under a listed name, `storage`
+ */
+export async function removeReplaced(
+  all: BlockStore,
+  units: ReadonlyMap<string, BlockStore>,
+  listed: readonly string[],
+): Promise<void> {
+  for (const [unit, store] of units)
+    try {
+      for (const name of listed) {
+        const own = await manifestOf(store, name);
+        const current = own && (await manifestOf(all, name).catch(() => undefined));
+        if (own === undefined || current === undefined) continue;
+        if (own.born !== current.born)
+          throw new BatchError(
+            'bad_request',
+            `the unit ${unit} has another checkpoint "${name}"; remove one of the two`,
+          );
+        if ((own.stamp ?? 0) >= (current.stamp ?? 0)) continue;
+        valueOf((await store.deleteMany([{ name }]))[0]);
+        await removeSegments(store, own);
+      }
+    } catch (cause) {
+      throw cause instanceof BatchError
+        ? cause
+        : new BatchError('storage', `unit ${unit}: ${reasonOf(cause)}`, { cause });
+    }
 }
 
 /** A storage whose writes fail once a unit that it has used is left out, since `settle` sees only complete checkpoints. */

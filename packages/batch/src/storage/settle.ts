@@ -5,7 +5,7 @@ import type { CatalogLink } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
 import type { BlockName, BlockStore } from './block-store.ts';
 import { keepListed } from './checkpoint-list.ts';
-import { mustHaveNoCheckpoint } from './own-units.ts';
+import { listedIn, mustHaveNoCheckpoint, removeReplaced } from './own-units.ts';
 
 /** The client that moves blocks. Its other calls go on, and may learn newer units at any time. */
 export interface Mover {
@@ -27,6 +27,13 @@ export interface Mover {
 /** Blocks that are read at a time to move them. */
 const mostSettled = 64;
 
+let calls = 0;
+/** The latest call of each client that has told the catalog its units. An earlier one may take longer to check its own. */
+const lastSpread = new WeakMap<BlockStore, { readonly call: number; readonly told: Promise<unknown> }>();
+
+const without = (names: readonly string[], others: readonly string[]): string[] =>
+  names.filter((name) => !others.includes(name));
+
 /**
  * Moves blocks to where they belong: on these units, or on those of the last call. Returns how many.
  * @throws BatchError `storage` if some could not be moved
@@ -35,13 +42,21 @@ export async function settle(mover: Mover, units?: readonly string[]): Promise<n
   const { link, store } = mover;
   if (units !== undefined && store.units === undefined)
     throw new BatchError('bad_request', 'the units of this storage cannot change while clients run');
+  const call = (calls += 1);
   const { units: now } = await mover.joined();
   if (units !== undefined) {
     store.spreadOver?.(units, []); // Refuses wrong ones.
     mover.learn(mover.known() ?? null); // Puts go there only when the catalog knows them.
     if (now !== undefined && now.version > (mover.known()?.version ?? 0)) mover.learn(now);
-    await mayLeave(mover, now?.names.filter((name) => !units.includes(name)) ?? []);
-    await link.ask({ op: 'spread', units: [...new Set(units)] });
+    const before = now?.names ?? [];
+    const [leaving, entering] = [without(before, units), without(units, before)];
+    const listed =
+      leaving.length + entering.length === 0 ? [] : await listedIn(unitsOf(mover, [...before, ...(now?.former ?? [])]));
+    await mustHaveNoCheckpoint(store, unitsOf(mover, leaving), listed);
+    await removeReplaced(store, unitsOf(mover, entering), listed);
+    if (call > (lastSpread.get(store)?.call ?? 0))
+      lastSpread.set(store, { call, told: link.ask({ op: 'spread', units: [...new Set(units)] }) });
+    await lastSpread.get(store)?.told;
   }
   return moveAll(mover, []);
 }
@@ -81,7 +96,9 @@ export async function moveAll(mover: Mover, others: readonly string[]): Promise<
   if (failure !== undefined) throw new BatchError('storage', reasonOf(failure.cause), failure);
   const mark = await link.ask({ op: 'marked' }).catch(() => null); // Earlier builds have none.
   if (mark !== null) await move([mark]).catch(() => undefined);
-  const checkpoints = await mayLeave(mover, units?.former ?? []); // One may have ended since the first look.
+  const { names: staying = [], former = [] } = units ?? {};
+  const checkpoints = await listedIn(unitsOf(mover, [...staying, ...former]));
+  await mustHaveNoCheckpoint(store, unitsOf(mover, former), checkpoints); // One may have ended since the first look.
   if (units !== null) mover.learn(await link.ask({ op: 'settled', version: units.version }));
   await keepListed(store, checkpoints, link.clock);
   if (mark !== null) await mover.renewMark(mark); // Its unit may be lost.
@@ -109,7 +126,5 @@ async function lost(
   return undefined;
 }
 
-/** Returns the names of the checkpoints in the storage. @throws BatchError `bad_request` if these units have a part of one */
-function mayLeave({ store, opened }: Mover, units: readonly string[]): Promise<string[]> {
-  return mustHaveNoCheckpoint(store, new Map([...opened].filter(([name]) => units.includes(name))));
-}
+const unitsOf = ({ opened }: Mover, names: readonly string[]): Map<string, BlockStore> =>
+  new Map([...opened].filter(([name]) => names.includes(name)));

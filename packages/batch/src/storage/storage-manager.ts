@@ -99,7 +99,14 @@ export class StorageManager {
   static async open(options: StorageManagerOptions): Promise<StorageManager> {
     const { link, blocks, called: storage } = options;
     const copies = blocks instanceof SpreadBlocks ? blocks.copies : undefined;
-    const joined = await link.ask({ op: 'join', born: newPrefix(), storage, units: blocks.units, copies });
+    const joined = await link.ask({
+      op: 'join',
+      born: newPrefix(),
+      storage,
+      units: blocks.units,
+      copies,
+      counts: true,
+    });
     const manager = new StorageManager(options, joined);
     if (joined.mark !== undefined) await manager.#prove(joined.mark);
     return manager;
@@ -396,7 +403,8 @@ export class StorageManager {
 
   /** @throws BatchError `closed` if this client has the names of blocks from before a restore, and would find none */
   async #joined(): Promise<Joined> {
-    const joined = await this.#options.link.ask({ op: 'join', born: this.#born, storage: this.#options.called });
+    const { link, called: storage } = this.#options;
+    const joined = await link.ask({ op: 'join', born: this.#born, storage, counts: true });
     if (joined.born !== this.#born) throw wasRestored();
     return joined;
   }
