@@ -155,7 +155,8 @@ export class StreamProducer implements AsyncDisposable {
         const event = { body: Buffer.from(value.bytes), isKey: false, isVerbatim: true, metadata, id } as const;
         return sending.outbox.add(0, this.#stored(topic, sending, event), options?.signal);
       }
-      const body = unshared(this.#unresolved.encodeWhole(this.#codec, value), value);
+      // Bytes hold no lazy values, and the search for those has a price for each event.
+      const body = ArrayBuffer.isView(value) ? this.#encoded(value) : this.#unresolved.encodeWhole(this.#codec, value);
       const borrowed = this.#borrowed.take();
       if (body instanceof Promise || borrowed) {
         if (body instanceof Promise) body.catch(() => {}); // The send may be refused first.
@@ -239,7 +240,16 @@ export class StreamProducer implements AsyncDisposable {
   }
 
   #labels({ metadata, id }: SendOptions): Pick<PackedEvent, 'id' | 'metadata'> {
-    return { metadata: metadata === undefined ? undefined : unshared(this.#codec.encode(metadata), metadata), id };
+    return { metadata: metadata === undefined ? undefined : this.#encoded(metadata), id };
+  }
+
+  /** The codec passes bytes on as they are, and the sender may fill them again before they have left. */
+  #encoded(value: unknown): Uint8Array {
+    const encoded = this.#codec.encode(value);
+    if (encoded !== value && !(ArrayBuffer.isView(value) && encoded.buffer === value.buffer)) return encoded;
+    const copy = Buffer.allocUnsafe(encoded.length);
+    copy.set(encoded);
+    return copy;
   }
 
   /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
@@ -492,12 +502,6 @@ export class StreamProducer implements AsyncDisposable {
     const [store, keys] = [this.#storeOf(topic), keysOf(events)];
     if (store && keys.length > 0 && ms < Infinity) this.#removal.removeLater((key) => store.ref(key), keys, ms);
   }
-}
-
-/** The codec passes bytes on as they are, and the sender may fill them again before they have left. */
-function unshared<Encoded>(encoded: Encoded, value: unknown): Encoded | Uint8Array {
-  const isShared = ArrayBuffer.isView(value) && encoded instanceof Uint8Array && encoded.buffer === value.buffer;
-  return isShared ? Buffer.from(encoded) : encoded;
 }
 
 function flushed({ aggregation, outbox }: Sending): Promise<void> {
