@@ -37,9 +37,9 @@ export interface Conflict {
   /** The path of the node. */
   readonly path: string;
   readonly id: string;
-  /** The name of the field; `@name`, `@place` and `@node` stand for the name, the place in the tree, and the node itself. */
+  /** The name of the field; `@name`, `@place` and `@node` stand for the name, the place in the tree, and the node itself, `@read` for the answer to a question. */
   readonly field: string;
-  /** The value that this transaction has written. `undefined`: it has removed the field. */
+  /** The value that this transaction has written. `undefined`: it has removed the field, or only read it. */
   readonly mine: unknown;
   /** The value in the document. */
   readonly theirs: unknown;

@@ -132,7 +132,7 @@ export const texts: Targets = {
   ),
   xml: ofText(
     () => [
-      '<?xml?><!-- c --><a name="x" b=\'&lt;&#65;\'><_field name="n">[1]</_field><_node _type="t t"/>t<![CDATA[<]]></a>',
+      '<?xml version="1.0"?><!-- c --><a name="x" b=\'&lt;&#65;\'><_field name="n">[1]</_field><_node _type="t t"/>t<![CDATA[<]]></a>',
     ],
     (text) => {
       const tree = attempt(EngineError, () => fromXml(text));

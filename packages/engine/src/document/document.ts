@@ -1,20 +1,23 @@
 import { readPage } from '../pages.ts';
 import { systemEntropy, type Entropy } from '@muster/base';
 import { EngineError } from '../errors.ts';
+import type { NewNode } from './new-node.ts';
+import { rootType } from './new-node.ts';
 import type { DocumentChange } from './owner.ts';
 import type { DocumentPort } from './port.ts';
 import { localPort } from './port.ts';
 import type { DocumentNode, Question } from './queries.ts';
+import { hasNodes, page } from './queries.ts';
 import type { NodeRef } from './reader.ts';
 import { idOf, Reader } from './reader.ts';
 import type { Scope } from './scope.ts';
 import { checkPattern } from './scope.ts';
-import type { NewNode } from './transaction.ts';
 import { Transaction } from './transaction.ts';
 import { rootId, volatileId } from './tree.ts';
+import { givenFields } from './values.ts';
 
 export interface UpdateOptions extends Scope {
-  /** Maximum number of attempts if others change the same fields meanwhile. Default 10. */
+  /** Maximum number of attempts if others change meanwhile what it reads or writes. Default 10. */
   readonly attempts?: number | undefined;
 }
 
@@ -23,9 +26,6 @@ export interface WatchOptions {
   readonly after?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
-
-/** Nodes in an answer, where all are wanted. */
-const page = 1_000;
 
 /**
  * A tree of nodes with ids, names, types and fields, which its owner keeps. It is the same in this process
@@ -81,17 +81,19 @@ export class Document extends Reader {
    * for await (const { revision, changes } of document.watch()) console.log(revision, changes);
    * @throws EngineError `gone` if `after` is too old
    */
-  watch({ after, signal = new AbortController().signal }: WatchOptions = {}): AsyncIterable<DocumentChange> {
-    return this.#port.watch(after, signal);
+  async *watch({ after, signal = new AbortController().signal }: WatchOptions = {}): AsyncIterable<DocumentChange> {
+    for await (const { revision, changes } of this.#port.watch(after, signal))
+      yield { revision, changes: changes.map((change) => ({ ...change, node: given(change.node) })) };
   }
 
-  /** A node with all below it as plain data, at one revision. The scratch part is left out. @throws EngineError */
+  /** A node or a path with all below it as plain data, at one revision. The scratch part is left out. @throws EngineError */
   async export(ref: NodeRef = rootId): Promise<NewNode> {
-    const transaction = this.begin();
+    const transaction = new Transaction({ port: this.#port, newId: this.#newId, isReadOnly: true });
     try {
-      const top = await transaction.get(ref);
+      const top = await (idOf(ref).startsWith('/') ? transaction.one(idOf(ref)) : transaction.get(ref));
       if (top === undefined) throw new EngineError('not_found', { detail: `there is no node ${idOf(ref)}` });
-      const made = new Map([[top.id, plain(top)]]);
+      const isMarked = top.id === rootId && Object.keys(top.fields).length > 0;
+      const made = new Map([[top.id, plain(isMarked ? { ...top, type: rootType } : top)]]);
       let most = page;
       for (let after: string | undefined; ;) {
         const { items: nodes, count } = await readPage(most, (count) => transaction.descendants(top, { count, after }));
@@ -113,13 +115,18 @@ export class Document extends Reader {
 
   protected override async ask(question: Question): Promise<unknown> {
     const answered = await this.#port.ask(question);
-    return 'again' in answered ? undefined : answered.value;
+    if ('again' in answered) return undefined;
+    return hasNodes(question) ? (answered.value as (DocumentNode | undefined)[]).map(given) : answered.value;
   }
 
   readonly #newId = (): string => {
     this.#count += 1;
     return `${this.#prefix}${this.#count.toString(36)}`;
   };
+}
+
+function given(node: DocumentNode | undefined): DocumentNode | undefined {
+  return node && { ...node, fields: givenFields(node.fields) };
 }
 
 type Plain = Omit<NewNode, 'children'> & { readonly children: Plain[] };

@@ -3,14 +3,19 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Conflict } from '../errors.ts';
 import type { Placed } from './operations.ts';
 import { applied } from './operations.ts';
+import type { Reading } from './readings.ts';
+import { outdated } from './readings.ts';
 import type { NodeRecord, Tree } from './tree.ts';
 import { isWithin, pathIn, recordIn, revisionOf, subtreeIn } from './tree.ts';
+import { givenName, own as ownOf } from './values.ts';
 
 export interface Merged {
   readonly tree: Tree;
   /** The applied operations, for the log. */
   readonly operations: readonly Placed[];
   readonly conflicts: readonly Conflict[];
+  /** The first thing that it has read, and that is different now. */
+  readonly stale: Conflict | undefined;
 }
 
 export interface Merging {
@@ -19,6 +24,8 @@ export interface Merging {
   /** The transaction's own view: the document at its beginning, with its own changes. */
   readonly mine: Tree;
   readonly operations: readonly Placed[];
+  /** What it has read, by the number of operations before. */
+  readonly readings: ReadonlyMap<number, readonly Reading[]>;
   /** The revision at which the transaction began. */
   readonly base: number;
   /** The number of the revision that the merge makes. */
@@ -27,20 +34,26 @@ export interface Merging {
 
 /**
  * Each field is merged alone. It conflicts if somebody else has changed it since the transaction began, unless both have
- * written the same without looking: two that count from 1 to 2 must not be merged. If there are conflicts, nothing of the result may be used.
+ * written the same without looking. If there are conflicts, or something is stale, nothing of the result may be used.
  */
-export function merge({ head, mine, operations, base, revision }: Merging): Merged {
+export function merge({ head, mine, operations, readings, base, revision }: Merging): Merged {
   const conflicts: Conflict[] = [];
   const done: Placed[] = [];
   let tree = head;
-  for (const operation of operations) {
+  let stale: Conflict | undefined;
+  const reread = (at: number): void => {
+    for (const reading of readings.get(at) ?? []) stale ??= outdated(tree, reading);
+  };
+  for (const [at, operation] of operations.entries()) {
+    reread(at);
     const merged = mergeOne({ head, mine, tree, base }, operation);
     conflicts.push(...merged.conflicts);
     if (merged.conflicts.length > 0 || merged.operation === undefined) continue;
     done.push(merged.operation);
     tree = applied(tree, merged.operation, revision);
   }
-  return { tree, operations: done, conflicts };
+  reread(operations.length);
+  return { tree, operations: done, conflicts, stale };
 }
 
 interface Trees {
@@ -83,7 +96,10 @@ function mergeOne(trees: Trees, operation: Placed): One {
   if (recordIn(tree, parent) === undefined) return conflict('@place', pathOf(trees, parent), undefined);
   if (operation.do === 'insert') {
     // Only `ensure` gives two transactions the same id for one node.
-    return there === undefined ? { conflicts: [], operation } : mergeFields(trees, operation, there, base);
+    if (there === undefined) return { conflicts: [], operation };
+    if (there.parent !== parent || there.name !== operation.name)
+      return conflict('@place', pathIn(mine, id), pathIn(tree, id));
+    return mergeFields(trees, operation, there, base);
   }
   if (there === undefined) return conflict('@node', pathOf(trees, id), undefined);
   const theirs = recordIn(head, id);
@@ -104,8 +120,8 @@ function mergeFields(
   const own = recordIn(trees.mine, id);
   const written: [field: string, mine: unknown, theirs: unknown][] = Object.keys(fields).map((field) => [
     field,
-    own?.fields[field],
-    theirs?.fields[field],
+    ownOf(own?.fields, field),
+    ownOf(theirs?.fields, field),
   ]);
   if (name !== undefined) written.push(['@name', own?.name, theirs?.name]);
   const hasLooked = operation.do === 'set' && operation.since !== undefined;
@@ -114,14 +130,14 @@ function mergeFields(
     theirs !== undefined &&
     changedAt(theirs, field) > since &&
     (hasLooked || !isDeepStrictEqual(mine, value))
-      ? [{ path: pathOf(trees, id), id, field, mine, theirs: value }]
+      ? [{ path: pathOf(trees, id), id, field: givenName(field), mine, theirs: value }]
       : [],
   );
   return { conflicts, operation: operation.do === 'set' ? operation : { do: 'set', id, fields } };
 }
 
 function changedAt({ born, changed, fields }: NodeRecord, field: string): number {
-  return changed[field] ?? (field === '@name' || Object.hasOwn(fields, field) ? born : 0);
+  return ownOf(changed, field) ?? (field === '@name' || Object.hasOwn(fields, field) ? born : 0);
 }
 
 function pathOf({ head, mine }: Trees, id: string): string {

@@ -65,9 +65,11 @@ export function placed(tree: Tree, operation: Operation): Placed {
       throw new EngineError('not_found', { detail: `${sibling} is no child of ${place.parent}` });
   const at = { parent: place.parent, order: orderFor(tree, place, operation.id) };
   if (rest.do === 'insert') {
-    if (recordIn(tree, rest.id) !== undefined)
-      throw new EngineError('bad_options', { detail: `there is a node ${rest.id} already` });
-    return { ...rest, at };
+    const there = recordIn(tree, rest.id);
+    if (there === undefined) return { ...rest, at };
+    // Only `ensure` gives two transactions the same id for one node.
+    if (there.parent === at.parent && there.name === rest.name) return { do: 'set', id: rest.id, fields: rest.fields };
+    throw new EngineError('bad_options', { detail: `there is a node ${rest.id} already` });
   }
   needed(tree, rest.id);
   if (rest.id === rootId || rest.id === volatileId)

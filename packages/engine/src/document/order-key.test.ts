@@ -24,3 +24,16 @@ it('Order keys stay short if nodes are appended or put first', () => {
   }
   expect([last?.length, first?.length]).toEqual([10, 10]);
 });
+
+it.each(['before', 'after'])('Order keys stay short and in order if many nodes are inserted %s one node', (side) => {
+  const first = keyBetween(undefined, undefined, 'first');
+  let [low, high] = [first, keyBetween(first, undefined, 'last')];
+  let isInOrder = true;
+  for (let n = 0; n < 5_000; n += 1) {
+    const key = keyBetween(low, high, `${n}`);
+    isInOrder &&= low < key && key < high;
+    [low, high] = side === 'before' ? [key, high] : [low, key];
+  }
+  expect(isInOrder).toBe(true);
+  expect(Math.max(low.length, high.length)).toBeLessThan(25);
+});

@@ -18,7 +18,32 @@ export function keyBetween(before: string | undefined, after: string | undefined
   if (before === undefined && after === undefined) return number(middle) + end;
   if (after === undefined) return number(valueOf(before ?? '') + 1) + end;
   if (before === undefined) return number(valueOf(after) - 1) + end;
-  return between(before, after) + end;
+  const isRun = Math.abs(before.length - after.length) >= runDigits;
+  return (isRun ? beside(before, after) : between(before, after)) + end;
+}
+
+/** A key that is so much longer than its neighbour comes from many insertions at one place. */
+const runDigits = 6;
+
+/** Stays close to the longer key, and so leaves room for the next ones: halving the gap would add a digit for every six. */
+function beside(before: string, after: string): string {
+  let same = 0;
+  while (before[same] === after[same]) same += 1;
+  const radix = BigInt(base);
+  let length = Math.max(before.length, after.length) + 3 - same;
+  const [low = 0n, high = 0n] = [before, after].map((key) =>
+    Array.from(key.slice(same).padEnd(length, '0')).reduce(
+      (sum, digit) => sum * radix + BigInt(digits.indexOf(digit)),
+      0n,
+    ),
+  );
+  const step = (high - low) / 8_192n;
+  let value = before.length > after.length ? low + step : high - step;
+  // Digits that are finer than the step are left out.
+  for (let unit = radix; unit * 2n <= step; unit *= radix) [value, length] = [value / radix, length - 1];
+  let key = '';
+  for (; key.length < length; value /= radix) key = (digits[Number(value % radix)] ?? '') + key;
+  return before.slice(0, same) + key;
 }
 
 /** Begins like `before`, and is smaller than `after` at one of its digits, so anything may follow. */

@@ -4,12 +4,15 @@
  */
 import { inspect } from 'node:util';
 import { EngineError } from '../errors.ts';
+import type { Merged } from './merge.ts';
 import { merge } from './merge.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { Operation, Placed } from './operations.ts';
 import { applied, placed } from './operations.ts';
 import type { DocumentNode, Question } from './queries.ts';
 import { answer, nodeOf } from './queries.ts';
+import type { PackedReadings } from './readings.ts';
+import { unpacked } from './readings.ts';
 import type { Scope } from './scope.ts';
 import { checkRead, checkWrite } from './scope.ts';
 import type { Tree } from './tree.ts';
@@ -24,6 +27,8 @@ export interface Draft {
   readonly from: number;
   readonly operations: readonly Operation[];
   readonly scope?: Scope | undefined;
+  /** All that it has read. It comes with a commit, and with a question if the owner has lost the revision. */
+  readonly read?: PackedReadings | undefined;
 }
 
 /** A change of a document. Each event makes the next revision. */
@@ -51,9 +56,7 @@ export interface DocumentChange {
 interface OpenDraft {
   readonly base: number;
   readonly tree: Tree;
-  readonly operations: readonly Placed[];
-  /** Operations of the client, including those that changed nothing. */
-  readonly count: number;
+  readonly operations: Placed[];
 }
 
 /** Limits of the owner's memory: revisions, open transactions, and committed ones. */
@@ -109,19 +112,34 @@ export class DocumentOwner {
    */
   merge(draft: Draft): Extract<DocumentEvent, { readonly is: 'commit' }> | undefined {
     if (this.#commits.has(draft.id)) return undefined;
-    const { base, tree: mine, operations } = this.#open(draft, true);
-    if (base < this.#floor)
-      throw new EngineError('conflict', { detail: `the document was restored after revision ${base}` });
-    const merged = merge({ head: this.#tree, mine, operations, base, revision: this.#revision + 1 });
+    const open = this.#open(draft, true);
     this.#drafts.delete(draft.id);
-    const { conflicts } = merged;
+    if (open.base < this.#floor)
+      throw new EngineError('conflict', { detail: `the document was restored after revision ${open.base}` });
+    // One that only reads has seen one revision, and takes its turn there.
+    if (open.operations.length === 0 && draft.read === undefined) return undefined;
+    const merged = this.#merged(open, draft);
+    return merged.operations.length === 0 ? undefined : { is: 'commit', by: draft.id, operations: merged.operations };
+  }
+
+  /** @throws EngineError `conflict` */
+  #merged({ base, tree: mine, operations }: OpenDraft, draft: Draft): Merged {
+    const read = base === this.#revision && draft.base === base ? undefined : draft.read;
+    if (read === 'all')
+      throw new EngineError('conflict', { detail: 'this transaction has read so much that any change counts' });
+    const readings = read === undefined ? new Map() : unpacked(read);
+    const merged = merge({ head: this.#tree, mine, operations, readings, base, revision: this.#revision + 1 });
+    const { conflicts, stale } = merged;
     const [first] = conflicts;
     if (first !== undefined) {
       const { path, field, mine: own, theirs } = first;
       const detail = `${path} ${field} is ${text(theirs)}, and this transaction has written ${text(own)}`;
       throw new EngineError('conflict', { detail, conflicts });
     }
-    return merged.operations.length === 0 ? undefined : { is: 'commit', by: draft.id, operations: merged.operations };
+    if (stale === undefined) return merged;
+    const what = stale.field === '@read' ? stale.path : `${stale.path} ${stale.field}`;
+    const detail = `${what} has changed since this transaction read it`;
+    throw new EngineError('conflict', { detail, conflicts: [stale] });
   }
 
   /** The revision of a committed transaction, or the newest. */
@@ -171,34 +189,48 @@ export class DocumentOwner {
     }
   }
 
-  /** `orHead`: a commit does not need the tree at its base, since the merge compares revisions of fields. */
-  #open({ id, base: wanted, from, operations, scope = {} }: Draft, orHead: boolean): OpenDraft {
+  #open(draft: Draft, isCommit: boolean): OpenDraft {
+    const { id, from, operations, scope = {} } = draft;
     const known = this.#drafts.get(id);
-    if (known === undefined && from > 0) throw new UnknownDraft();
-    const base = known?.base ?? wanted ?? this.#revision;
-    if (known !== undefined && operations.length <= known.count - from) return known;
-    const begun = known ?? { base, tree: this.#base(base, orHead), operations: [], count: 0 };
-    let { tree, count } = begun;
-    const done = [...begun.operations];
+    if (from > (known?.operations.length ?? 0)) throw new UnknownDraft();
     // Requests under way at the same time repeat operations.
-    for (const operation of operations.slice(count - from)) {
-      const next = placed(tree, operation);
-      if (operation.do !== 'insert') checkWrite(tree, operation.id, scope, false);
-      tree = applied(tree, next, base + 1);
-      const isBare = operation.do === 'insert' && Object.keys(operation.fields).length === 0;
-      if (operation.do !== 'remove') checkWrite(tree, operation.id, scope, isBare);
-      done.push(next);
-      count += 1;
-    }
-    const open = { base, tree, operations: done, count };
+    const open = known
+      ? extended(known, operations.slice(known.operations.length - from), scope)
+      : this.#begun(draft, isCommit);
     this.#drafts.delete(id);
     remember(this.#drafts, id, open, mostDrafts);
     return open;
   }
 
-  #base(revision: number, orHead: boolean): Tree {
-    return orHead ? (this.#recent.get(revision) ?? this.#tree) : this.at(revision);
+  /** If its revision is not kept any more, a transaction goes on with the newest, provided that nothing it has read is different there. */
+  #begun(draft: Draft, isCommit: boolean): OpenDraft {
+    const { base = this.#revision, operations, scope = {}, read } = draft;
+    if (this.#recent.has(base) || (!isCommit && read === undefined))
+      return extended({ base, tree: this.at(base), operations: [] }, operations, scope);
+    try {
+      const open = extended({ base, tree: this.#tree, operations: [] }, operations, scope);
+      if (!isCommit) this.#merged(open, draft);
+      return open;
+    } catch (error) {
+      if (!(error instanceof EngineError && (error.code === 'not_found' || error.code === 'bad_options'))) throw error;
+      throw new EngineError('conflict', { detail: `since revision ${base}, ${error.detail}`, cause: error });
+    }
   }
+}
+
+/** Takes over the list of operations, since a copy for each question would cost too much. @throws EngineError and changes nothing */
+function extended(open: OpenDraft, operations: readonly Operation[], scope: Scope): OpenDraft {
+  let { tree } = open;
+  const done = operations.map((operation) => {
+    const next = placed(tree, operation);
+    if (operation.do !== 'insert') checkWrite(tree, operation.id, scope, false);
+    tree = applied(tree, next, open.base + 1);
+    const isBare = operation.do === 'insert' && Object.keys(operation.fields).length === 0;
+    if (operation.do !== 'remove') checkWrite(tree, operation.id, scope, isBare);
+    return next;
+  });
+  for (const next of done) open.operations.push(next);
+  return { ...open, tree };
 }
 
 /** The owner does not know the transaction (any more): its client has to tell all of it. */

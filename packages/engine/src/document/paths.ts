@@ -8,7 +8,7 @@
  *     //[@disk]                  all nodes of type `disk` or a subtype such as `disk.partition`
  *     /machines//[@disk #2 ?3]   the first 2 of them, at most 3 levels below
  *
- * Names are percent-encoded, as in URLs; a dot in a name is `%2E`.
+ * Owners get names percent-encoded, as in URLs, with `%2E` for a dot. `strictPath` makes that of what users type.
  */
 import { EngineError } from '../errors.ts';
 
@@ -29,8 +29,52 @@ export interface Path {
 }
 
 const stepForm = /(\/\/?)([^/[\].]*)(?:\[([^\]]*)\])?/y;
-const filterForm = /^\s*(?:@([\w.:-]+)\s*)?(?:#([1-9]\d*)\s*)?(?:\?([1-9]\d*)\s*)?$/;
+/** The letters of types, for a class of a regular expression. */
+export const typeLetters: string = String.raw`\w:\u00b7-\u{effff}\-`;
+const filterForm = new RegExp(
+  String.raw`^\s*(?:@([.${typeLetters}]+)\s*)?(?:#([1-9]\d*)\s*)?(?:\?([1-9]\d*)\s*)?$`,
+  'u',
+);
 const attributeForm = /^\.([^./[\]]+)$/;
+
+/** The name that a part of a path stands for. A `%` that begins no encoded character is itself. */
+export function nameIn(part: string): string {
+  return part.replaceAll(/%[0-7][\da-f]|%[c-f][\da-f](?:%[89ab][\da-f])+/gi, (code) => {
+    try {
+      return decodeURIComponent(code);
+    } catch {
+      return code;
+    }
+  });
+}
+
+/** A path as users type it, in the form that owners of all builds read. `hasField`: its last dot begins a field. */
+export function strictPath(text: string, hasField: boolean): string {
+  const parts = text.split('/');
+  const last = parts.pop() ?? '';
+  const dot = hasField ? last.replace(filterAtEnd, '').lastIndexOf('.') : -1;
+  if (dot === -1) return [...parts, last].map(strictStep).join('/');
+  return `${[...parts, last.slice(0, dot)].map(strictStep).join('/')}.${strictName(last.slice(dot + 1))}`;
+}
+
+/** Brackets elsewhere belong to the name. */
+const filterAtEnd = /\[[^[\]]*\]$/;
+
+function strictStep(part: string): string {
+  const name = part.replace(filterAtEnd, '');
+  return (name === '*' ? name : strictName(name)) + part.slice(name.length);
+}
+
+function strictName(part: string): string {
+  return nameIn(part).replaceAll(/[%./[\]*}]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** Replaces each `%{path}` of a text. */
+export function withPaths(text: string, replace: (path: string) => string): string {
+  // Without an end, each beginning would search the whole rest.
+  const end = text.lastIndexOf('}') + 1;
+  return text.slice(0, end).replaceAll(/%\{([^}]*)\}/g, (_, path: string) => replace(path)) + text.slice(end);
+}
 
 /** @throws EngineError `bad_options` with the place of the mistake */
 export function parsePath(text: string): Path {
@@ -53,7 +97,8 @@ export function parsePath(text: string): Path {
 
 function filterOf(path: string, filter: string | undefined): Pick<Step, 'type' | 'count' | 'depth'> {
   const match = filterForm.exec(filter ?? '');
-  if (match === null) throw wrong(path, `[${filter}] must look like [@type #count ?depth]`);
+  if (match === null)
+    throw wrong(path, `[${filter}] must look like [@type #count ?depth]; in a name, write %5B and %5D`);
   const [, type = '', count, depth] = match;
   return { type, count: Number(count ?? Infinity), depth: Number(depth ?? Infinity) };
 }

@@ -7,6 +7,8 @@ export type OwnerReply = { readonly revision: number; readonly value: unknown } 
 
 /** The way to the owner of a document. */
 export interface DocumentPort {
+  /** No message lies between, so no limit of messages applies. */
+  readonly isLocal?: boolean;
   /** @throws EngineError */
   ask(question: Question, draft?: Draft): Promise<OwnerReply>;
   /** Resolves with the revision that has the changes. @throws EngineError */
@@ -27,6 +29,7 @@ export function localPort(owner: DocumentOwner = new DocumentOwner()): DocumentP
     }
   };
   return {
+    isLocal: true,
     ask: (question, draft) => copied(() => owner.ask(question, structuredClone(draft))),
     commit: (draft) =>
       copied(() => {
@@ -35,6 +38,8 @@ export function localPort(owner: DocumentOwner = new DocumentOwner()): DocumentP
         return owner.committed(draft.id);
       }),
     abort: async (draft) => owner.abort(draft),
-    watch: (after, signal) => owner.watch(after, signal),
+    async *watch(after, signal) {
+      for await (const change of owner.watch(after, signal)) yield structuredClone(change);
+    },
   };
 }

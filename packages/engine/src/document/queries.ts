@@ -1,10 +1,12 @@
 /** Questions about a tree, which its owner answers. */
+import { createHash } from 'node:crypto';
 import { isInteger } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { Path, Step } from './paths.ts';
-import { parsePath } from './paths.ts';
+import { nameIn, parsePath, withPaths } from './paths.ts';
 import type { NodeRecord, Tree } from './tree.ts';
 import { childrenIn, childrenNamed, pathIn, recordIn, revisionOf, rootId, subtreeIn, waysUp } from './tree.ts';
+import { own, storedName } from './values.ts';
 
 /** Selects nodes below another one. */
 export interface Filter {
@@ -13,7 +15,7 @@ export interface Filter {
   readonly type?: string | undefined;
   /** Levels below the node. Default: all for `descendants`. */
   readonly depth?: number | undefined;
-  /** At most so many. Default 1000, at most 10,000. */
+  /** At most so many. Up to 10,000. Default: all. */
   readonly count?: number | undefined;
   /** The id of the last node of the page before. */
   readonly after?: string | undefined;
@@ -40,7 +42,15 @@ export interface TextOptions {
 
 export type Question =
   | { readonly is: 'get'; readonly ids: readonly string[] }
-  | { readonly is: 'children' | 'descendants'; readonly id: string; readonly filter: Filter }
+  | {
+      readonly is: 'children' | 'descendants';
+      readonly id: string;
+      readonly filter: Filter;
+      /** No `count` means all. Earlier builds answer with one `page`. */
+      readonly isWhole?: true;
+      /** In the place of an empty list, answer with the id for a new child of that name. Earlier builds do not. */
+      readonly orId?: true;
+    }
   | { readonly is: 'find'; readonly path: string }
   | { readonly is: 'values'; readonly path: string }
   | { readonly is: 'text'; readonly text: string; readonly options: TextOptions }
@@ -50,7 +60,11 @@ export type Question =
 
 /** The most nodes in an answer. */
 export const mostNodes = 10_000;
-const page = 1_000;
+export const page = 1_000;
+
+export function hasNodes({ is }: Question): boolean {
+  return is === 'get' || is === 'children' || is === 'descendants' || is === 'find';
+}
 
 /** Refuses records that a checkpoint must not read. */
 export type MayRead = (record: NodeRecord) => void;
@@ -62,18 +76,17 @@ export function answer(tree: Tree, question: Question, mayRead: MayRead): unknow
     case 'get':
       return question.ids.map((id) => seen(optional(recordIn(tree, id)))[0]);
     case 'children':
-    case 'descendants':
-      return seen(below(tree, question.id, question.is === 'children' ? 1 : Infinity, question.filter));
+    case 'descendants': {
+      const { id, filter, isWhole, orId } = question;
+      const list = seen(below(tree, id, question.is === 'children' ? 1 : Infinity, filter, isWhole ? Infinity : page));
+      return orId && list.length === 0 ? freeId(tree, id, filter.name ?? '') : list;
+    }
     case 'find':
       return seen(bounded(found(tree, parsePath(question.path)), question.path));
     case 'values':
       return valuesOf(tree, question.path, mayRead);
     case 'text':
-      return question.text.replaceAll(/%\{([^}]*)\}/g, (_, path: string) => {
-        const { separator = ' ', quote = false } = question.options;
-        const texts = valuesOf(tree, path, mayRead).map((value) => String(value));
-        return texts.map((text) => (quote ? JSON.stringify(text) : text)).join(separator);
-      });
+      return substituted(tree, question.text, question.options, mayRead);
     case 'path':
       if (recordIn(tree, question.id) === undefined) throw missing(question.id);
       return pathIn(tree, question.id);
@@ -81,6 +94,44 @@ export function answer(tree: Tree, question: Question, mayRead: MayRead): unknow
       return undefined;
   }
 }
+
+/** The id of a node that `ensure` makes, which is the same in all transactions. */
+export function ensuredId(parent: string, name: string, turn: number = 0): string {
+  const text = `${parent}/${name}${turn === 0 ? '' : `\n${turn}`}`;
+  return createHash('sha256').update(text).digest('base64url').slice(0, 20);
+}
+
+/** Nodes that were renamed or moved keep their ids. There may be many, so it searches by halves. */
+function freeId(tree: Tree, parent: string, name: string): string {
+  const isTaken = (turn: number): boolean => recordIn(tree, ensuredId(parent, name, turn)) !== undefined;
+  let [taken, free] = [-1, 0];
+  while (isTaken(free)) [taken, free] = [free, free * 2 + 1];
+  while (free - taken > 1) {
+    const middle = Math.floor((taken + free) / 2);
+    if (isTaken(middle)) taken = middle;
+    else free = middle;
+  }
+  return ensuredId(parent, name, free);
+}
+
+function substituted(tree: Tree, text: string, options: TextOptions, mayRead: MayRead): string {
+  const { separator = ' ', quote = false } = options;
+  const known = new Map<string, string>();
+  const searches: Searches = new Map();
+  const textOf = (path: string): string => {
+    const texts = valuesOf(tree, path, mayRead, searches).map((value) => String(value));
+    if (texts.length === 0) throw new EngineError('not_found', { detail: `%{${nameIn(path)}} has no value` });
+    return texts.map((each) => (quote ? JSON.stringify(each) : each)).join(separator);
+  };
+  return withPaths(text, (path) => {
+    const result = known.get(path) ?? textOf(path);
+    known.set(path, result);
+    return result;
+  });
+}
+
+/** The nodes below others by name, for a question with many paths such as `//name`. `undefined`: it was searched once. */
+type Searches = Map<string, Map<string, NodeRecord[]> | undefined>;
 
 function* optional(record: NodeRecord | undefined): Generator<NodeRecord> {
   if (record !== undefined) yield record;
@@ -98,15 +149,15 @@ export function nodeOf(record: NodeRecord): DocumentNode {
   return { id, type, name, parent, fields, revision: revisionOf(record) };
 }
 
-function valuesOf(tree: Tree, text: string, mayRead: MayRead): unknown[] {
+function valuesOf(tree: Tree, text: string, mayRead: MayRead, searches?: Searches): unknown[] {
   const path = parsePath(text);
   if (path.attribute === undefined)
     throw new EngineError('bad_options', {
       detail: `the path ${JSON.stringify(text)} needs an attribute, as in "/a.size"`,
     });
-  const { attribute } = path;
+  const attribute = storedName(path.attribute);
   const values: unknown[] = [];
-  for (const record of bounded(found(tree, path), text)) {
+  for (const record of bounded(found(tree, path, searches), text)) {
     mayRead(record);
     const value = Object.hasOwn(record.fields, attribute) ? record.fields[attribute] : ownAttribute(record, attribute);
     if (value !== undefined) values.push(value);
@@ -115,7 +166,7 @@ function valuesOf(tree: Tree, text: string, mayRead: MayRead): unknown[] {
 }
 
 function ownAttribute({ name, type, id }: NodeRecord, attribute: string): string | undefined {
-  return { name, type, id }[attribute];
+  return own({ name, type, id }, attribute);
 }
 
 function* bounded(records: Iterable<NodeRecord>, path: string): Generator<NodeRecord> {
@@ -130,11 +181,11 @@ function* bounded(records: Iterable<NodeRecord>, path: string): Generator<NodeRe
   }
 }
 
-function* below(tree: Tree, id: string, levels: number, filter: Filter): Generator<NodeRecord> {
+function* below(tree: Tree, id: string, levels: number, filter: Filter, most: number): Generator<NodeRecord> {
   const top = recordIn(tree, id);
   if (top === undefined) throw missing(id);
-  const { name, type, count = page, depth = levels, after } = filter;
-  if (!isInteger(count, 1, mostNodes))
+  const { name, type, count, depth = levels, after } = filter;
+  if (count !== undefined && !isInteger(count, 1, mostNodes))
     throw new EngineError('bad_options', { detail: `count must be 1 to ${mostNodes}; got ${String(count)}` });
   if (!(depth >= 1)) throw new EngineError('bad_options', { detail: `depth must be 1 or more; got ${String(depth)}` });
   // Most questions for a name are about children, where an index knows it.
@@ -142,7 +193,7 @@ function* below(tree: Tree, id: string, levels: number, filter: Filter): Generat
     depth === 1 && name !== undefined && after === undefined
       ? childrenNamed(tree, id, name)
       : walk(tree, top, depth, after);
-  let left = count;
+  let left = count ?? most;
   for (const record of all) {
     if (name !== undefined && name !== record.name) continue;
     if (type !== undefined && !isType(record.type, type)) continue;
@@ -173,18 +224,18 @@ function* walk(tree: Tree, top: NodeRecord, depth: number, after: string | undef
 }
 
 /** The nodes of a path in the order of the document, each of them once. */
-function found(tree: Tree, { steps }: Path): Iterable<NodeRecord> {
+function found(tree: Tree, { steps }: Path, searches?: Searches): Iterable<NodeRecord> {
   const root = recordIn(tree, rootId);
   let reached: Iterable<NodeRecord> = root === undefined ? [] : [root];
-  for (const step of steps) reached = stepFrom(tree, reached, step);
+  for (const step of steps) reached = stepFrom(tree, reached, step, searches);
   return reached;
 }
 
-function* stepFrom(tree: Tree, from: Iterable<NodeRecord>, step: Step): Generator<NodeRecord> {
+function* stepFrom(tree: Tree, from: Iterable<NodeRecord>, step: Step, searches?: Searches): Generator<NodeRecord> {
   const met = new Set<string>();
   for (const record of from) {
-    for (const next of candidates(tree, record, step)) {
-      if (met.has(next.id) || !isType(next.type, step.type) || (step.name !== '' && step.name !== next.name)) continue;
+    for (const next of candidates(tree, record, step, searches)) {
+      if (met.has(next.id) || !isType(next.type, step.type) || !isNamed(next, step.name)) continue;
       met.add(next.id);
       yield next;
       if (met.size === step.count) return;
@@ -192,10 +243,39 @@ function* stepFrom(tree: Tree, from: Iterable<NodeRecord>, step: Step): Generato
   }
 }
 
-function candidates(tree: Tree, { id }: NodeRecord, { isDeep, name, depth }: Step): Iterable<NodeRecord> {
-  if (!isDeep) return name === '' ? childrenIn(tree, id) : childrenNamed(tree, id, name);
-  const top = recordIn(tree, id);
-  return top === undefined ? [] : walk(tree, top, depth, undefined);
+/** `~id` is how `pathOf` names a node without a name. */
+function isNamed({ name, id }: NodeRecord, wanted: string): boolean {
+  return wanted === '' || wanted === (name || `~${id}`);
+}
+
+function candidates(tree: Tree, top: NodeRecord, step: Step, searches?: Searches): Iterable<NodeRecord> {
+  const { isDeep, name, depth } = step;
+  if (!isDeep) {
+    if (name === '') return childrenIn(tree, top.id);
+    const nameless = name.startsWith('~') ? recordIn(tree, name.slice(1)) : undefined;
+    return nameless?.parent === top.id && nameless.name === '' ? [nameless] : childrenNamed(tree, top.id, name);
+  }
+  const all = walk(tree, top, depth, undefined);
+  if (searches === undefined || name === '') return all;
+  const key = `${depth} ${top.id}`;
+  if (!searches.has(key)) {
+    searches.set(key, undefined);
+    return all;
+  }
+  const named = searches.get(key) ?? byName(all);
+  searches.set(key, named);
+  return named.get(name) ?? [];
+}
+
+function byName(records: Iterable<NodeRecord>): Map<string, NodeRecord[]> {
+  const named = new Map<string, NodeRecord[]>();
+  for (const record of records) {
+    const name = record.name || `~${record.id}`;
+    const others = named.get(name);
+    if (others === undefined) named.set(name, [record]);
+    else others.push(record);
+  }
+  return named;
 }
 
 function isType(type: string, wanted: string): boolean {

@@ -1,5 +1,7 @@
 import { EngineError } from '../errors.ts';
+import { strictPath, withPaths } from './paths.ts';
 import type { DocumentNode, Filter, Question, TextOptions } from './queries.ts';
+import { page } from './queries.ts';
 import { rootId, volatileId } from './tree.ts';
 
 /** A node, or its id. An id is a small text that may travel anywhere, also into other nodes. */
@@ -31,7 +33,7 @@ export abstract class Reader {
 
   /** The nodes directly below another one, in order. @throws EngineError */
   async children(of: NodeRef = rootId, filter: Filter = {}): Promise<DocumentNode[]> {
-    return (await this.ask({ is: 'children', id: idOf(of), filter })) as DocumentNode[];
+    return await this.#list('children', idOf(of), filter);
   }
 
   /**
@@ -42,7 +44,20 @@ export abstract class Reader {
    * @throws EngineError
    */
   async descendants(of: NodeRef = rootId, filter: Filter = {}): Promise<DocumentNode[]> {
-    return (await this.ask({ is: 'descendants', id: idOf(of), filter })) as DocumentNode[];
+    return await this.#list('descendants', idOf(of), filter);
+  }
+
+  async #list(is: 'children' | 'descendants', id: string, given: Filter): Promise<DocumentNode[]> {
+    // JSON, in which a transaction notes its questions, has no Infinity.
+    const filter = { ...given, ...(given.depth === Infinity && { depth: Number.MAX_SAFE_INTEGER }) };
+    const pages: DocumentNode[][] = [];
+    for (let { after } = filter; ;) {
+      const nodes = (await this.ask({ is, id, filter: { ...filter, after }, isWhole: true })) as DocumentNode[];
+      pages.push(nodes);
+      // Only an owner of an earlier build has more.
+      if (filter.count !== undefined || nodes.length !== page) return pages.flat();
+      after = nodes.at(-1)?.id;
+    }
   }
 
   /**
@@ -52,7 +67,7 @@ export abstract class Reader {
    * @throws EngineError `bad_options` for a wrong path, and for more than 10,000 nodes
    */
   async find(path: string): Promise<DocumentNode[]> {
-    return (await this.ask({ is: 'find', path })) as DocumentNode[];
+    return (await this.ask({ is: 'find', path: strictPath(path, false) })) as DocumentNode[];
   }
 
   /** The one node with a path. @throws EngineError `not_found`, or `ambiguous` with the number of nodes */
@@ -63,19 +78,20 @@ export abstract class Reader {
     return node;
   }
 
-  /** The values of an attribute, as in `/machines/*.address`. @throws EngineError */
+  /** The values of an attribute, as in `/machines/*.address`: the last dot begins it. @throws EngineError */
   async values(path: string): Promise<unknown[]> {
-    return (await this.ask({ is: 'values', path })) as unknown[];
+    return (await this.ask({ is: 'values', path: strictPath(path, true) })) as unknown[];
   }
 
   /**
    * Replaces each `%{path}` in a text by the values of that path.
    * @example
    * await document.substitute('ping %{/machines/web-1.address}');
-   * @throws EngineError
+   * @throws EngineError `not_found` for a path without any value
    */
   async substitute(text: string, options: TextOptions = {}): Promise<string> {
-    return (await this.ask({ is: 'text', text, options })) as string;
+    const strict = withPaths(text, (path) => `%{${strictPath(path, true)}}`);
+    return (await this.ask({ is: 'text', text: strict, options: { ...options } })) as string;
   }
 
   /** The path of a node, as people read it. @throws EngineError `not_found` */

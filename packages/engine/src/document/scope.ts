@@ -1,7 +1,8 @@
 /** The parts of the document that a checkpoint has declared: `/machines/a`, `/machines/*`, each with all below it. */
 import { EngineError } from '../errors.ts';
+import { nameIn } from './paths.ts';
 import type { Tree } from './tree.ts';
-import { pathIn } from './tree.ts';
+import { inPath, pathIn } from './tree.ts';
 
 /** Paths that a transaction may use. `undefined`: all. A path that may be written may also be read. */
 export interface Scope {
@@ -9,8 +10,8 @@ export interface Scope {
   readonly writes?: readonly string[] | undefined;
 }
 
-/** Names between slashes, where `*` stands for any name. */
-const form = /^\/$|^(\/[^/[\]]+)+$/;
+/** Names between slashes, where `*` stands for any name. Brackets at the end of one would be a filter. */
+const form = /^\/$|^(\/[^/]*[^/\]])+$/;
 
 /** @throws EngineError `bad_options` */
 export function checkPattern(pattern: string): void {
@@ -20,7 +21,11 @@ export function checkPattern(pattern: string): void {
     });
 }
 
-const partsOf = (path: string): string[] => path.split('/').filter((part) => part !== '');
+/** Each name in one spelling, however it was typed. */
+function partsOf(path: string): string[] {
+  const parts = path.split('/').filter((part) => part !== '');
+  return parts.map((part) => (/^(\*|[\w~-]+)$/.test(part) ? part : inPath(nameIn(part))));
+}
 
 function covers(pattern: string, path: readonly string[]): boolean {
   return partsOf(pattern).every((part, at) => path[at] !== undefined && (part === '*' || part === path[at]));

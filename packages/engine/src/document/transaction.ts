@@ -1,22 +1,23 @@
-import { createHash } from 'node:crypto';
+import { valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
+import type { Level, NewNode } from './new-node.ts';
+import { checkLevel, checkName, levelOf, rootType } from './new-node.ts';
 import type { Operation } from './operations.ts';
 import type { Draft } from './owner.ts';
-import type { DocumentPort } from './port.ts';
+import { nameIn } from './paths.ts';
+import type { DocumentPort, OwnerReply } from './port.ts';
 import type { DocumentNode, Question } from './queries.ts';
+import { ensuredId, hasNodes } from './queries.ts';
 import type { NodeRef } from './reader.ts';
 import { idOf, Reader } from './reader.ts';
+import { Readings } from './readings.ts';
 import type { Scope } from './scope.ts';
-import type { Fields } from './tree.ts';
+import type { ChildPosition, Fields } from './tree.ts';
 import { rootId } from './tree.ts';
+import type { Size } from './values.ts';
+import { givenFields, storedFields } from './values.ts';
 
-/** A node to insert, with all below it. */
-export interface NewNode {
-  readonly type?: string | undefined;
-  readonly name?: string | undefined;
-  readonly fields?: Fields | undefined;
-  readonly children?: readonly NewNode[] | undefined;
-}
+export type { NewNode } from './new-node.ts';
 
 /** Among the children of the parent. Default: behind the last one. */
 export interface Position {
@@ -29,16 +30,24 @@ export interface TransactionSeams {
   /** Makes an id that no other node has. */
   readonly newId: () => string;
   readonly scope?: Scope | undefined;
+  /** It will change nothing, so it need not note what it reads. */
+  readonly isReadOnly?: boolean | undefined;
 }
 
-/** Names and types are shown to people, and are part of paths. */
-// oxlint-disable-next-line no-control-regex -- control characters are what it looks for
-const nameForm = /^[^\u0000-\u001f\u007f]{0,256}$/;
-const typeForm = /^([\w:-]+(\.[\w:-]+)*)?$/;
+/** Levels of the value of a field: the message around it needs the others. */
+const fieldLevels = valueLimits.depth - 5;
+
+/** The least that an operation needs in a message, without its id, name, type and fields. */
+const sizes = {
+  insert: { bytes: 26, items: 9 },
+  set: { bytes: 6, items: 4 },
+  move: { bytes: 22, items: 6 },
+  remove: { bytes: 9, items: 3 },
+} as const;
 
 /**
  * Changes that become visible together. It sees the document as it was at its first question, with its own changes.
- * Nothing is sent before a question or `commit()` needs it.
+ * It commits only if all that it has read is still so. Nothing is sent before a question or `commit()` needs it.
  */
 export class Transaction extends Reader {
   readonly id: string;
@@ -46,35 +55,60 @@ export class Transaction extends Reader {
   readonly #operations: Operation[];
   /** Number of operations that the owner has received. */
   #told: number = 0;
+  /** Number of operations that may have left this object, and so must stay as they are. */
+  #sealed: number;
+  #size: Size = { bytes: 0, items: 0, levels: 0 };
+  readonly #readings: Readings = new Readings();
+  /** Ids that `ensure` has found, by parent and name. */
+  readonly #ensured: Map<string, string> = new Map();
+  /** Calls of `ensure` take turns, or two would make the same node. */
+  #ensuring: Promise<unknown> = Promise.resolve();
   #base: number | undefined;
+  /** The owner has lost that revision, so later answers are of another one. */
+  #hasMoved: boolean = false;
   #state: 'open' | 'committed' | 'aborted' = 'open';
 
   /** `before`: changes that it sees as its own. */
   constructor(seams: TransactionSeams, before: readonly Operation[] = []) {
     super();
     this.#operations = [...before];
+    this.#sealed = before.length;
     this.#seams = seams;
     this.id = seams.newId();
   }
 
-  /** Inserts a node with all below it; returns its id. */
+  /**
+   * Inserts a copy of a node with all below it, or of ordinary JSON; returns its id. The export of a whole document adds its nodes to
+   * the root. @throws EngineError `bad_options`; then nothing of it is inserted
+   */
   insert(parent: NodeRef, node: NewNode, { before, after }: Position = {}): string {
     if (before !== undefined && after !== undefined)
       throw new EngineError('bad_options', { detail: '`before` cannot be combined with `after`' });
     const place = { parent: idOf(parent), before: before && idOf(before), after: after && idOf(after) };
-    return this.#insert(place, node, this.#seams.newId());
-  }
-
-  #insert(place: Extract<Operation, { do: 'insert' }>['place'], node: NewNode, id: string): string {
-    const { type = '', name = '', fields = {}, children = [] } = node;
-    checkName(name);
-    if (!typeForm.test(type))
-      throw new EngineError('bad_options', {
-        detail: `the type ${JSON.stringify(type)} must be words with dots between them`,
-      });
-    this.#do({ do: 'insert', id, type, name, fields, place });
-    for (const child of children) this.#insert({ parent: id }, child, this.#seams.newId());
-    return id;
+    const top = levelOf(node);
+    const isBare = top.type === '' && top.children.length > 0 && Object.keys(top.fields).length === 0;
+    const isDocument =
+      place.parent === rootId &&
+      (before ?? after) === undefined &&
+      top.name === '' &&
+      (isBare || top.type === rootType);
+    const topId = isDocument ? rootId : this.#seams.newId();
+    const size = { ...this.#size };
+    const operations: Operation[] = [];
+    const open: { readonly id: string; readonly rest: Iterator<() => Level, undefined> }[] = [];
+    const add = ({ type, name, fields, children }: Level, id: string, at: ChildPosition): void => {
+      if (id !== rootId) operations.push(this.#copied({ do: 'insert', id, type, name, fields, place: at }, size));
+      else if (!isBare) operations.push(this.#copied({ do: 'set', id, fields }, size));
+      checkLevel(open.push({ id, rest: children.values() }));
+    };
+    add(top, topId, place);
+    for (let level = open.at(-1); level !== undefined; level = open.at(-1)) {
+      const { value: next } = level.rest.next();
+      if (next === undefined) open.pop();
+      else add(next(), this.#seams.newId(), { parent: level.id });
+    }
+    this.#add(operations, size);
+    return topId;
   }
 
   /**
@@ -106,18 +140,39 @@ export class Transaction extends Reader {
    * node. @throws EngineError `ambiguous`
    */
   async ensure(path: string, type: string = ''): Promise<string> {
-    const names = path.split('/').slice(1).map(decodeURIComponent);
+    const names = path.split('/').slice(1).map(nameIn);
     if (!path.startsWith('/') || names.includes(''))
       throw new EngineError('bad_options', { detail: `the path ${JSON.stringify(path)} must consist of names` });
-    let parent = rootId;
-    for (const [at, name] of names.entries()) {
-      const [node, ...others] = await this.children(parent, { name });
-      if (others.length > 0) throw new EngineError('ambiguous', { detail: path });
-      const id = createHash('sha256').update(`${parent}/${name}`).digest('base64url').slice(0, 20);
-      const isLast = at === names.length - 1;
-      parent = node?.id ?? this.#insert({ parent }, { name, type: isLast ? type : '' }, id);
+    this.#check();
+    const ensured = this.#ensuring.then(async () => {
+      let id = rootId;
+      for (const [at, name] of names.entries())
+        id =
+          this.#ensured.get(`${id}/${name}`) ??
+          (await this.#child(id, name, at === names.length - 1 ? type : '', path));
+      return id;
+    });
+    this.#ensuring = ensured.catch(() => undefined);
+    return await ensured;
+  }
+
+  async #child(parent: string, name: string, type: string, path: string): Promise<string> {
+    const question = { is: 'children', id: parent, filter: { name }, orId: true } as const;
+    const { value, at } = await this.#answer(question);
+    const nodes = typeof value === 'string' ? [] : (value as DocumentNode[]);
+    const [node] = nodes;
+    if (node !== undefined) this.#readings.answered(at, question, nodes);
+    if (nodes.length > 1) throw new EngineError('ambiguous', { detail: path });
+    const id = node?.id ?? (typeof value === 'string' ? value : ensuredId(parent, name));
+    const isCurrent = at === this.#operations.length;
+    if (node === undefined) {
+      levelOf({ name, type });
+      this.#do({ do: 'insert', id, type, name, fields: {}, place: { parent } });
+      // Who has made the node does not matter, as long as it is the only one.
+      this.#readings.answered(this.#operations.length, question, [{ id }]);
     }
-    return parent;
+    if (isCurrent) this.#ensured.set(`${parent}/${name}`, id);
+    return id;
   }
 
   /**
@@ -142,31 +197,102 @@ export class Transaction extends Reader {
     if (this.#base !== undefined) await this.#seams.port.abort(this.id);
   }
 
-  /** The operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
+  /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
+    return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
+  }
+
+  #draft(whole: boolean, hasReadings: boolean): Draft {
     const from = whole ? 0 : this.#told;
-    const { scope } = this.#seams;
-    return { id: this.id, base: this.#base, from, operations: this.#operations.slice(from), ...(scope && { scope }) };
+    const { scope, port } = this.#seams;
+    // The size is a lower bound, so much of the room stays free.
+    const room = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
+    const read = hasReadings ? this.#readings.pack(room) : undefined;
+    this.#sealed = this.#operations.length;
+    const operations = this.#operations.slice(from);
+    return { id: this.id, base: this.#base, from, operations, ...(scope && { scope }), ...(read && { read }) };
   }
 
   protected override async ask(question: Question): Promise<unknown> {
+    const { value, at } = await this.#answer(question);
+    const { isReadOnly } = this.#seams;
+    if (!isReadOnly) this.#readings.answered(at, question, value);
+    if (!hasNodes(question)) return value;
+    return (value as (DocumentNode | undefined)[]).map(
+      (node) => node && { ...node, fields: isReadOnly ? givenFields(node.fields) : this.#readings.watched(at, node) },
+    );
+  }
+
+  /** `at`: the number of its own operations that the answer includes. */
+  async #answer(question: Question): Promise<{ readonly value: unknown; readonly at: number }> {
     this.#check();
-    const count = this.#operations.length;
-    let answered = await this.#seams.port.ask(question, this.draft());
+    let at = 0;
+    const send = async (whole: boolean, hasReadings: boolean): Promise<OwnerReply> => {
+      at = this.#operations.length;
+      this.#hasMoved ||= hasReadings;
+      try {
+        return await this.#seams.port.ask(question, this.#draft(whole, hasReadings));
+      } catch (error) {
+        const code = error instanceof EngineError ? error.code : undefined;
+        if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
+        // That something is not there is an answer as well.
+        if (code === 'not_found') this.#readings.missed(at, question);
+        throw error;
+      }
+    };
+    let answered = await send(false, false);
     if ('again' in answered) {
       this.#told = 0;
-      answered = await this.#seams.port.ask(question, this.draft(true));
+      answered = await send(true, false);
     }
     if ('again' in answered)
       throw new EngineError('unavailable', { detail: 'the owner has forgotten the transaction twice' });
-    this.#base ??= answered.revision;
-    this.#told = Math.max(this.#told, count);
-    return answered.value;
+    this.#base = Math.min(this.#base ?? Infinity, answered.revision);
+    this.#told = Math.max(this.#told, at);
+    return { value: answered.value, at };
   }
 
   #do(operation: Operation): void {
+    const size = { ...this.#size };
+    const next = this.#copied(operation, size);
+    const last = this.#operations.length > this.#sealed ? this.#operations.at(-1) : undefined;
+    if (last?.do !== 'set' || next.do !== 'set' || last.id !== next.id || last.since !== next.since || 'name' in next)
+      return this.#add([next], size);
+    // The owner copies all fields of a node for each operation, so a loop over many fields becomes one.
     this.#check();
-    this.#operations.push(operation);
+    Object.assign(last.fields, next.fields);
+    this.#size = size;
+  }
+
+  #add(operations: readonly Operation[], size: Size): void {
+    this.#check();
+    this.#size = size;
+    for (const operation of operations) {
+      this.#operations.push(operation);
+      if (operation.do === 'insert') this.#ensured.delete(`${operation.place.parent}/${operation.name}`);
+      else if (operation.do !== 'set' || operation.name !== undefined) this.#ensured.clear();
+    }
+  }
+
+  /** The operation with values of its own; adds it to `size`. @throws EngineError `bad_options` if no message can carry that */
+  #copied(operation: Operation, size: Size): Operation {
+    const { isLocal } = this.#seams.port;
+    const other = (value: object): unknown => (isLocal ? structuredClone(value) : value);
+    const copy =
+      'fields' in operation ? { ...operation, fields: storedFields(operation.fields, size, other) } : operation;
+    const texts = operation.do === 'insert' ? operation.name.length + operation.type.length : 0;
+    size.bytes += sizes[operation.do].bytes + operation.id.length + texts;
+    size.items += sizes[operation.do].items;
+    if (isLocal) return copy;
+    if (size.levels > fieldLevels)
+      throw new EngineError('bad_options', {
+        detail: `the value of a field may have ${fieldLevels} levels, and cannot contain itself; make nodes of it`,
+      });
+    if (size.bytes > valueLimits.bytes || size.items > valueLimits.items)
+      throw new EngineError('bad_options', {
+        detail: `one transaction may change ${valueLimits.bytes} bytes and ${valueLimits.items} items, and this one has reached ${size.bytes} and ${size.items}; spread the changes over several`,
+      });
+    return copy;
   }
 
   #check(): void {
@@ -176,11 +302,4 @@ export class Transaction extends Reader {
 
 function sinceOf(ref: NodeRef): number | undefined {
   return typeof ref === 'string' ? undefined : (ref as DocumentNode).revision;
-}
-
-function checkName(name: string): void {
-  if (!nameForm.test(name))
-    throw new EngineError('bad_options', {
-      detail: `the name ${JSON.stringify(name)} must have at most 256 characters, and no control characters`,
-    });
 }

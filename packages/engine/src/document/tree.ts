@@ -79,7 +79,16 @@ function existing(tree: Tree, id: string): NodeRecord {
 /** The node and all below it, parents first. `depth`: levels below the node; Infinity for all. */
 export function* subtreeIn(tree: Tree, record: NodeRecord, depth: number = Infinity): Generator<NodeRecord> {
   yield record;
-  if (depth > 0) for (const child of childrenIn(tree, record.id)) yield* subtreeIn(tree, child, depth - 1);
+  // A recursion would hand each record up through all levels.
+  const open = depth > 0 ? [childrenIn(tree, record.id)] : [];
+  for (let level = open.at(-1); level !== undefined; level = open.at(-1)) {
+    const next = level.next();
+    if (next.done === true) open.pop();
+    else {
+      yield next.value;
+      if (open.length < depth) open.push(childrenIn(tree, next.value.id));
+    }
+  }
 }
 
 /** From the node up to the root. */
@@ -104,6 +113,8 @@ export interface ChildPosition {
 export function orderFor(tree: Tree, { parent, before, after }: ChildPosition, id: string): string {
   const [from, to] = [parent + separator, parent + behind];
   const orderOf = (sibling: string): string => existing(tree, sibling).order;
+  // Nothing comes before the scratch part.
+  if (before === volatileId) return orderFor(tree, { parent, after: volatileId }, id);
   if (before !== undefined) {
     const next = orderOf(before);
     return keyBetween(lastIn(tree.children, from, from + next)?.[0].slice(from.length), next, id);
@@ -186,7 +197,7 @@ export function revisionOf({ born, changed }: NodeRecord): number {
 
 /** A name in a path, where `/`, `.` and the like are written as `%2F`. */
 export function inPath(name: string): string {
-  return encodeURIComponent(name).replaceAll(
+  return encodeURIComponent(name.replaceAll(/\p{Cs}/gu, '\ufffd')).replaceAll(
     /[.!'()*]/g,
     (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`,
   );

@@ -1,152 +1,183 @@
 /**
- * Trees as XML, for manifests that people write. An element is a node: its tag is the type, `name` the name, and all other
- * attributes are fields. Fields that are no texts have an element of their own, `<_field name="disks">2</_field>`, with JSON.
+ * Trees as XML. An element is a node: its tag is the type, `name` the name, its text the field `text`, and all other attributes are
+ * fields. Fields that are no texts have an element of their own, `<_field name="disks">2</_field>`, with JSON.
  */
+import { isDeepStrictEqual } from 'node:util';
+import type { Element } from 'slimdom';
 import { EngineError } from '../errors.ts';
-import type { NewNode } from './transaction.ts';
+import type { Level, NewNode } from './new-node.ts';
+import { checkLevel, levelOf } from './new-node.ts';
+import { own, put, tagged, untagged } from './values.ts';
+import { illegal, parsedXml, wrongXml } from './xml-parser.ts';
 
-const nameForm = /^[A-Za-z_:][\w:.-]*$/;
+const start = String.raw`:A-Z_a-z\xc0-\xd6\xd8-\xf6\xf8-\u02ff\u0370-\u037d\u037f-\u1fff\u2070-\u218f\u2c00-\u2fef\u3001-\ud7ff\uf900-\ufdcf\ufdf0-\ufffd\u{10000}-\u{effff}`;
+const nameForm = new RegExp(String.raw`^[${start}][\u0300-\u036f${start}\d.\xb7\u203f\u2040\-]*$`, 'u');
+
 /** Elements that are no types of nodes. */
 const plainTag = '_node';
 const fieldTag = '_field';
+/** The attribute `text` of an element that also has text inside. */
+const textAttribute = '@text';
+/** The texts before, between and behind the children of an element that has both. */
+const textParts = '@texts';
+/** Deeper elements are not indented further, or the size would grow with the square of the depth. */
+const mostIndents = 32;
 
 /**
  * Writes a node with all below it.
  * @example
  * const text = toXml(await engine.document.export('/machines'));
- * @throws EngineError `bad_options` for a field that JSON cannot hold
+ * @throws EngineError `bad_options` for a value that would not come back
  */
 export function toXml(node: NewNode): string {
-  return written(node, '').join('\n');
+  const texts: string[] = [];
+  const open: Generator<string | Level, void>[] = [written(levelOf(node, true), 0)];
+  for (let element = open.at(-1); element !== undefined; element = open.at(-1)) {
+    const { value } = element.next();
+    if (value === undefined) open.pop();
+    else if (typeof value === 'string') texts.push(value);
+    else checkLevel(open.push(written(value, open.length)));
+  }
+  return texts.join('');
 }
 
-function written({ type = '', name = '', fields = {}, children = [] }: NewNode, indent: string): string[] {
+/** The texts of an element, with its children in their places. */
+function* written({ type, name, fields, children }: Level, depth: number): Generator<string | Level, void> {
   const isTag = nameForm.test(type) && type !== plainTag && type !== fieldTag;
   const tag = isTag ? type : plainTag;
-  const attributes = [...(isTag || type === '' ? [] : [['_type', type]]), ...(name === '' ? [] : [['name', name]])];
-  const inner: string[] = [];
+  const text = own(fields, 'text');
+  const hasText = isText(text) && text !== '' && text === text.trim();
+  const given = own(fields, textParts);
+  const hasParts = hasText && areParts(given, children.length) && given.join('').trim() === text;
+  const parts = hasParts ? given : hasText ? [text] : [];
+  // White space would become a part of the text.
+  const line = (level: number): string => (hasText ? '' : `\n${'  '.repeat(Math.min(level, mostIndents))}`);
+  let head =
+    tag + (isTag || type === '' ? '' : attribute('_type', type)) + (name === '' ? '' : attribute('name', name));
+  let inner = '';
   for (const [field, value] of Object.entries(fields)) {
-    if (typeof value === 'string' && nameForm.test(field) && field !== 'name' && field !== '_type')
-      attributes.push([field, value]);
-    else inner.push(`${indent}  <${fieldTag} name="${escaped(field)}">${escaped(json(field, value))}</${fieldTag}>`);
+    if ((hasText && field === 'text') || (hasParts && field === textParts)) continue;
+    const key = hasText && field === textAttribute ? 'text' : field;
+    if (isText(value) && nameForm.test(key) && key !== 'name' && (isTag || key !== '_type'))
+      head += attribute(key, value);
+    else inner += line(depth + 1) + fieldElement(field, value);
   }
-  for (const child of children) for (const line of written(child, `${indent}  `)) inner.push(line);
-  const head = [tag, ...attributes.map(([key, value = '']) => `${key}="${escaped(value)}"`)].join(' ');
-  return inner.length === 0 ? [`${indent}<${head}/>`] : [`${indent}<${head}>`, ...inner, `${indent}</${tag}>`];
+  if (inner === '' && !hasText && children.length === 0) return yield `<${head}/>`;
+  yield `<${head}>${inner}${content(parts[0])}`;
+  for (const [at, child] of children.entries()) yield* [line(depth + 1), child(), content(parts[at + 1])];
+  yield `${line(depth)}</${tag}>`;
 }
 
-function json(field: string, value: unknown): string {
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && value.search(illegal) === -1;
+}
+
+function areParts(parts: unknown, children: number): parts is string[] {
+  return Array.isArray(parts) && parts.length === children + 1 && parts.every(isText) && isMixed(parts);
+}
+
+function isMixed(parts: readonly string[]): boolean {
+  return parts.slice(1).some((part) => part.trim() !== '');
+}
+
+function fieldElement(field: string, value: unknown): string {
+  const form = tagged(value, () => {
+    throw new EngineError('bad_options', { detail: `the field "${field}" has a value that XML cannot hold` });
+  });
+  const isJson = fitsJson(value);
+  const json = JSON.stringify(isJson ? value : form).replaceAll(
+    illegal,
+    (char) => `\\u${char.charCodeAt(0).toString(16)}`,
+  );
+  return `<${fieldTag}${attribute('name', field)}${isJson ? '' : ' as="tagged"'}>${content(json)}</${fieldTag}>`;
+}
+
+function fitsJson(value: unknown): boolean {
   try {
-    const text = JSON.stringify(value) as string | undefined;
-    if (text !== undefined) return text;
+    return isDeepStrictEqual(JSON.parse(JSON.stringify(value)), value);
   } catch {
     // A bigint, for example.
+    return false;
   }
-  throw new EngineError('bad_options', { detail: `the field "${field}" has a value that XML cannot hold` });
 }
 
 const escapes: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
+const escape = (char: string): string => escapes[char] ?? `&#${char.charCodeAt(0)};`;
+
+function content(text: string = ''): string {
+  return text.replaceAll(/[&<>\r]/g, escape);
+}
 
 /** Line breaks in attributes would become spaces. */
-function escaped(text: string): string {
-  return text.replaceAll(/[&<>"\t\n\r]/g, (char) => escapes[char] ?? `&#${char.charCodeAt(0)};`);
+function attribute(key: string, value: string): string {
+  if (value.search(illegal) !== -1)
+    throw new EngineError('bad_options', {
+      detail: `the name ${JSON.stringify(value)} has a character that XML cannot hold`,
+    });
+  return ` ${key}="${value.replaceAll(/[&<>"\t\n\r]/g, escape)}"`;
 }
 
-interface Open {
-  readonly tag: string;
-  readonly line: number;
-  readonly node: { type: string; name: string; fields: Record<string, unknown>; children: NewNode[] };
-  text: string;
+interface Read {
+  readonly type: string;
+  readonly name: string;
+  readonly fields: Record<string, unknown>;
+  readonly children: Read[];
 }
-
-const tokens =
-  /<!--[^]*?-->|<\?[^]*?\?>|<!\[CDATA\[([^]*?)\]\]>|<\/([\w:.-]+)\s*>|<([\w:.-]+)((?:\s+[\w:.-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
-const attributeForm = /([\w:.-]+)\s*=\s*(?:"([^"]*)"|'([^']*)')/g;
 
 /**
- * Reads a tree, ready for `insert`. Text inside an element becomes its field `text`.
+ * Reads a tree, ready for `insert`. Text inside an element becomes its field `text`. Bytes are read in the encoding that they name.
  * @example
  * await engine.document.update((change) => change.insert(change.root, fromXml('<machine name="a" address="10.0.0.1"/>')));
  * @throws EngineError `bad_options` with the line of the mistake
  */
-export function fromXml(xml: string): NewNode {
-  const open: Open[] = [];
-  let root: NewNode | undefined;
-  let [at, line] = [0, 1];
-  const wrong = (why: string): EngineError =>
-    new EngineError('bad_options', { detail: `line ${line} of the XML: ${why}` });
-  const close = (element: Open): void => {
-    const above = open.at(-1)?.node;
-    if (element.tag === fieldTag) {
-      if (above === undefined) throw wrong(`<${fieldTag}> must be inside of a node`);
-      if (element.node.name === '__proto__') throw wrong('a field cannot be named "__proto__"');
-      above.fields[element.node.name] = parsed(element.text, wrong);
-      return;
+export function fromXml(xml: string | Uint8Array): NewNode {
+  const { top, plain } = parsedXml(xml);
+  if (top.nodeName === fieldTag) throw wrongXml(`<${fieldTag}> must be inside of a node`);
+  const root = nodeOf(top, plain);
+  const waiting: [Element, Read, level: number][] = [[top, root, 1]];
+  for (const [element, { fields, children }, level] of waiting) {
+    checkLevel(level);
+    const parts: string[] = [];
+    let part = '';
+    for (const child of element.childNodes) {
+      if (child.nodeType === textNode || child.nodeType === dataNode) part += plain(child.nodeValue ?? '');
+      if (child.nodeType !== elementNode) continue;
+      const inner = child as Element;
+      if (inner.nodeName === fieldTag) put(fields, plain(inner.getAttribute('name') ?? ''), valueOf(inner, plain));
+      else {
+        const node = nodeOf(inner, plain);
+        children.push(node);
+        waiting.push([inner, node, level + 1]);
+        parts.push(part);
+        part = '';
+      }
     }
-    const text = element.text.trim();
-    if (text !== '') element.node.fields['text'] = text;
-    if (above !== undefined) above.children.push(element.node);
-    else if (root === undefined) root = element.node;
-    else throw wrong('there is more than one element at the top');
-  };
-  while (at < xml.length) {
-    tokens.lastIndex = at;
-    const match = tokens.exec(xml);
-    if (match === null) throw wrong(`${JSON.stringify(xml.slice(at, at + 30))} is not understood`);
-    const [whole, data, closing, tag, attributes = '', slash, text] = match;
-    const inside = open.at(-1);
-    if (closing !== undefined) {
-      const element = open.pop();
-      if (element?.tag !== closing)
-        throw wrong(
-          `</${closing}> closes ${element === undefined ? 'nothing' : `<${element.tag}> of line ${element.line}`}`,
-        );
-      close(element);
-    } else if (tag !== undefined) {
-      const element = { tag, line, node: nodeOf(tag, attributes, wrong), text: '' };
-      if (slash === '/') close(element);
-      else open.push(element);
-    } else if (inside !== undefined) inside.text += data ?? (text === undefined ? '' : unescaped(text, wrong));
-    else if ((data ?? text ?? '').trim() !== '') throw wrong('there is text outside of all elements');
-    line += whole.split('\n').length - 1;
-    at += whole.length;
+    parts.push(part);
+    const text = parts.join('').trim();
+    if (text === '') continue;
+    if (Object.hasOwn(fields, 'text')) fields[textAttribute] = fields['text'];
+    fields['text'] = text;
+    if (isMixed(parts)) fields[textParts] = parts;
   }
-  const [unclosed] = open;
-  if (unclosed !== undefined) throw wrong(`<${unclosed.tag}> of line ${unclosed.line} is not closed`);
-  if (root === undefined) throw wrong('there is no element');
   return root;
 }
 
-type Wrong = (why: string) => EngineError;
+const [elementNode, textNode, dataNode] = [1, 3, 4];
 
-function nodeOf(tag: string, attributes: string, wrong: Wrong): Open['node'] {
-  const fields: Record<string, unknown> = {};
-  for (const [, key = '', double, single] of attributes.matchAll(attributeForm)) {
-    if (key === '__proto__') throw wrong('a field cannot be named "__proto__"');
-    if (Object.hasOwn(fields, key)) throw wrong(`<${tag}> has the attribute "${key}" twice`);
-    fields[key] = unescaped(double ?? single ?? '', wrong);
-  }
-  const { name = '', _type = '', ...rest } = fields;
-  return { type: tag === plainTag ? String(_type) : tag, name: String(name), fields: rest, children: [] };
+function nodeOf({ nodeName, attributes }: Element, plain: (text: string) => string): Read {
+  const { name = '', ...fields } = Object.fromEntries(attributes.map((each) => [plain(each.name), plain(each.value)]));
+  if (nodeName !== plainTag) return { type: plain(nodeName), name, fields, children: [] };
+  const { _type: type = '', ...rest } = fields;
+  return { type, name, fields: rest, children: [] };
 }
 
-function parsed(text: string, wrong: Wrong): unknown {
+function valueOf(element: Element, plain: (text: string) => string): unknown {
+  const text = plain(element.textContent ?? '');
   try {
-    return JSON.parse(text);
-  } catch {
-    throw wrong(`${JSON.stringify(text.slice(0, 30))} is not JSON`);
+    const value: unknown = JSON.parse(text);
+    return element.getAttribute('as') === 'tagged' ? untagged(value) : value;
+  } catch (error) {
+    const where = `<${fieldTag} name="${plain(element.getAttribute('name') ?? '')}">`;
+    throw wrongXml(`${JSON.stringify(text.slice(0, 30))} in ${where} is not JSON of a value`, undefined, error);
   }
-}
-
-const entities = new Map(Object.entries({ amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }));
-
-function unescaped(text: string, wrong: Wrong): string {
-  return text.replaceAll(/&([^;&\s]*);?/g, (whole, name: string) => {
-    const code = /^#(?:x([\da-f]{1,6})|(\d{1,7}))$/i.exec(name);
-    const point =
-      code === null ? Number.NaN : Number.parseInt(code[1] ?? code[2] ?? '', code[1] === undefined ? 10 : 16);
-    const char = point <= 0x10ffff ? String.fromCodePoint(point) : entities.get(name);
-    if (char === undefined || !whole.endsWith(';')) throw wrong(`unknown entity ${whole}`);
-    return char;
-  });
 }

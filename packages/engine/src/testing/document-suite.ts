@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Document } from '../document/document.ts';
 import type { DocumentChange } from '../document/owner.ts';
-import type { NewNode } from '../document/transaction.ts';
+import type { NewNode, Transaction } from '../document/transaction.ts';
 
 /** Opens documents for tests: an empty one for a new name, and one more handle for a known one. */
 export interface Documents {
@@ -68,13 +68,10 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
         expect(names(await document.find(path))).toEqual(expected);
       });
 
-      it.each(['machines', '/machines/', '/a[b]', '/a[#0]', '/a.b.c', '/%zz', '//'])(
-        'rejects the path %s',
-        async (path) => {
-          const [document] = await two();
-          expect(await failure(document.find(path))).toMatchObject({ code: 'bad_options' });
-        },
-      );
+      it.each(['machines', '/machines/', '/a[b]', '/a[#0]', '//'])('rejects the path %s', async (path) => {
+        const [document] = await two();
+        expect(await failure(document.find(path))).toMatchObject({ code: 'bad_options' });
+      });
 
       it('filters children and descendants by name, type, depth and count', async () => {
         const [document] = await two(...tree);
@@ -113,8 +110,51 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
         expect(await document.values('/machines/*.address')).toEqual(['10.0.0.1', '10.0.0.2']);
         expect(await document.substitute('ping %{/machines/a.address} 50%')).toBe('ping 10.0.0.1 50%');
         const options = { separator: ', ', quote: true };
-        expect(await document.substitute('%{//[@machine].name}%{/b.x}', options)).toBe('"a", "b/c.d 100%"');
+        expect(await document.substitute('%{//[@machine].name}', options)).toBe('"a", "b/c.d 100%"');
         expect(await failure(document.substitute('%{/a}'))).toMatchObject({ code: 'bad_options' });
+      });
+
+      it('refuses a text with a path that has no value', async () => {
+        const [document] = await two(...tree);
+        expect(await document.values('/a.foldr')).toEqual([]);
+        const detail = '%{/a.foldr} has no value';
+        expect(await failure(document.substitute('./%{/a.foldr}'))).toMatchObject({ code: 'not_found', detail });
+        expect(await document.substitute('%{//deep.type} %{//machines.name} %{//a.name} %{')).toBe(
+          'disk.partition machines a a a %{',
+        );
+      });
+
+      it.each(['app.bak', 'db.example.org', '100% done', '.env', 'a [1].pdf', 'für'])(
+        'takes %s as a name',
+        async (name) => {
+          const [document] = await two({ name: 'files', children: [{ name: 'app' }] });
+          const path = `/files/${name}`;
+          const scope = { reads: [], writes: [path] };
+          await document.update(async (change) => change.set(await change.ensure(path), { size: 1 }), scope);
+          const node = await document.begin({ reads: [path] }).one(path);
+          expect(node.name).toBe(name);
+          expect(await document.find(await document.pathOf(node))).toEqual([node]);
+          expect(await document.substitute(`%{${path}.size}`)).toBe('1');
+        },
+      );
+
+      it('lists all children unless a count is given', async () => {
+        const [document] = await two({ name: 'many', children: Array.from({ length: 1_001 }, () => ({})) });
+        const all = await document.children(await document.one('/many'));
+        expect(all).toHaveLength(1_001);
+        expect(await document.one(await document.pathOf(all[7] ?? ''))).toEqual(all[7]);
+      });
+
+      it.each(['constructor', '__proto__'])('has a field %s like any other', async (field) => {
+        const [one, other] = await two({ name: 'a', fields: { [field]: 'first' } }, { name: 'b' });
+        expect(await one.values(`/*.${field}`)).toEqual(['first']);
+        const late = one.begin();
+        const node = await late.one('/a');
+        expect(Object.entries(node.fields)).toEqual([[field, 'first']]);
+        await other.update((change) => change.set(node.id, { [field]: 'second' }));
+        late.set(node.id, { [field]: 'third' });
+        expect(await failure(late.commit())).toMatchObject({ conflicts: [{ field, theirs: 'second' }] });
+        expect(Object.entries((await one.export('/a')).fields ?? {})).toEqual([[field, 'second']]);
       });
 
       it('gives the path of a node, with which it is found again', async () => {
@@ -165,6 +205,70 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
           conflicts: [{ path: '/a', id, field: 'n', mine: 4, theirs: 2 }],
         });
         expect((await one.get(id))?.fields).toEqual({ n: 2, m: 3 });
+      });
+
+      it.each<[string, (change: Transaction) => Promise<unknown>]>([
+        ['a value', (change) => change.values('/a.n')],
+        ['a field of a node', async (change) => (await change.one('/a')).fields['n']],
+        ['a field that is missing', async (change) => (await change.one('/a')).fields['lock']],
+        ['a list', async (change) => change.children(await change.one('/a'))],
+        ['a path without a node', (change) => change.find('/a/b')],
+        ['a text that failed', (change) => failure(change.substitute('%{/a.lock}'))],
+      ])('conflict if they have read %s that another one changes', async (_, read) => {
+        const [one, other] = await two({ name: 'a', fields: { n: 1 } });
+        const mine = one.begin();
+        await read(mine);
+        mine.insert(mine.root, { name: 'result' });
+        await other.update(async (change) => {
+          change.set(await change.ensure('/a'), { n: 2, lock: true });
+          await change.ensure('/a/b');
+        });
+        expect(await failure(mine.commit())).toMatchObject({ code: 'conflict', conflicts: [{}] });
+      });
+
+      it('do not conflict if they read one field, write others, and ensure paths side by side', async () => {
+        const fields = { version: new Map([['at', new Date(0)]]), bytes: new Uint8Array(2) };
+        const [one] = await two({ name: 'release', fields });
+        const changes = [one.begin(), one.begin(), one.begin()];
+        for (const [at, change] of changes.entries()) {
+          const release = await change.one('/release');
+          change.set(release, { [`m${at}`]: [release.fields['version'], release.fields['bytes']] });
+          await Promise.all([change.ensure(`/machines/m${at}/a`), change.ensure(`/machines/m${at}/b`)]);
+        }
+        for (const change of changes) await change.commit();
+        expect(await one.find('/machines/*/*')).toHaveLength(6);
+      });
+
+      it('ensure a path again after its node was renamed or moved', async () => {
+        const [one] = await two({ name: 'old' });
+        for (const n of [1, 2, 3])
+          await one.update(async (change) => {
+            change.rename(await change.ensure('/current'), `v${n}`);
+            change.move(await change.ensure('/current'), await change.one('/old'));
+            change.set(await change.ensure('/current'), { n });
+          });
+        expect([await one.values('/*.n'), (await one.find('/old/*')).length]).toEqual([[1, 2, 3], 3]);
+      });
+
+      it('keep values as they were when they were given', async () => {
+        const [one] = await two();
+        const fields = { ports: [1], bytes: Buffer.from([1]) };
+        await one.update((change) => {
+          change.set(change.insert(change.root, { name: 'a', fields }, { before: change.volatile }), {
+            too: fields.ports,
+          });
+          fields.ports.push(2);
+          fields.bytes.fill(2);
+        });
+        expect((await one.one('/a')).fields).toMatchObject({ ports: [1], too: [1], bytes: { 0: 1 } });
+      });
+
+      it('import ordinary JSON with its values', async () => {
+        const shop = { name: 'shop', tags: ['a'], database: { name: 'prod' }, machines: [{ name: 'web', port: 80 }] };
+        const [one] = await two(shop);
+        expect(await one.substitute('%{/shop.tags} %{/shop/database.name} %{/shop/machines/web.port}')).toBe(
+          'a prod 80',
+        );
       });
 
       it('merge equal changes, and detect a change since a node was read', async () => {
@@ -297,6 +401,17 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
         'removed /b',
       ]);
     });
+
+    it.each([{}, { owner: 'me' }])(
+      'has the same paths after a trip of its whole export, with %o at its root',
+      async (fields) => {
+        const [old] = await two({ name: 'a' }, { name: 'b' });
+        await old.update((change) => change.set(change.root, fields));
+        const [copy] = await two(await old.export());
+        expect(names(await copy.children())).toEqual(['volatile', 'a', 'b']);
+        expect((await copy.one('/')).fields).toEqual(fields);
+      },
+    );
 
     it('exports a tree that can be inserted again', async () => {
       const tree = {

@@ -1,0 +1,99 @@
+/** What `insert` takes: a tree of nodes, or ordinary JSON. */
+import { isObject, shown } from '@muster/base';
+import { EngineError } from '../errors.ts';
+import { typeLetters } from './paths.ts';
+import type { Fields } from './tree.ts';
+import { isPlain } from './values.ts';
+
+/** A node to insert, with all below it. Other keys are imported: objects as nodes below it, and the rest as fields. */
+export interface NewNode {
+  readonly type?: string | undefined;
+  readonly name?: string | undefined;
+  readonly fields?: Fields | undefined;
+  readonly children?: readonly NewNode[] | undefined;
+}
+
+/** One level of it. */
+export interface Level {
+  readonly type: string;
+  readonly name: string;
+  readonly fields: Fields;
+  readonly children: readonly (() => Level)[];
+}
+
+/** Levels of a tree that is inserted, read or written at once. */
+export const mostLevels = 100_000;
+
+export function checkLevel(level: number): void {
+  if (level > mostLevels)
+    throw new EngineError('bad_options', {
+      detail: `the tree has more than ${mostLevels} levels, which is the limit, or it contains itself`,
+    });
+}
+
+/** The type of an exported root that has fields, which tells it from a node without a name. */
+export const rootType = '_root';
+
+/** Names and types are shown to people, and are part of paths. */
+// oxlint-disable-next-line no-control-regex -- control characters are what it looks for
+const nameForm = /^[^\u0000-\u001f\u007f]{0,256}$/;
+const typeForm = new RegExp(`^([${typeLetters}]+(\\.[${typeLetters}]+)*)?$`, 'u');
+
+const isName = (name: unknown): name is string => typeof name === 'string' && nameForm.test(name);
+const isRecord = (value: unknown): value is Fields => isObject(value);
+
+export function checkName(name: string): void {
+  if (!nameForm.test(name))
+    throw new EngineError('bad_options', {
+      detail: `the name ${JSON.stringify(name)} must have at most 256 characters, and no control characters`,
+    });
+}
+
+/** `isAnyName`: it is for no document. @throws EngineError `bad_options` */
+export function levelOf(node: unknown, isAnyName: boolean = false): Level {
+  if (Array.isArray(node)) return isNested(node) ? imported('', node) : imported('', { value: node });
+  if (!isRecord(node)) throw new EngineError('bad_options', { detail: `a node must be an object; got ${shown(node)}` });
+  const { type = '', name = '', fields = {}, children = [], ...rest } = node;
+  // A node that was read is copied without its place.
+  const isRead = isRecord(node['fields']) && 'id' in rest && 'parent' in rest && 'revision' in rest;
+  const others = Object.entries(rest).filter(([key]) => !(isRead && ['id', 'parent', 'revision'].includes(key)));
+  // In ordinary JSON, what can be no name or type is a field.
+  const isNode = others.length === 0;
+  const hasName = typeof name === 'string' && (isNode || isName(name));
+  const hasType = typeof type === 'string' && (isNode || typeForm.test(type));
+  if (!isAnyName && hasName) checkName(name);
+  if (!isAnyName && hasType && !typeForm.test(type))
+    throw new EngineError('bad_options', {
+      detail: `the type ${JSON.stringify(type)} must be words with dots between them`,
+    });
+  const areNodes = Array.isArray(children) && children.every(isRecord);
+  if (!hasType) others.push(['type', type]);
+  if (!hasName) others.push(['name', name]);
+  if (!isRecord(fields)) others.push(['fields', fields]);
+  if (!areNodes) others.push(['children', children]);
+  const more = imported('', Object.fromEntries(others));
+  return {
+    type: hasType ? type : '',
+    name: hasName ? name : '',
+    fields: { ...more.fields, ...(isRecord(fields) && fields) },
+    children: [...(areNodes ? children.map((child) => () => levelOf(child, isAnyName)) : []), ...more.children],
+  };
+}
+
+function isNested(value: unknown): value is Fields | Fields[] {
+  return isPlain(value) || (Array.isArray(value) && value.length > 0 && value.every(isPlain));
+}
+
+function imported(name: string, data: Fields | Fields[]): Level {
+  if (Array.isArray(data)) {
+    const children = data.map((item) => () => imported(isName(item['name']) ? item['name'] : '', item));
+    return { type: '', name, fields: {}, children };
+  }
+  const fields: [string, unknown][] = [];
+  const children: (() => Level)[] = [];
+  for (const [key, value] of Object.entries(data)) {
+    if (key !== '' && isName(key) && isNested(value)) children.push(() => imported(key, value));
+    else fields.push([key, value]);
+  }
+  return { type: '', name, fields: Object.fromEntries(fields), children };
+}

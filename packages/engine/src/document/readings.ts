@@ -1,0 +1,123 @@
+/**
+ * What a transaction has read. Its client notes each question with a digest of the answer, and the owner asks them again when it merges.
+ * If all answers are the same, the transaction would have done the same after all others. That needs no memory of the owner.
+ */
+import { createHash } from 'node:crypto';
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { Conflict } from '../errors.ts';
+import { EngineError } from '../errors.ts';
+import type { DocumentNode, Question } from './queries.ts';
+import { answer, hasNodes } from './queries.ts';
+import type { Fields, Tree } from './tree.ts';
+import { pathIn, recordIn } from './tree.ts';
+import { givenFields, givenName, own, storedName, tagged } from './values.ts';
+
+/** One field of a node, or without `field` the names of all. */
+interface Look {
+  readonly is: 'field';
+  readonly id: string;
+  readonly field?: string | undefined;
+}
+
+/** `at`: the number of operations that the transaction had made by then. */
+export type Reading = readonly [at: number, asked: Question | Look, digest: string];
+
+/** Readings as they travel. `all`: they are too many, so any change counts. */
+export type PackedReadings = Uint8Array | 'all';
+
+const notFound = 'not found';
+
+export class Readings {
+  /** Digests by the JSON of the rest of their reading. */
+  readonly #digests: Map<string, string> = new Map();
+
+  answered(at: number, question: Question, value: unknown): void {
+    this.#note(at, question, () => digestOf(essenceOf(question, value)));
+  }
+
+  missed(at: number, question: Question): void {
+    this.#note(at, question, () => notFound);
+  }
+
+  /** Fields that note which of them are looked at, also those that are not there. So others may change the rest. */
+  watched(at: number, { id, fields }: DocumentNode): Fields {
+    const look = (field?: string): void =>
+      this.#note(at, { is: 'field', id, field }, () => digestOf(lookAt(fields, field)));
+    const looking =
+      <T>(then: (target: Fields, key: string | symbol) => T) =>
+      (target: Fields, key: string | symbol): T => {
+        if (typeof key === 'string') look(storedName(key));
+        return then(target, key);
+      };
+    return new Proxy(givenFields(fields), {
+      get: looking<unknown>(Reflect.get),
+      has: looking(Reflect.has),
+      getOwnPropertyDescriptor: looking(Reflect.getOwnPropertyDescriptor),
+      ownKeys: (target) => (look(), Reflect.ownKeys(target)),
+    });
+  }
+
+  /** `room`: the bytes that they may take. */
+  pack(room: number): PackedReadings | undefined {
+    if (this.#digests.size === 0) return undefined;
+    const json = `[${Array.from(this.#digests, ([key, digest]) => `[${key},"${digest}"]`).join(',')}]`;
+    const packed = deflateRawSync(json, { level: 1 });
+    return packed.length > room ? 'all' : packed;
+  }
+
+  #note(at: number, asked: Question | Look, digest: () => string): void {
+    const key = `${at},${JSON.stringify(asked)}`;
+    if (!this.#digests.has(key)) this.#digests.set(key, digest());
+  }
+}
+
+/** The readings by the number of operations before them. */
+export function unpacked(packed: Uint8Array): Map<number, Reading[]> {
+  const readings = new Map<number, Reading[]>();
+  for (const reading of JSON.parse(inflateRawSync(packed).toString()) as Reading[]) {
+    const others = readings.get(reading[0]);
+    if (others === undefined) readings.set(reading[0], [reading]);
+    else others.push(reading);
+  }
+  return readings;
+}
+
+/** The conflict, if this tree gives another answer. */
+export function outdated(tree: Tree, [, asked, digest]: Reading): Conflict | undefined {
+  const id = 'id' in asked ? asked.id : asked.is === 'get' && asked.ids.length === 1 ? (asked.ids[0] ?? '') : '';
+  const conflict = (field: string, theirs?: unknown): Conflict => {
+    const where = recordIn(tree, id) === undefined ? id || 'a node' : pathIn(tree, id);
+    const path = 'path' in asked ? asked.path : 'text' in asked ? asked.text.slice(0, 200) : where;
+    return { path, id, field, mine: undefined, theirs };
+  };
+  if (asked.is === 'field') {
+    const now = lookAt(recordIn(tree, id)?.fields ?? {}, asked.field);
+    if (digestOf(now) === digest) return undefined;
+    return asked.field === undefined ? conflict('@read') : conflict(givenName(asked.field), now);
+  }
+  try {
+    const now = answer(tree, asked, () => undefined);
+    return digestOf(essenceOf(asked, now)) === digest ? undefined : conflict('@read');
+  } catch (error) {
+    if (!(error instanceof EngineError)) throw error;
+    return error.code === 'not_found' && digest === notFound ? undefined : conflict('@read');
+  }
+}
+
+function lookAt(fields: Fields, field: string | undefined): unknown {
+  return field === undefined ? Object.keys(fields).toSorted() : own(fields, field);
+}
+
+/** Fields of nodes count only when they are looked at, and `ensure` tells nothing but an id. */
+function essenceOf(question: Question, value: unknown): unknown {
+  if (!hasNodes(question) || !Array.isArray(value)) return value;
+  const nodes = value as (Pick<DocumentNode, 'id' | 'type' | 'name' | 'parent'> | undefined)[];
+  if ('orId' in question) return nodes.map((node) => node?.id);
+  return JSON.stringify(nodes.map((node) => node && [node.id, node.type, node.name, node.parent]));
+}
+
+function digestOf(value: unknown): string {
+  // An `ObjectRef` is its key, and an error its message.
+  const json = JSON.stringify(tagged(value, (other) => String((other as { key?: string }).key ?? other)));
+  return createHash('sha256').update(json).digest('base64url').slice(0, 12);
+}

@@ -1,0 +1,157 @@
+import assert from 'node:assert/strict';
+import { rounds } from '@muster/rexi/testing';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { EngineError } from '../errors.ts';
+import { Document } from './document.ts';
+import type { NewNode } from './new-node.ts';
+import { DocumentOwner } from './owner.ts';
+import type { DocumentPort } from './port.ts';
+import { localPort } from './port.ts';
+import type { Transaction } from './transaction.ts';
+
+/** A document whose owner can be started again, and then knows nothing but the newest revision. */
+function restartable(): { readonly document: Document; readonly restart: () => void } {
+  let owner = new DocumentOwner();
+  const port: DocumentPort = {
+    ask: (question, draft) => localPort(owner).ask(question, draft),
+    commit: (draft) => localPort(owner).commit(draft),
+    abort: (draft) => localPort(owner).abort(draft),
+    watch: (after, signal) => owner.watch(after, signal),
+  };
+  return { document: new Document(port), restart: () => void (owner = new DocumentOwner(owner.tree, owner.revision)) };
+}
+
+describe('Transactions at the same time', () => {
+  const name = fc.constantFrom('a', 'b', 'c.d');
+  const action = fc.record({
+    is: fc.constantFrom('set', 'set', 'unset', 'ensure', 'remove', 'rename', 'values', 'field', 'keys', 'list', 'text'),
+    name,
+    other: name,
+    field: fc.constantFrom('n', 'constructor', '__proto__'),
+  });
+  type Action = typeof action extends fc.Arbitrary<infer T> ? T : never;
+  /** Fields by the name of a node below `/top`. */
+  type Model = Map<string, Map<string, unknown>>;
+
+  function inModel(model: Model, { is, name, other, field }: Action, value: number): unknown {
+    const fields = model.get(name);
+    if (is === 'list') return [...model.keys()].toSorted();
+    if (is === 'values' || is === 'field') return fields?.get(field);
+    if (is === 'text') return fields?.has(field) ? String(fields.get(field)) : 'not_found';
+    if (is === 'keys') return [...(fields?.keys() ?? [])].toSorted();
+    if (is === 'remove') model.delete(name);
+    else if (is === 'rename') {
+      if (fields === undefined || model.has(other)) return undefined;
+      model.set(other, fields).delete(name);
+    } else {
+      model.set(name, fields ?? new Map());
+      if (is === 'set') model.get(name)?.set(field, value);
+      if (is === 'unset') fields?.delete(field);
+    }
+    return undefined;
+  }
+
+  async function inDocument(change: Transaction, { is, name, other, field }: Action, value: number): Promise<unknown> {
+    const path = `/top/${name}`;
+    if (is === 'list') return (await change.find('/top/*')).map((node) => node.name).toSorted();
+    if (is === 'values') return (await change.values(`${path}.${field}`))[0];
+    if (is === 'text')
+      return change.substitute(`%{${path}.${field}}`).catch((error: EngineError) => {
+        if (error.code !== 'not_found') throw error;
+        return error.code;
+      });
+    if (is === 'ensure') return void (await change.ensure(path));
+    if (is === 'set' || is === 'unset')
+      return change.set(await change.ensure(path), { [field]: is === 'set' ? value : undefined });
+    const [node] = await change.find(path);
+    if (is === 'field') return node && Object.hasOwn(node.fields, field) ? node.fields[field] : undefined;
+    if (is === 'keys') return Object.keys(node?.fields ?? {}).toSorted();
+    if (node !== undefined && is === 'remove') change.remove(node.id);
+    else if (node !== undefined && (await change.find(`/top/${other}`)).length === 0) change.rename(node.id, other);
+    return undefined;
+  }
+
+  it('read and leave what they would one after another, also if the owner starts again', async () => {
+    const what = fc.oneof(
+      { arbitrary: action, weight: 12 },
+      { arbitrary: fc.constant('commit' as const), weight: 5 },
+      fc.constant('restart' as const),
+    );
+    const program = fc.array(fc.tuple(fc.nat(2), what), { minLength: 40, maxLength: 80 });
+    let commits = 0;
+    const property = fc.asyncProperty(program, async (steps) => {
+      const { document, restart } = restartable();
+      const model: Model = new Map();
+      const open = new Map<number, { change: Transaction; done: [Action, number, unknown][] }>();
+      for (const [value, [who, step]] of steps.entries()) {
+        const { change, done } = open.get(who) ?? { change: document.begin(), done: [] };
+        open.set(who, { change, done });
+        try {
+          if (step === 'restart') restart();
+          else if (step !== 'commit') done.push([step, value, await inDocument(change, step, value)]);
+          else {
+            open.delete(who);
+            await change.commit();
+            if (change.draft(true).operations.length === 0) continue;
+            commits += 1;
+            for (const [each, written, seen] of done) assert.deepEqual(seen, inModel(model, each, written));
+            const nodes = await document.find('/top/*');
+            assert.equal(nodes.length, model.size);
+            assert.deepEqual(new Map(nodes.map((node) => [node.name, new Map(Object.entries(node.fields))])), model);
+          }
+        } catch (error) {
+          if (!(error instanceof EngineError && error.code === 'conflict')) throw error;
+          open.delete(who);
+        }
+      }
+    });
+    await fc.assert(property, { numRuns: rounds(40) });
+    expect(commits).toBeGreaterThan(40);
+  });
+
+  it('go on after the owner started again, if what they have read is still so', async () => {
+    const { document, restart } = restartable();
+    await document.update((change) => change.insert(change.root, { name: 'a', fields: { n: 1, m: 1 } }));
+    const [right, stale] = [document.begin(), document.begin()];
+    await Promise.all([right.values('/a.n'), stale.values('/a.m')]);
+    await right.ensure('/new/mine');
+    await document.update(async (change) => change.set(await change.one('/a'), { m: 2 }));
+    await document.update((change) => change.ensure('/new/theirs'));
+    restart();
+    await expect(stale.values('/a.n')).rejects.toMatchObject({ code: 'conflict' });
+    expect(await right.values('/a.n')).toEqual([1]);
+    restart();
+    await right.commit();
+    expect(await document.find('/new/*')).toHaveLength(2);
+  });
+});
+
+describe('A transaction', () => {
+  it('refuses at once what no message can carry, and keeps the rest', async () => {
+    const { document } = restartable();
+    const change = document.begin();
+    const part = { fields: { bytes: new Uint8Array(9_000_000) } };
+    change.insert(change.root, { name: 'first', ...part });
+    expect(() => change.insert(change.root, { name: 'second', children: [part] })).toThrow('16711680 bytes');
+    const deep = Array.from({ length: 30 }).reduce((inner) => [inner], 1);
+    expect(() => change.set(change.root, { deep })).toThrow('27 levels');
+    expect(change.draft(true).operations).toHaveLength(1);
+  });
+
+  it('takes a tree that is deeper than the stack, and refuses one that contains itself', async () => {
+    const document = new Document();
+    const tree = Array.from({ length: 8_000 }).reduce<NewNode>((inner) => ({ type: 'x', children: [inner] }), {});
+    await document.update((change) => change.insert(change.root, tree));
+    expect(await document.descendants()).toHaveLength(8_002);
+    const loop = { name: 'loop', children: [] as NewNode[] };
+    loop.children.push(loop);
+    expect(() => document.begin().insert(document.root, loop)).toThrow('100000 levels');
+  });
+
+  it('makes one operation of a loop that sets fields of one node', () => {
+    const change = new Document().begin();
+    for (const field of 'abc') change.set(change.root, { [field]: 1 });
+    expect(change.draft().operations).toMatchObject([{ fields: { a: 1, b: 1, c: 1 } }]);
+  });
+});

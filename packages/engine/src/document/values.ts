@@ -1,0 +1,152 @@
+/** The values of fields: their copies, their sizes, and a form of them that JSON can hold. */
+// oxlint-disable no-restricted-globals -- dates are values here, and no time is read
+import { isObject } from '@muster/base';
+import type { Fields } from './tree.ts';
+
+export function isPlain(value: unknown): value is Fields {
+  if (!isObject(value)) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || prototype === Object.prototype;
+}
+
+/** What an object inherits, such as `constructor`, is no field. */
+export function own<T>(record: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
+  return record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined;
+}
+
+/** No message can carry the key `__proto__`, so owners know that field by another name. */
+export function storedName(field: string): string {
+  return field.endsWith('__proto__') && /^\0*__proto__$/.test(field) ? `\0${field}` : field;
+}
+
+export function givenName(field: string): string {
+  return field.startsWith('\0') && /^\0+__proto__$/.test(field) ? field.slice(1) : field;
+}
+
+/** A flat copy of stored fields, with the names that users gave. */
+export function givenFields(fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).map(([field, value]) => [givenName(field), value]));
+}
+
+/** The least that values need in a message. */
+export interface Size {
+  bytes: number;
+  items: number;
+  levels: number;
+}
+
+/** Copies fields for the owner, and adds to `size`. `other` copies instances of other classes. */
+export function storedFields(fields: Fields, size: Size, other: (value: object) => unknown): Fields {
+  const open = new Map<object, unknown>();
+  const filled = <T>(value: object, made: T, fill: (made: T) => void): T => {
+    open.set(value, made);
+    size.levels = Math.max(size.levels, open.size);
+    fill(made);
+    open.delete(value);
+    return made;
+  };
+  const copy = (value: unknown): unknown => {
+    size.items += 1;
+    size.bytes += 1 + (typeof value === 'string' ? Buffer.byteLength(value) : 0);
+    if (typeof value !== 'object' || value === null) return value;
+    if (open.has(value)) {
+      size.levels = Infinity;
+      return open.get(value);
+    }
+    if (Array.isArray(value))
+      return filled<unknown[]>(value, [], (made) => {
+        for (const item of value) made.push(copy(item));
+      });
+    if (isPlain(value))
+      return filled(value, {}, (made) => {
+        for (const [key, item] of Object.entries(value)) put(made, key, copy(item));
+      });
+    if (value instanceof Map)
+      return filled(value, new Map(), (made) => value.forEach((item, key) => made.set(copy(key), copy(item))));
+    if (value instanceof Set) return filled(value, new Set(), (made) => value.forEach((item) => made.add(copy(item))));
+    if (value instanceof Date) return new Date(value);
+    const bytes = bytesOf(value);
+    if (bytes === undefined) return other(value);
+    size.bytes += bytes.length;
+    return binary(kindOf(value), bytes);
+  };
+  return Object.fromEntries(Object.entries(fields).map(([field, value]) => [storedName(field), copy(value)]));
+}
+
+/** An assignment that also works for `__proto__`. */
+export function put(record: object, key: string, value: unknown): void {
+  if (key in record)
+    Object.defineProperty(record, key, { value, enumerable: true, writable: true, configurable: true });
+  else Reflect.set(record, key, value);
+}
+
+const views = new Map<string, new (buffer: ArrayBuffer) => unknown>(
+  Object.entries({
+    ...{ Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array },
+    ...{ Float32Array, Float64Array, BigInt64Array, BigUint64Array },
+  }),
+);
+
+function kindOf(value: object): string {
+  return Buffer.isBuffer(value) ? 'Buffer' : String(Reflect.get(value, Symbol.toStringTag));
+}
+
+function bytesOf(value: object): Buffer | undefined {
+  if (value instanceof ArrayBuffer) return Buffer.from(value);
+  if (!ArrayBuffer.isView(value) || !views.has(value[Symbol.toStringTag as never])) return undefined;
+  return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+}
+
+/** A new binary of this kind. */
+function binary(kind: string, bytes: Buffer): unknown {
+  const { buffer } = new Uint8Array(bytes);
+  if (kind === 'Buffer') return Buffer.from(buffer);
+  if (kind === 'ArrayBuffer') return buffer;
+  const View = views.get(kind);
+  if (View === undefined) throw new TypeError(`"${kind}" is no kind of value`);
+  return new View(buffer);
+}
+
+/** A value as JSON can hold it: all but texts, switches, `null` and ordinary numbers become `[kind, content]`. */
+export function tagged(value: unknown, other: (value: unknown) => unknown): unknown {
+  const above = new Set<unknown>();
+  const tag = (each: unknown): unknown => {
+    if (each === null || typeof each === 'string' || typeof each === 'boolean') return each;
+    if (Object.is(each, -0)) return ['number', '-0'];
+    if (typeof each === 'number') return Number.isFinite(each) ? each : ['number', String(each)];
+    if (typeof each === 'bigint') return ['bigint', String(each)];
+    if (each === undefined) return ['undefined'];
+    if (typeof each !== 'object' || above.has(each)) return other(each);
+    above.add(each);
+    const result = tagObject(each);
+    above.delete(each);
+    return result;
+  };
+  const tagObject = (each: object): unknown => {
+    if (Array.isArray(each)) return ['Array', Array.from(each, tag)];
+    if (isPlain(each)) return ['Object', Object.entries(each).map(([key, item]) => [key, tag(item)])];
+    if (each instanceof Map) return ['Map', Array.from(each, ([key, item]) => [tag(key), tag(item)])];
+    if (each instanceof Set) return ['Set', Array.from(each, tag)];
+    if (each instanceof Date) return ['Date', each.toJSON()];
+    const bytes = bytesOf(each);
+    return bytes === undefined ? other(each) : [kindOf(each), bytes.toString('base64')];
+  };
+  return tag(value);
+}
+
+/** The way back. @throws for what `tagged` has not made */
+export function untagged(value: unknown): unknown {
+  if (!Array.isArray(value)) return value;
+  const [kind, content] = value as [string, never];
+  const items = (): unknown[] => (content as unknown[]).map(untagged);
+  const pairs = () => (content as unknown[][]).map(([key, item]) => [untagged(key), untagged(item)] as const);
+  if (kind === 'undefined') return undefined;
+  if (kind === 'number') return Number(content);
+  if (kind === 'bigint') return BigInt(content);
+  if (kind === 'Array') return items();
+  if (kind === 'Set') return new Set(items());
+  if (kind === 'Object') return Object.fromEntries(pairs());
+  if (kind === 'Map') return new Map(pairs());
+  if (kind === 'Date') return new Date(String(content));
+  return binary(kind, Buffer.from(content, 'base64'));
+}
