@@ -1,16 +1,22 @@
 /** One attempt of a checkpoint, in the process that runs it. */
-import { isObject, systemEntropy, type Entropy } from '@muster/base';
+import { shortened } from '@muster/base/text';
+import { systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
 import type { Operation } from '../document/operations.ts';
 import type { Draft } from '../document/owner.ts';
 import type { Scope } from '../document/scope.ts';
 import { Transaction } from '../document/transaction.ts';
-import { EngineError } from '../errors.ts';
-import type { JobLine, Level } from './lines.ts';
+import type { FailureText } from './failure.ts';
+import { shown, textOf } from './failure.ts';
+import type { Level } from './lines.ts';
+import { formsOf, masked } from './mask.ts';
+import { Output } from './output.ts';
 import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
-import type { Attempt } from './spool.ts';
+import type { Attempt, Cursor, SpooledLine } from './spool.ts';
 import { readSpool, Spool } from './spool.ts';
+
+export { textOf };
 
 /** The context of a checkpoint: that of a job, and the document. */
 export interface CheckpointContext extends Omit<JobContext, 'log' | 'progress' | 'part' | 'startAfter' | 'groupLevel'> {
@@ -20,6 +26,8 @@ export interface CheckpointContext extends Omit<JobContext, 'log' | 'progress' |
   readonly isDryRun: boolean;
   /** Counted from 1. */
   readonly attempt: number;
+  /** The secrets of the run, by name. The log shows `***` in the place of their values. */
+  readonly secrets: Readonly<Record<string, string>>;
   /** Writes a line to the log of the run. It is there even if the process is killed a moment later. */
   log(message: string, fields?: Readonly<Record<string, unknown>>, level?: Level): void;
   /** Reports the progress in percent, and a text about the current work. */
@@ -38,13 +46,14 @@ export interface RunOrder {
   /** Nobody needs what the function returns. */
   readonly dropsValue?: boolean;
   readonly secrets?: Readonly<Record<string, string>>;
+  /** The engine knows lines that say `of` which attempt they are. */
+  readonly takesLeft?: boolean;
 }
 
 /** Asks the job of a checkpoint for the lines that an attempt has left on its node. */
-export interface LinesOrder {
+export interface LinesOrder extends Cursor {
   readonly do: 'lines';
   readonly attempt: Attempt;
-  readonly after: number;
   readonly isLast: boolean;
 }
 
@@ -56,15 +65,7 @@ export interface Outcome {
   /** The hash of its code as parsed. */
   readonly parsed?: string;
   /** Its last lines. */
-  readonly lines: readonly JobLine[];
-}
-
-/** An error as the log has it. */
-export interface FailureText {
-  readonly message: string;
-  readonly code: string | undefined;
-  readonly stack: string;
-  readonly todo: string | undefined;
+  readonly lines: readonly SpooledLine[];
 }
 
 /** A report of a running checkpoint to the engine. */
@@ -73,38 +74,128 @@ export interface Notice {
   readonly text?: string;
   /** Number of lines that it has written. */
   readonly lines?: number;
+  /** The lines since the notice before. A later notice may replace this one on its way. */
+  readonly news?: readonly SpooledLine[];
+  /** The next notice comes within so many milliseconds, unless the process is blocked. */
+  readonly nextMs?: number;
 }
 
-export function linesOf({ attempt, after, isLast }: LinesOrder, ctx: JobContext): unknown {
-  return readSpool(ctx.dataDir, attempt, after, isLast);
+/** Milliseconds between two looks for new lines, and the number of looks after which a notice is sent in any case. */
+const lookMs = 100;
+const quietLooks = 5;
+
+/** The most characters of a text about progress. */
+const mostText = 1_000;
+
+export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
+  return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
 }
 
+/** Runs the function of a checkpoint once. */
 export async function perform(
   run: (args: unknown, ctx: CheckpointContext) => unknown,
-  { attempt, args, scope, isDryRun, before }: RunOrder,
+  { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false }: RunOrder,
   ctx: JobContext,
 ): Promise<Outcome> {
-  const spool = new Spool(ctx.dataDir, attempt, (lines) => ctx.progress({ lines } satisfies Notice));
+  const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
+  if (takesLeft) await spool.takeLeft();
+  const output = Output.capture(spool);
+  const notices = new Notices(spool, (notice) => ctx.progress(notice));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
   const document = new Transaction({ port, newId: ids(systemEntropy), scope }, before);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
+  signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
     ...{ signal, ref, trace, node, shard, deadline, dataDir, store, document, isDryRun, attempt: attempt.attempt },
     get cluster() {
       return ctx.cluster;
     },
-    log: (message, fields, level = 'info') => spool.write(level, message, fields),
-    progress: (percent, text) => ctx.progress({ percent, ...(text !== undefined && { text }) } satisfies Notice),
+    secrets,
+    log: (message, fields, level = 'info') => {
+      output?.flush();
+      spool.write(level, message, fields);
+    },
+    progress: (percent, text) => notices.progress(percent, text),
     ping: () => ctx.ping(),
-    local: (key, load, options) => ctx.local(key, load, options),
+    local: (key, load, options) => ctx.local(key, output?.sparing(load) ?? load, options),
     dropLocal: (key) => ctx.dropLocal(key),
   };
+  let result: Omit<Outcome, 'lines'>;
   try {
+    // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
+    if (output !== undefined) await new Promise<void>((resolve) => systemClock.soon(resolve));
+    signal.throwIfAborted();
     const value = await run(args, context);
-    return { draft: document.draft(true), value, error: undefined, lines: spool.end() };
+    result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {
-    return { draft: undefined, value: undefined, error: textOf(error), lines: spool.end() };
+    result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
+  }
+  if (signal.aborted && output !== undefined) {
+    output.flush(true);
+    // It may have left commands behind. The node kills a job that does not return, and confirms that only when they have ended too.
+    await new Promise<never>(() => undefined);
+  }
+  await output?.end();
+  notices.end();
+  return { ...result, lines: spool.end(signal.aborted) };
+}
+
+/** Tells the engine about progress and lines. Each notice has all of the progress, since it may replace the one before. */
+class Notices {
+  readonly #spool: Spool;
+  readonly #send: (notice: Notice) => void;
+  #progress: Pick<Notice, 'percent' | 'text'> = {};
+  #count: number = 0;
+  #timer: Timer | undefined;
+  #quiet: number = 0;
+  /** The last notice has lines, and none may replace it before the next look. */
+  #hasNews: boolean = false;
+
+  constructor(spool: Spool, send: (notice: Notice) => void) {
+    this.#spool = spool;
+    this.#send = send;
+    this.#tell();
+    this.#later();
+  }
+
+  progress(percent: unknown, text: unknown): void {
+    if (this.#timer === undefined) return;
+    const isNumber = typeof percent === 'number' && !Number.isNaN(percent);
+    this.#progress = {
+      ...this.#progress,
+      ...(isNumber && { percent: Math.min(100, Math.max(0, percent)) }),
+      ...(text !== undefined && { text: shortened(masked(shown(text), this.#spool.forms), mostText) }),
+    };
+    if (!this.#hasNews) this.#tell();
+  }
+
+  /** Its lines arrive even if the result cannot travel. */
+  end(): void {
+    this.#look();
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  #later(): void {
+    this.#timer = systemClock.after(lookMs, () => {
+      this.#quiet += 1;
+      this.#look();
+      this.#later();
+    });
+  }
+
+  #look(): void {
+    const { lines, count } = this.#spool.news();
+    const isDue = count > this.#count || this.#hasNews || this.#quiet >= quietLooks;
+    this.#count = count;
+    this.#hasNews = lines.length > 0;
+    if (isDue) this.#tell(lines);
+  }
+
+  #tell(news: readonly SpooledLine[] = []): void {
+    this.#quiet = 0;
+    this.#send({ ...this.#progress, lines: this.#count, news, nextMs: lookMs * quietLooks });
   }
 }
 
@@ -114,17 +205,5 @@ function ids(entropy: Entropy): () => string {
   return () => {
     count += 1;
     return prefix + count.toString(36);
-  };
-}
-
-export function textOf(error: unknown): FailureText {
-  if (error instanceof EngineError)
-    return { message: error.text, code: error.code, stack: error.stack ?? '', todo: error.todo };
-  const { message, code, stack, todo } = (isObject(error) ? error : {}) as Record<string, unknown>;
-  return {
-    message: typeof message === 'string' ? message : String(error),
-    code: typeof code === 'string' ? code : undefined,
-    stack: typeof stack === 'string' ? stack : '',
-    todo: typeof todo === 'string' ? todo : undefined,
   };
 }

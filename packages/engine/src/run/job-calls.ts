@@ -1,13 +1,21 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
-import { ClusterError, wallClock } from '@muster/base';
+import { ClusterError, pause, systemClock, wallClock, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
-import type { FailureText, LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
+import { defaults, surelyDeadAfter } from '@muster/rexi';
+import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
+import type { FailureText } from './failure.ts';
+import { textOf } from './failure.ts';
 import type { JobLine, LogLine } from './lines.ts';
+import { mostLines } from './lines.ts';
+import { formsOf, masked } from './mask.ts';
 import type { WithActors } from './owner-client.ts';
+import { Run } from './run.ts';
+import type { Attempt, Cursor, SpooledLine } from './spool.ts';
 
 /** The part of a cluster handle that the engine uses. */
 export interface EngineCluster extends WithActors {
   call(job: string, args?: unknown, options?: CallOptions): Promise<unknown>;
+  whenSurelyDead?(ref: string | undefined): Promise<void>;
 }
 
 export interface JobCall {
@@ -43,6 +51,12 @@ const advice: Readonly<Record<string, string>> = {
   down: 'The node is lost. The checkpoint runs elsewhere if it may.',
 };
 
+/** How a node describes the end of a process that its own code has brought about. */
+const ownEnd = /^it (?:exited with code|was ended by SIG(?:ABRT|SEGV|BUS|FPE|ILL|TRAP))/;
+
+/** Milliseconds that the engine waits for the end of a process. */
+const dyingMs = surelyDeadAfter(defaults) + 2_000;
+
 export class JobCalls {
   readonly #cluster: EngineCluster;
   readonly #log: (lines: readonly LogLine[]) => void;
@@ -52,122 +66,220 @@ export class JobCalls {
     this.#log = log;
   }
 
+  /** Settles when the job has returned, or when its processes have ended, unless it says `mayRun`. */
   async run({ job, order, signal, onNotice }: JobCall): Promise<Ended> {
     const lines = new LineReader(this.#cluster, job, order.attempt, this.#log);
+    let told: Notice | undefined;
     const onProgress = (value: unknown, _part: unknown, from: NoticeSource): void => {
       const notice = value as Notice;
       lines.node = from.node;
-      if (notice.lines !== undefined) void lines.upTo(notice.lines);
-      onNotice(notice, from.node);
+      lines.hear(notice);
+      const progress = progressOf(notice);
+      if (told === undefined || told.percent !== progress.percent || told.text !== progress.text)
+        onNotice((told = progress), from.node);
     };
-    const explain = (plan: RequestPlan): void => {
+    let plan: RequestPlan | undefined;
+    const explain = (ended: RequestPlan): void => {
+      plan = ended;
       lines.node = plan.parts.flatMap(({ copies }) => copies).at(-1)?.node ?? lines.node;
     };
+    const forms = formsOf(order.secrets);
     try {
-      const outcome = (await this.#cluster.call(job, order, {
-        signal,
-        onProgress,
-        explain,
-        retry,
-        timeout: Infinity,
-      })) as Outcome;
+      const options = { signal, onProgress, explain, retry, timeout: Infinity };
+      const outcome = (await this.#cluster.call(job, { ...order, takesLeft: !order.isDryRun }, options)) as Outcome;
       await lines.last(outcome.lines);
-      if (outcome.error === undefined) return { is: 'done', outcome, node: lines.node };
-      this.#complain(lines, outcome.error);
-      return { is: 'failed', isLost: false, message: outcome.error.message, node: lines.node };
+      const { error } = outcome;
+      if (error === undefined) return { is: 'done', outcome, node: lines.node };
+      this.#complain(lines, error);
+      const isFinal = error.isFinal === true;
+      return { is: 'failed', isLost: false, ...(isFinal && { isFinal }), message: error.message, node: lines.node };
     } catch (error) {
+      lines.stop();
       const known = error instanceof ClusterError ? error : undefined;
       // A lost node rarely comes back at once, and the checkpoint is to go on elsewhere.
-      await lines.rest(known?.code === 'down' ? 1_000 : undefined);
-      if (signal.aborted) return { is: 'failed', isLost: false, message: 'it was cancelled', node: lines.node };
-      const message = known?.text ?? String(error);
-      const todo = advice[known?.code ?? ''];
-      this.#complain(lines, { message, code: known?.code, stack: '', todo });
-      const mayRun = known?.code === 'down';
-      return { is: 'failed', isLost: known?.retryable ?? false, mayRun, message, node: lines.node };
+      const isDown = known?.code === 'down';
+      const mayRun = isDown || (known !== undefined && !(await this.#hasEnded(plan, known)));
+      await lines.rest(mayRun ? 1_000 : undefined);
+      const { node } = lines;
+      if (signal.aborted) return { is: 'failed', isLost: false, mayRun, message: 'it was cancelled', node };
+      const end = known?.code === 'executor_lost' && ownEnd.test(known.detail ?? '') ? known.detail : undefined;
+      const text = end === undefined ? known?.text : `The checkpoint has ended its process: ${end}.`;
+      const failure = textOf(error, forms);
+      const message = text === undefined ? failure.message : masked(text, forms);
+      const todo = end === undefined ? advice[known?.code ?? ''] : undefined;
+      this.#complain(lines, { ...failure, message, stack: '', todo });
+      return { is: 'failed', isLost: end === undefined && (known?.retryable ?? false), mayRun, message, node };
     }
   }
 
-  #complain(from: LineReader, { message, code, stack, todo }: FailureText): void {
-    const fields = { ...(code !== undefined && { code }), ...(stack !== '' && { stack }) };
+  /** Waits for the processes of a job that has not returned. False: nobody knows whether they have ended. */
+  async #hasEnded(plan: RequestPlan | undefined, { code }: ClusterError): Promise<boolean> {
+    const cluster = this.#cluster;
+    const refs = plan?.parts.flatMap(({ copies }) => copies).flatMap(({ ref }) => ref ?? []);
+    if (refs?.length === 0) return true;
+    if (refs === undefined || cluster.whenSurelyDead === undefined) return code !== 'cancelled';
+    // The question kills at once, and the job is to have its time to tidy up.
+    if (code === 'cancelled') await pause(defaults.killGrace, { clock: systemClock });
+    const dead = Promise.all(refs.map(async (ref) => cluster.whenSurelyDead?.(ref)));
+    return new Promise((resolve) => {
+      const late = systemClock.after(dyingMs, () => resolve(false));
+      const end = (isKnown: boolean) => (): void => (late.cancel(), resolve(isKnown));
+      dead.then(end(true), end(false));
+    });
+  }
+
+  #complain(from: LineReader, { message, code, stack, todo, cause, output }: FailureText): void {
+    const fields = Object.entries({ code, cause, output, stack }).filter(([, text = '']) => text !== '');
     this.#log([
       from.placed({
         number: from.count + 1,
         time: wallClock(),
         level: 'error',
         message,
-        fields,
+        fields: Object.fromEntries(fields),
         todo: todo ?? 'Remove the cause, and execute the run again: it continues here.',
       }),
     ]);
   }
 }
 
-/** The lines of one attempt, each of them once and in order. */
+/** A node of an earlier build passes on whatever the checkpoint has said. */
+function progressOf({ percent, text }: Notice): Notice {
+  return {
+    ...(typeof percent === 'number' && !Number.isNaN(percent) && { percent: Math.min(100, Math.max(0, percent)) }),
+    ...(typeof text === 'string' && { text: text.slice(0, 1_000) }),
+  };
+}
+
+/** The lines of one attempt, each of them once and in order. Notices bring most of them; a job fetches the others. */
 class LineReader {
   readonly #cluster: EngineCluster;
   readonly #job: string;
-  readonly #attempt: RunOrder['attempt'];
+  readonly #attempt: Attempt;
   readonly #log: (lines: readonly LogLine[]) => void;
   node: string = '';
-  count: number = 0;
-  #reading: Promise<void> = Promise.resolve();
+  #cursor: Cursor = { after: 0 };
+  /** The number of lines that the job is known to have written. */
+  #written: number = 0;
+  /** Ends the fetching beside the job, which may wait for the executor that the job has. Undefined: there is none. */
+  #fetching: AbortController | undefined;
+  #isStopped: boolean = false;
+  #silence: Timer | undefined;
+  #passing: Promise<void> = Promise.resolve();
+  /** What the log has of earlier executions, by checkpoint. */
+  readonly #logged: Map<string, ReadonlySet<string>> = new Map();
 
-  constructor(
-    cluster: EngineCluster,
-    job: string,
-    attempt: RunOrder['attempt'],
-    log: (lines: readonly LogLine[]) => void,
-  ) {
+  constructor(cluster: EngineCluster, job: string, attempt: Attempt, log: (lines: readonly LogLine[]) => void) {
     this.#cluster = cluster;
     this.#job = job;
     this.#attempt = attempt;
     this.#log = log;
   }
 
-  /** The job runs, and has written so many lines. */
-  upTo(count: number): Promise<void> {
-    return (this.#reading = this.#reading.then(async () => {
-      while (this.count < count && (await this.#read(false)) > 0);
-    }));
+  get count(): number {
+    return this.#cursor.after;
   }
 
-  /** The job has returned with its last lines. */
-  async last(lines: readonly JobLine[]): Promise<void> {
-    await this.#reading;
-    if ((lines[0]?.number ?? 0) > this.count + 1) await this.rest();
+  /** The job runs. */
+  hear({ lines = 0, news = [], nextMs }: Notice): void {
+    if (this.#isStopped) return;
+    this.#written = Math.max(this.#written, lines);
+    if ((news[0]?.number ?? 0) <= this.count + 1) this.#take(news);
+    if (this.count < this.#written) void this.#fetch();
+    if (nextMs !== undefined) this.#expect(2 * nextMs);
+  }
+
+  /** The job has ended. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#silence?.cancel();
+    this.#fetching?.abort();
+  }
+
+  /** The job has returned with its last lines. Unless these are all, its node still has a file. */
+  async last(lines: readonly SpooledLine[]): Promise<void> {
+    this.stop();
+    if ((lines[0]?.number ?? 0) > 1) await this.rest();
     this.#take(lines);
+    await this.#passing;
   }
 
   /** The job has ended in whatever way: all that its node still has. */
-  async rest(patience?: number): Promise<void> {
-    await this.#reading;
-    if (this.node !== '') while ((await this.#read(true, patience)) > 0);
-  }
-
-  async #read(isLast: boolean, timeout: number = 10_000): Promise<number> {
-    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, after: this.count, isLast };
+  async rest(timeout: number = 60_000): Promise<void> {
     try {
-      const lines = await this.#cluster.call(this.#job, order, { node: this.node, timeout });
-      this.#take(lines as readonly JobLine[]);
-      return (lines as readonly JobLine[]).length;
+      if (this.node !== '') while (await this.#read(true, { timeout }));
     } catch {
-      if (isLast) {
-        const message = `The last lines of this attempt may be missing, since the node ${this.node} does not answer`;
-        this.#log([this.placed({ number: this.count + 1, time: wallClock(), level: 'warn', message })]);
-      }
-      return 0;
+      const message = `Lines of this attempt may be missing, since the node ${this.node} does not answer`;
+      this.#pass([{ number: this.count + 1, time: wallClock(), level: 'warn', message }]);
     }
+    await this.#passing;
   }
 
-  #take(lines: readonly JobLine[]): void {
+  /** A process that waits for a command with `execSync` sends no notices, while its file grows. */
+  #expect(ms: number): void {
+    this.#silence?.cancel();
+    this.#silence = systemClock.after(ms, () => {
+      void this.#fetch();
+      this.#expect(ms);
+    });
+  }
+
+  async #fetch(): Promise<void> {
+    if (this.#fetching !== undefined) return;
+    const { signal } = (this.#fetching = new AbortController());
+    try {
+      while ((await this.#read(false, { signal, timeout: Infinity })) && this.count < this.#written);
+    } catch {
+      // The lines stay on the node.
+    }
+    this.#fetching = undefined;
+  }
+
+  /** Resolves with whether there were lines. */
+  async #read(isLast: boolean, options: Pick<CallOptions, 'signal' | 'timeout'>): Promise<boolean> {
+    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, ...this.#cursor, isLast };
+    const lines = (await this.#cluster.call(this.#job, order, { ...options, node: this.node })) as SpooledLine[];
+    if (options.signal?.aborted !== true) this.#take(lines);
+    return lines.length > 0;
+  }
+
+  #take(lines: readonly SpooledLine[]): void {
     const news = lines.filter(({ number }) => number > this.count);
-    this.count = news.at(-1)?.number ?? this.count;
-    if (news.length > 0) this.#log(news.map((line) => this.placed(line)));
+    const last = news.at(-1);
+    if (last === undefined) return;
+    this.#cursor = { after: last.number, offset: last.offset };
+    this.#pass(news);
+  }
+
+  #pass(lines: readonly SpooledLine[]): void {
+    const pass = async (): Promise<void> => {
+      const placed: LogLine[] = [];
+      for (const { offset: _, of, ...line } of lines) {
+        const one = { ...this.placed(line), ...of };
+        if (of === undefined || !(await this.#loggedOf(of.checkpoint)).has(keyOf(one))) placed.push(one);
+      }
+      this.#log(placed);
+    };
+    // A listener that throws must not end the lines.
+    this.#passing = this.#passing.then(pass).catch(() => undefined);
+  }
+
+  async #loggedOf(checkpoint: string): Promise<ReadonlySet<string>> {
+    let keys = this.#logged.get(checkpoint);
+    if (keys === undefined) {
+      const run = new Run(this.#cluster, { run: this.#attempt.run });
+      keys = new Set((await run.log({ checkpoint, count: 2 * mostLines }).catch(() => [])).map(keyOf));
+      this.#logged.set(checkpoint, keys);
+    }
+    return keys;
   }
 
   placed(line: JobLine & { readonly todo?: string | undefined }): LogLine {
     const { checkpoint, attempt } = this.#attempt;
     return { ...line, checkpoint, attempt, node: this.node };
   }
+}
+
+function keyOf({ attempt, number, time }: LogLine): string {
+  return `${attempt} ${number} ${time}`;
 }

@@ -45,6 +45,9 @@ export const defaultLines = 1_000;
 /** The most lines that a run keeps. The oldest go first. */
 export const mostLines = 100_000;
 
+/** The same for the characters of their texts. */
+const mostCharacters = 2 ** 28;
+
 /** Lines and bytes that share a message, at most. A longer line travels alone. */
 const atOnce = { lines: 5_000, bytes: 2 ** 20 };
 
@@ -53,15 +56,28 @@ export function linesAtOnce(lines: readonly JobLine[]): number {
   return fitting(lines.slice(0, atOnce.lines), atOnce.bytes, (line) => Buffer.byteLength(JSON.stringify(line)));
 }
 
+/** Whether the lines are few and short enough to travel beside something else. */
+export function areLight(lines: readonly JobLine[]): boolean {
+  return lines.length <= atOnce.lines && lines.reduce((sum, line) => sum + sizeOf(line), 0) <= 2 ** 16;
+}
+
+/** Roughly, in characters. */
+function sizeOf({ message, fields }: JobLine): number {
+  const texts: unknown[] = [message, ...Object.entries(fields ?? {}).flat()];
+  return texts.reduce((sum: number, text) => sum + (typeof text === 'string' ? text.length : 8), 64);
+}
+
 /** Keeps the newest lines. Removing in steps makes it cheap. */
 export class Lines {
   #lines: LogLine[];
   /** The position of the first line. */
   #first: number;
+  #size: number;
 
   constructor(lines: readonly LogLine[] = [], first: number = 1) {
     this.#lines = [...lines];
     this.#first = first;
+    this.#size = lines.reduce((sum, line) => sum + sizeOf(line), 0);
   }
 
   get first(): number {
@@ -77,15 +93,30 @@ export class Lines {
   }
 
   add(lines: readonly LogLine[]): void {
-    for (const line of lines) this.#lines.push(line);
-    if (this.#lines.length <= mostLines * 1.1) return;
-    const surplus = this.#lines.length - mostLines;
+    for (const line of lines) {
+      this.#lines.push(line);
+      this.#size += sizeOf(line);
+    }
+    if (this.#lines.length <= mostLines * 1.1 && this.#size <= mostCharacters * 1.1) return;
+    let surplus = 0;
+    for (const line of this.#lines) {
+      if (this.#lines.length - surplus <= mostLines && this.#size <= mostCharacters) break;
+      this.#size -= sizeOf(line);
+      surplus += 1;
+    }
     this.#lines = this.#lines.slice(surplus);
     this.#first += surplus;
   }
 
+  /** A warning stands in the place of lines that were dropped. */
   read({ after = 0, count = defaultLines, checkpoint, level = 'debug' }: LineFilter): RunLine[] {
     const found: RunLine[] = [];
+    const position = this.#first - 1;
+    if (after < position && count > 0 && isAtLeast('warn', level)) {
+      const message = `The first ${position} lines of this run were dropped. A run keeps its newest ${mostLines} lines, and 256 MiB of them.`;
+      const time = this.#lines[0]?.time ?? 0;
+      found.push({ position, number: 0, time, level: 'warn', message, checkpoint: '', attempt: 0, node: '' });
+    }
     for (let at = Math.max(0, after + 1 - this.#first); at < this.#lines.length && found.length < count; at += 1) {
       const line = this.#lines[at];
       if (line === undefined || !isAtLeast(line.level, level)) continue;

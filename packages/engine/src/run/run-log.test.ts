@@ -1,15 +1,11 @@
 import type { Clock } from '@muster/rexi';
 import { ValueCodec } from '@muster/rexi';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { JobLine, LineFilter, LogLine } from './lines.ts';
 import { Lines, mostLines } from './lines.ts';
 import { RunLog } from './run-log.ts';
 import { RunState } from './run-state.ts';
 import { Run } from './run.ts';
-import { readSpool, Spool } from './spool.ts';
 
 const line = (number: number, checkpoint = 'a', level: JobLine['level'] = 'info'): LogLine => ({
   ...{ number, checkpoint, level, message: `${checkpoint} ${number}` },
@@ -59,12 +55,15 @@ describe('The log of a run', () => {
     expect(numbers(state.lines.read({}))).toEqual([1, 2, 3]);
   });
 
-  it('keeps its newest lines, with their positions', () => {
+  it('keeps its newest lines with their positions, and says that the others were dropped', () => {
     const lines = new Lines();
     const count = mostLines * 1.2;
     lines.add(Array.from({ length: count }, (_, n) => line(n + 1)));
     expect([lines.first, lines.end]).toEqual([count - mostLines + 1, count]);
-    expect(lines.read({ after: 5, count: 1 })).toMatchObject([{ position: lines.first, number: lines.first }]);
+    expect(lines.read({ after: 5, count: 2 })).toMatchObject([
+      { position: lines.first - 1, level: 'warn', message: expect.stringContaining('first 20000 lines') as string },
+      { position: lines.first, number: lines.first },
+    ]);
     expect(lines.read({ after: count - 1 })).toMatchObject([{ position: count }]);
   });
 });
@@ -87,17 +86,6 @@ describe('Long lines of a run', () => {
     log.add([1, 2, 3, 4, 5].map(long));
     expect(await log.drain()).toEqual([]);
     expect(sent).toEqual([[1, 2], [3, 4], [5]]);
-  });
-
-  it('are all read from their spool, some at a time', async () => {
-    const dir = mkdtempSync(join(tmpdir(), 'muster-spool-'));
-    onTestFinished(() => rmSync(dir, { recursive: true }));
-    const attempt = { run: 'r', checkpoint: 'a', fence: 1, attempt: 1 };
-    const spool = new Spool(dir, attempt, () => undefined);
-    for (let n = 1; n <= 5; n += 1) spool.write('info', long(n).message);
-    const read = [spool.end()];
-    for (const after of [0, 2, 4, 5]) read.push(await readSpool(dir, attempt, after, true));
-    expect(read.map((lines) => lines.map(({ number }) => number))).toEqual([[4, 5], [1, 2], [3, 4], [5], []]);
   });
 
   it('are returned in full by `log`, although no answer can carry them together', async () => {

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@muster/base';
 import type { Level, LogLine } from './lines.ts';
-import { isAtLeast, linesAtOnce } from './lines.ts';
+import { areLight, isAtLeast, linesAtOnce } from './lines.ts';
 
 /** Milliseconds after which lines are sent to the owner of the run. */
 const flushMs = 100;
@@ -40,8 +40,9 @@ export class RunLog {
    */
   async drain(): Promise<readonly LogLine[]> {
     await this.#sending.catch(() => undefined);
-    while (linesAtOnce(this.#lines) < this.#lines.length) await this.flush();
-    return this.#lines.splice(0);
+    if (areLight(this.#lines)) return this.#lines.splice(0);
+    await this.flush();
+    return [];
   }
 
   /** That message has failed. */
@@ -58,8 +59,10 @@ export class RunLog {
   }
 
   async #flush(): Promise<void> {
-    while (this.#lines.length > 0) {
+    // Lines that come meanwhile wait for the next time: a checkpoint that never stops writing must not hold up another one.
+    for (let left = this.#lines.length; left > 0 && this.#lines.length > 0;) {
       const lines = this.#lines.splice(0, linesAtOnce(this.#lines));
+      left -= lines.length;
       try {
         await this.#send(lines);
       } catch (error) {

@@ -1,13 +1,17 @@
 /**
  * The lines of one attempt, in a file of its node. Each line is written at once, so that none is lost when the process is
  * killed, even in a busy loop. Most jobs are done before anybody reads the file: their last lines come with the result.
+ *
+ * The first line of the file names its writer. The others are numbered by their place, since two threads append them.
  */
-import { pause, systemClock, wallClock, type Timer } from '@muster/base';
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { isObject, pause, systemClock, wallClock } from '@muster/base';
+import { createHash } from 'node:crypto';
+import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { inspect } from 'node:util';
+import { propertyOf, shown } from './failure.ts';
 import type { JobLine, Level } from './lines.ts';
-import { linesAtOnce } from './lines.ts';
+import { levels } from './lines.ts';
+import { masked } from './mask.ts';
 
 /** Which attempt wrote the lines. */
 export interface Attempt {
@@ -17,113 +21,280 @@ export interface Attempt {
   readonly attempt: number;
 }
 
-/** The newest lines, which come with the result. */
-const mostKept = 200;
-/** Milliseconds after a line, before the engine hears that there are more. */
-const noticeMs = 100;
-/** The most lines that are parsed for one answer. */
-const mostRead = 5_000;
-
-export class Spool {
-  readonly #path: string;
-  readonly #notice: (count: number) => void;
-  #file: number | undefined;
-  #count: number = 0;
-  #kept: JobLine[] = [];
-  #timer: Timer | undefined;
-
-  constructor(dataDir: string, attempt: Attempt, notice: (count: number) => void) {
-    this.#path = pathOf(dataDir, attempt);
-    this.#notice = notice;
-  }
-
-  write(level: Level, message: string, fields?: Readonly<Record<string, unknown>>): void {
-    this.#count += 1;
-    const line = { number: this.#count, time: wallClock(), level, message, ...(fields && { fields: plain(fields) }) };
-    this.#file ??= begin(this.#path);
-    writeSync(this.#file, `${JSON.stringify(line)}\n`);
-    this.#kept.push(line);
-    if (this.#kept.length >= 2 * mostKept) this.#kept = this.#kept.slice(-mostKept);
-    this.#timer ??= systemClock.after(noticeMs, () => {
-      this.#timer = undefined;
-      this.#notice(this.#count);
-    });
-  }
-
-  /** The last lines; the file stays only if there are more. */
-  end(): readonly JobLine[] {
-    this.#timer?.cancel();
-    if (this.#file === undefined) return [];
-    writeSync(this.#file, `${ended}\n`);
-    closeSync(this.#file);
-    const kept = this.#kept.slice(-linesAtOnce(this.#kept.slice(-mostKept).toReversed()));
-    if (kept.length === this.#count) rmSync(this.#path, { force: true });
-    return kept;
-  }
+/** A line on its way to the engine. */
+export interface SpooledLine extends JobLine {
+  /** Where the next line begins in the file. The last line of a page has it. */
+  readonly offset?: number;
+  /** An attempt of an earlier execution has written it, with this number. */
+  readonly of?: { readonly checkpoint: string; readonly attempt: number; readonly number: number };
 }
+
+/** A place in a spool: behind the line with this number. */
+export interface Cursor {
+  readonly after: number;
+  /** Absent: the lines have to be counted. */
+  readonly offset?: number | undefined;
+}
+
+interface Header extends Attempt {
+  readonly pid: number;
+  readonly start: string | undefined;
+}
+
+/** Bytes of the lines that come with a notice or the result, and of those in an answer. A longer line is an answer of its own. */
+const pageBytes = { carried: 2 ** 18, asked: 2 ** 20 };
+/** A longer message continues in the next line, so that each line can travel. */
+const mostCharacters = 2 ** 21;
+/** Milliseconds that a reader waits for the end of a killed writer. */
+const dyingMs = 5_000;
+/** Milliseconds after which the file of a dead writer is removed, if no execution of its run has taken it. */
+const keptMs = 7 * 86_400_000;
 
 const ended = '"ended"';
 
-/** The first line names the writer. */
-function begin(path: string): number {
-  mkdirSync(dirname(path), { recursive: true });
-  const file = openSync(path, 'w', 0o600);
-  // oxlint-disable-next-line no-restricted-globals -- the reader has to know whether the writer lives
-  writeSync(file, `${process.pid}\n`);
-  return file;
+export class Spool {
+  readonly path: string;
+  /** Of the secrets that no line may show. */
+  readonly forms: readonly string[];
+  readonly #attempt: Attempt;
+  #file: number | undefined;
+  #isOver: boolean = false;
+  #cursor: Cursor = { after: 0 };
+  /** The first lines that the file did not take, their bytes, and the number of the others. */
+  readonly #unwritten: Omit<JobLine, 'number'>[] = [];
+  #unwrittenBytes: number = 0;
+  #lost: number = 0;
+
+  constructor(dataDir: string, attempt: Attempt, forms: readonly string[] = []) {
+    this.path = pathOf(dataDir, attempt);
+    this.forms = forms;
+    this.#attempt = attempt;
+  }
+
+  /** Never throws, whatever it gets. */
+  write(level: Level, message: unknown, given?: unknown): void {
+    let text = masked(shown(message), this.forms);
+    let fields = given === undefined || given === null ? undefined : plain(given, this.forms);
+    const asText = JSON.stringify(fields ?? '');
+    if (asText.length > mostCharacters / 2) [text, fields] = [`${text} ${asText}`, undefined];
+    const line = { time: wallClock(), level: levels.includes(level) ? level : 'info' };
+    for (let at = 0, end; at === 0 || at < text.length; at = end) {
+      end = at + mostCharacters;
+      if ((text.codePointAt(end - 1) ?? 0) > 0xff_ff) end += 1;
+      this.#append({ ...line, message: text.slice(at, end), ...(at === 0 && fields && { fields }) });
+    }
+  }
+
+  /** So many lines could not be written. */
+  lose(count: number): void {
+    this.#lost += count;
+  }
+
+  /** The file, to append to. @throws the system's error */
+  open(): number {
+    if (this.#file !== undefined) return this.#file;
+    fs.mkdirSync(dirname(this.path), { recursive: true });
+    fs.rmSync(this.path, { force: true });
+    this.#file = fs.openSync(this.path, 'a', 0o600);
+    // oxlint-disable-next-line no-restricted-globals -- the reader has to know whether the writer lives
+    const { pid } = process;
+    fs.writeFileSync(
+      this.#file,
+      `${JSON.stringify({ ...this.#attempt, pid, start: startOf(pid) } satisfies Header)}\n`,
+    );
+    return this.#file;
+  }
+
+  /** The next lines that it has not returned yet, as far as a notice can carry them, and the number of the last one. */
+  news(): { readonly lines: readonly SpooledLine[]; readonly count: number } {
+    const lines = this.#next();
+    return { lines: isCarried(lines) ? lines : [], count: this.#cursor.after };
+  }
+
+  /** The last lines. The file stays if there are more, or if it is still `needed`. */
+  end(isNeeded: boolean = false): readonly SpooledLine[] {
+    let last: readonly SpooledLine[] =
+      this.#file === undefined ? [] : readPage(this.path, { after: 0 }, pageBytes.carried).lines;
+    for (let page; (page = this.#next()).length > 0;) if (this.#cursor.after > (last.at(-1)?.number ?? 0)) last = page;
+    const count = this.#cursor.after;
+    // The result could be too large with these lines, and the number of this one says that the file has more.
+    if (!isCarried(last) || (last.at(-1)?.number ?? 0) < count)
+      last = [{ number: count + 1, time: wallClock(), level: 'debug', message: 'The attempt has ended.' }];
+    this.#isOver = true;
+    const file = this.#file;
+    if (file !== undefined) {
+      quietly(() => fs.writeFileSync(file, `${ended}\n`));
+      quietly(() => fs.closeSync(file));
+      if (!isNeeded && (last[0]?.number ?? 1) === 1) quietly(() => fs.rmSync(this.path));
+    }
+    const message = `${this.#lost} lines are missing, since the node cannot write ${this.path}. Is its disk full?`;
+    if (this.#lost > 0) this.#unwritten.push({ time: wallClock(), level: 'warn', message });
+    const after = last.at(-1)?.number ?? 0;
+    return [...last, ...this.#unwritten.map((line, at) => ({ ...line, number: after + 1 + at }))];
+  }
+
+  /** Copies the lines that earlier executions of the run have left on this node, because their process was killed. */
+  async takeLeft(): Promise<void> {
+    const { run, fence } = this.#attempt;
+    const dir = dirname(this.path);
+    for (const name of quietly(() => fs.readdirSync(dir)) ?? []) {
+      const found = join(dir, name);
+      if (!name.startsWith(hashOf(run))) {
+        quietly(() => sweep(found));
+        continue;
+      }
+      const header = headerOf(found);
+      if (header === undefined || header.fence >= fence || name.endsWith(`.${fence}`)) continue;
+      // Of several checkpoints that begin together, one gets the file.
+      const path = join(dir, `${name.split('.')[0]}.${fence}`);
+      if (quietly(() => (fs.renameSync(found, path), true)) === undefined) continue;
+      const { checkpoint, attempt } = header;
+      for (let cursor: Cursor = { after: 0 }, lines; (lines = await readRest(path, cursor)).length > 0;) {
+        for (const { number, offset: _, ...line } of lines)
+          this.#append({ of: { checkpoint, attempt, number }, ...line });
+        cursor = behind(lines);
+      }
+    }
+  }
+
+  #next(): readonly SpooledLine[] {
+    if (this.#file === undefined) return [];
+    const { lines } = readPage(this.path, this.#cursor, pageBytes.carried);
+    if (lines.length > 0) this.#cursor = behind(lines);
+    return lines;
+  }
+
+  #append(line: Omit<SpooledLine, 'number'>): void {
+    if (this.#isOver) return;
+    const text = `${JSON.stringify(line)}\n`;
+    if (this.#unwrittenBytes === 0 && quietly(() => (fs.writeFileSync(this.open(), text), true))) return;
+    this.#unwrittenBytes += text.length;
+    if (this.#unwrittenBytes <= pageBytes.carried) this.#unwritten.push(line);
+    else this.#lost += 1;
+  }
 }
 
-/** The next lines behind a number, as far as they are written. `isLast`: the writer has ended, so wait for that, and remove the file. */
+/** The next lines, as far as they are written. `isLast`: the writer has ended, so wait for that, and remove the file behind its last line. */
 export async function readSpool(
   dataDir: string,
   attempt: Attempt,
-  after: number,
+  cursor: Cursor,
   isLast: boolean,
-): Promise<readonly JobLine[]> {
+): Promise<readonly SpooledLine[]> {
   const path = pathOf(dataDir, attempt);
-  for (let waited = 0; ; waited += noticeMs) {
-    const texts = textsOf(path);
-    const isOver = texts.at(-1) === ended || !isAlive(Number(texts[0]));
-    const rest = texts.slice(1 + after).filter((text) => text !== ended);
-    const read = rest.slice(0, mostRead).map((text) => JSON.parse(text) as JobLine);
-    const lines = read.slice(0, linesAtOnce(read));
-    if (!isLast || lines.length < rest.length) return lines;
+  return isLast ? await readRest(path, cursor) : readPage(path, cursor, pageBytes.asked).lines;
+}
+
+async function readRest(path: string, cursor: Cursor): Promise<readonly SpooledLine[]> {
+  for (let waited = 0; ; waited += 50) {
     // A killed process lives for a moment.
-    if (isOver || waited > 5_000) {
-      rmSync(path, { force: true });
-      return lines;
-    }
-    await pause(noticeMs, { clock: systemClock });
+    const isDead = waited > dyingMs || !isAlive(headerOf(path));
+    const { lines, hasEnded } = readPage(path, cursor, pageBytes.asked);
+    if (lines.length > 0) return lines;
+    if (isDead || hasEnded) break;
+    await pause(50, { clock: systemClock });
   }
+  quietly(() => fs.rmSync(path));
+  return [];
+}
+
+function behind(lines: readonly SpooledLine[]): Cursor {
+  return { after: lines.at(-1)?.number ?? 0, offset: lines.at(-1)?.offset };
+}
+
+function isCarried(lines: readonly SpooledLine[]): boolean {
+  return lines.length !== 1 || JSON.stringify(lines).length <= pageBytes.carried;
+}
+
+function readPage(path: string, { after, offset }: Cursor, bytes: number): { lines: SpooledLine[]; hasEnded: boolean } {
+  const lines: SpooledLine[] = [];
+  let [number, end, size, hasEnded] = [offset === undefined ? -1 : after, offset ?? 0, 0, false];
+  for (const text of textsOf(path, end)) {
+    hasEnded = text.length === ended.length && text.toString() === ended;
+    if (hasEnded || (lines.length > 0 && size + text.length > bytes)) break;
+    number += 1;
+    end += text.length + 1;
+    if (number <= after) continue;
+    size += text.length;
+    const line = quietly(() => JSON.parse(text.toString()) as JobLine);
+    lines.push({ ...(line ?? { time: wallClock(), level: 'warn', message: text.toString() }), number });
+  }
+  const last = lines.pop();
+  return { lines: last === undefined ? [] : [...lines, { ...last, offset: end }], hasEnded };
 }
 
 /** Whole lines only: the last one may be cut. */
-function textsOf(path: string): string[] {
+function* textsOf(path: string, offset: number): Generator<Buffer> {
+  const file = quietly(() => fs.openSync(path, 'r'));
+  if (file === undefined) return;
   try {
-    return readFileSync(path, 'utf8').split('\n').slice(0, -1);
-  } catch {
-    return [];
+    const begun: Buffer[] = [];
+    for (let at = offset; ;) {
+      const room = Buffer.allocUnsafe(2 ** 16);
+      let chunk = room.subarray(0, quietly(() => fs.readSync(file, room, 0, room.length, at)) ?? 0);
+      if (chunk.length === 0) return;
+      at += chunk.length;
+      for (let end; (end = chunk.indexOf(10)) >= 0; chunk = chunk.subarray(end + 1))
+        yield Buffer.concat([...begun.splice(0), chunk.subarray(0, end)]);
+      begun.push(chunk);
+    }
+  } finally {
+    fs.closeSync(file);
   }
 }
 
-function isAlive(pid: number): boolean {
+function headerOf(path: string): Header | undefined {
+  // A pipe whose maker was killed would block its reader.
+  if (path.endsWith('-pipe')) return undefined;
+  const [text] = textsOf(path, 0);
+  const header = quietly((): unknown => JSON.parse(String(text)));
+  return isObject(header) ? (header as Header) : undefined;
+}
+
+function sweep(path: string): void {
+  if (wallClock() - fs.statSync(path).mtimeMs > keptMs && !isAlive(headerOf(path))) fs.rmSync(path);
+}
+
+/** In another container, another process may have the writer's id. */
+function isAlive(writer: Header | undefined): boolean {
+  return writer?.start !== undefined && startOf(writer.pid) === writer.start;
+}
+
+/** When a process has started. Undefined: it has ended. */
+function startOf(pid: number): string | undefined {
+  const stat = quietly(() => fs.readFileSync(`/proc/${pid}/stat`, 'latin1')) ?? '';
+  const facts = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return facts[0] === 'Z' ? undefined : facts[19];
+}
+
+function quietly<T>(work: () => T): T | undefined {
   try {
-    // oxlint-disable-next-line no-restricted-globals -- signal 0 only asks
-    return pid > 0 && process.kill(pid, 0);
+    return work();
   } catch {
-    return false;
+    return undefined;
   }
 }
 
 function pathOf(dataDir: string, { run, checkpoint, fence, attempt }: Attempt): string {
-  return join(dataDir, 'runs', encodeURIComponent(`${run} ${checkpoint} ${fence} ${attempt}`));
+  return join(dataDir, 'runs', `${hashOf(run)}-${fence}-${hashOf(checkpoint)}-${attempt}`);
+}
+
+/** Names may be longer than those of files. */
+function hashOf(name: string): string {
+  return createHash('sha256').update(name).digest('hex').slice(0, 24);
 }
 
 /** Fields as people read them, whatever they are. */
-function plain(fields: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  const simple = (value: unknown): unknown =>
-    typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value) || value === null
-      ? value
-      : inspect(value, { depth: 4, breakLength: Infinity });
-  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, simple(value)]));
+function plain(fields: unknown, forms: readonly string[]): Readonly<Record<string, unknown>> {
+  const simple = (value: unknown): unknown => {
+    const text = masked(shown(value), forms);
+    const isSimple = typeof value === 'boolean' || Number.isFinite(value) || value === null;
+    return isSimple && text === shown(value) ? value : text;
+  };
+  const isRecord = isObject(fields) && !(fields instanceof Error) && !ArrayBuffer.isView(fields);
+  const names = isRecord ? quietly(() => Object.keys(fields)) : undefined;
+  if (names === undefined) return { value: simple(fields) };
+  // No value with this key can travel.
+  const keyOf = (name: string): string => (name === '__proto__' ? '[__proto__]' : masked(name, forms));
+  return Object.fromEntries(names.map((name) => [keyOf(name), simple(propertyOf(fields, name))]));
 }

@@ -8,10 +8,24 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 // Who no longer reads wants no more.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 
+async function ask(question: string): Promise<string> {
+  const { createInterface } = await import('node:readline');
+  process.stdout.write(question);
+  const lines = createInterface({ input: process.stdin, terminal: false, signal: end.signal });
+  const answer = await new Promise<string>(
+    (resolve) => void lines.once('line', resolve).once('close', () => resolve('')),
+  );
+  lines.close();
+  return answer;
+}
+
 const terminal = {
   out: (text: string): void => void process.stdout.write(text),
   err: (text: string): void => void process.stderr.write(text),
   isScreen: process.stdout.isTTY,
+  get ask() {
+    return process.stdout.isTTY && process.stdin.isTTY ? ask : undefined;
+  },
   pause: (ms: number): Promise<void> => sleep(ms, undefined, { signal: end.signal }).catch(() => undefined),
   end: end.signal,
 };

@@ -6,6 +6,8 @@ export interface Terminal {
   err(text: string): void;
   /** Standard output is a screen, on which a table can be drawn again. */
   readonly isScreen: boolean;
+  /** Prints a question, and resolves with the next line: empty if none comes. Absent: nobody is there to answer. */
+  readonly ask?: ((question: string) => Promise<string>) | undefined;
   /** Resolves after so many milliseconds, or when the command is to end; until then the program goes on. */
   pause(ms: number): Promise<void>;
   /** Aborted when the command is to end: Ctrl-C, SIGTERM, or nobody reads its output any more. */

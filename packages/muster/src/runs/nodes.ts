@@ -3,13 +3,14 @@ import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import { connect, nodesFrom } from '@muster/coordinator';
-import { ClusterError, isObject } from '@muster/base';
+import { ClusterError, isObject, systemClock } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log } from '@muster/worker';
-import { startNode } from '@muster/worker';
-import { randomBytes } from 'node:crypto';
+import { ownerOf, startNode } from '@muster/worker';
+import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
@@ -26,20 +27,57 @@ export const nodesUsage: string = `  --nodes A,B          addresses of nodes tha
   --data DIR           where the node on this machine keeps runs (default .muster)
   --help`;
 
+/** The options that say where the runs are, and those of them that name files. */
+const fileOptions = ['secret', 'data', 'tls-ca', 'tls-cert', 'tls-key'];
+export const placeOptions: readonly string[] = ['nodes', 'tls-pin', ...fileOptions];
+
+/** The same arguments with absolute paths, which hold in any directory. */
+export function withPlaces(args: Arguments): Arguments {
+  const given = (name: string): string | undefined =>
+    args.text(name) ?? (name === 'data' && args.text('nodes') === undefined ? '.muster' : undefined);
+  const paths = new Map(fileOptions.map((name) => [name, given(name)]));
+  for (const [name, path] of paths) if (path !== undefined && path !== '-') paths.set(name, resolve(path));
+  const text = (name: string): string | undefined => paths.get(name) ?? args.text(name);
+  return { ...args, text, need: (name) => text(name) ?? args.need(name) };
+}
+
+/** Those of these options that were given, as words of a command. */
+export function wordsOf(args: Arguments, names: readonly string[]): string[] {
+  return names.flatMap((name) => {
+    const text = args.text(name);
+    if (text === undefined) return [];
+    return text.length > 1 && text.startsWith('-') ? [`--${name}=${text}`] : [`--${name}`, text];
+  });
+}
+
 /** Written while a command has a node on this machine, so that other commands find it. */
 interface Found {
   readonly pid: number;
   readonly address: string;
   readonly secret: string;
+  /** The command only looks at runs, and ends soon. */
+  readonly isBrief?: boolean;
 }
 
+/** What a node on this machine needs to run checkpoints. */
+export interface Checkpoints {
+  readonly module: string;
+  /** Where relative paths begin. */
+  readonly directory: string;
+}
+
+/** Milliseconds that a command waits for another one that starts, ends or only looks, and between two looks at it. */
+const patience = 30_000;
+const lookMs = 100;
+
 /**
- * Connects for as long as the work takes. `jobs`: the module of the checkpoints; without it, runs can only be looked at.
+ * Connects for as long as the work takes. Without `jobs`, runs can only be looked at, also on the node of another command. If that
+ * one ends first, the work starts again.
  * @throws ClusterError
  */
 export async function withNodes<T>(
   args: Arguments,
-  jobs: string | undefined,
+  jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
@@ -56,7 +94,7 @@ export async function withNodes<T>(
 
 async function onNodes<T>(
   args: Arguments,
-  jobs: string | undefined,
+  jobs: Checkpoints | undefined,
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
@@ -70,42 +108,83 @@ async function onNodes<T>(
     return await work(cluster);
   }
   const dir = resolve(args.text('data') ?? '.muster');
-  const found = find(dir);
-  if (found !== undefined) {
-    if (jobs !== undefined)
-      throw badUsage(
-        `--data ${dir}: another command (process ${found.pid}) runs its node there; wait for it, or name another directory.`,
-      );
-    await using cluster = await connect({ nodes: [found.address], secret: found.secret });
-    return await work(cluster);
-  }
   if (jobs === undefined && !existsSync(dir))
     throw badUsage(`There are no runs in ${dir}; name the place with --data, or the nodes with --nodes.`);
-  return alone(dir, jobs ?? import.meta.resolve('@muster/engine/jobs'), terminal, work);
+  for (let began = systemClock.now(); ; await sleep(lookMs)) {
+    const pid = await ownerOf(nodeIn(dir));
+    const found = find(dir, pid);
+    const isLate = systemClock.now() - began > patience || terminal.end.aborted;
+    if (pid !== undefined && (isLate || (jobs !== undefined && found !== undefined && found.isBrief !== true)))
+      throw badUsage(
+        `--data ${dir}: another command (process ${pid}) runs its node there; wait for it, or name another directory.`,
+      );
+    let done: Done<T>;
+    if (pid === undefined) done = await alone(dir, jobs, terminal, work);
+    else if (jobs === undefined && found !== undefined) {
+      done = await asGuest(dir, found, work);
+      began = systemClock.now();
+    }
+    if (done !== undefined) return done.value;
+  }
+}
+
+/** Undefined: another command came in between. */
+type Done<T> = { readonly value: T } | undefined;
+
+async function asGuest<T>(dir: string, found: Found, work: (cluster: Cluster) => Promise<T>): Promise<Done<T>> {
+  const isThere = async (): Promise<boolean> => find(dir, await ownerOf(nodeIn(dir)))?.secret === found.secret;
+  const over = new AbortController();
+  try {
+    await using cluster = await connect({ nodes: [found.address], secret: found.secret });
+    // Requests would wait for the node to come back.
+    const closeWithNode = async (): Promise<void> => {
+      while (await isThere()) await sleep(lookMs, undefined, { signal: over.signal });
+      await cluster.close();
+    };
+    closeWithNode().catch(() => undefined);
+    return { value: await work(cluster) };
+  } catch (error) {
+    if (await isThere()) throw error;
+    return undefined;
+  } finally {
+    over.abort();
+  }
 }
 
 async function alone<T>(
   dir: string,
-  jobs: string,
+  jobs: Checkpoints | undefined,
   { err }: Terminal,
   work: (cluster: Cluster) => Promise<T>,
-): Promise<T> {
+): Promise<Done<T>> {
   const log = warnings((text) => err(`muster: ${printable(text)}\n`));
   const secret = randomBytes(32).toString('hex');
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const dataDir = join(dir, 'node');
-  const node = await startNode({ id: 'local', listen: 'ws://127.0.0.1:0', secret, jobs, dataDir, log });
+  const node = await startNode({
+    ...{ id: 'local', listen: 'ws://127.0.0.1:0', secret, dataDir: nodeIn(dir), log },
+    jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
+    ...(jobs && { pool: { directory: jobs.directory } }),
+  }).catch(async (error: unknown) => {
+    if (!(error instanceof ClusterError && error.text.includes('is used by the running node'))) throw error;
+    // Two commands that start together may both give way.
+    await sleep(randomInt(3 * lookMs));
+  });
+  if (node === undefined) return undefined;
   const file = fileIn(dir);
   try {
     // oxlint-disable-next-line no-restricted-globals -- other commands look whether this one lives
-    const facts: Found = { pid: process.pid, address: node.address, secret };
+    const facts: Found = { pid: process.pid, address: node.address, secret, isBrief: jobs === undefined };
     writeFileSync(file, JSON.stringify(facts), { mode: 0o600 });
     await using cluster = await connect({ nodes: [node.address], secret });
-    return await work(cluster);
+    try {
+      return { value: await work(cluster) };
+    } finally {
+      // The owners of runs end with the connection, which the node would report as crashes, and other commands as errors.
+      log.level = 'silent';
+      rmSync(file, { force: true });
+    }
   } finally {
     rmSync(file, { force: true });
-    // Its actors end with it, which it would report as crashes.
-    log.level = 'silent';
     await node.close();
   }
 }
@@ -122,15 +201,20 @@ function warnings(tell: (text: string) => void): Log {
   };
 }
 
-function find(dir: string): Found | undefined {
+/** `pid`: of the process that has the directory. The file may be that of a killed one, also with the same id. */
+function find(dir: string, pid: number | undefined): Found | undefined {
   try {
     const facts: unknown = JSON.parse(readFileSync(fileIn(dir), 'utf8'));
     if (!isObject(facts)) return undefined;
     const found = facts as Found;
-    return existsSync(`/proc/${found.pid}`) ? found : undefined;
+    return found.pid === pid ? found : undefined;
   } catch {
     return undefined;
   }
+}
+
+function nodeIn(dir: string): string {
+  return join(dir, 'node');
 }
 
 function fileIn(dir: string): string {

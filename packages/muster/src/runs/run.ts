@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import type { Arguments } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
-import { nodesOptions, nodesUsage, withNodes } from './nodes.ts';
+import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
 
 export const run: Command = {
@@ -17,6 +17,7 @@ export const run: Command = {
   --run NAME           the name of the run (default: that of the export that defines it)
   --define NAME        the export that defines the run, if there are several
   --args JSON          what the definition gets, such as '{"version":42}'
+  --directory DIR      where the relative paths of the module and its checkpoints begin (default: here; not on --nodes)
   --from CHECKPOINT    start here; what was completed from here on is undone
   --pause-before CHECKPOINT
                        do not start this checkpoint, nor what waits for it
@@ -27,23 +28,37 @@ export const run: Command = {
   --take-over          take the run from a process that still has it
 ${nodesUsage}`,
   async run(argv, terminal) {
-    const args = read(
-      argv,
-      {
-        ...nodesOptions,
-        ...{ run: 'text', define: 'text', args: 'text', from: 'text', 'pause-before': 'text', 'back-to': 'text' },
-        ...{ plan: 'switch', 'dry-run': 'switch', 'keep-going': 'switch', 'take-over': 'switch' },
-      },
-      'words',
+    const args = withPlaces(
+      read(
+        argv,
+        {
+          ...nodesOptions,
+          ...{
+            directory: 'text',
+            run: 'text',
+            define: 'text',
+            args: 'text',
+            from: 'text',
+            'pause-before': 'text',
+            'back-to': 'text',
+          },
+          ...{ plan: 'switch', 'dry-run': 'switch', 'keep-going': 'switch', 'take-over': 'switch' },
+        },
+        'words',
+      ),
     );
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0)
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
     const path = resolve(file);
+    const directory = enter(args.text('directory') ?? '.');
     const { name, definition } = await definitionIn(path, args.text('define'));
     const { Engine } = await import('@muster/engine');
-    return withNodes(args, path, terminal, async (cluster) => {
-      const engine = new Engine(cluster, { run: args.text('run') ?? name, command: wordsToContinue(path, args) });
+    return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
+      const engine = new Engine(cluster, {
+        run: args.text('run') ?? name,
+        command: wordsToContinue(path, directory, args),
+      });
       await definition.define(engine, jsonOf(args) as never);
       const options = optionsOf(args);
       if (args.is('plan')) {
@@ -62,6 +77,18 @@ ${nodesUsage}`,
     });
   },
 };
+
+/** Returns its absolute path. */
+function enter(directory: string): string {
+  const path = resolve(directory);
+  try {
+    // oxlint-disable-next-line no-restricted-globals -- the definition runs in this process
+    process.chdir(path);
+  } catch {
+    throw badValue('directory', path, 'it must be a directory that you may enter');
+  }
+  return path;
+}
 
 async function definitionIn(
   path: string,
@@ -106,9 +133,10 @@ function optionsOf(args: Arguments): ExecuteOptions {
 }
 
 /** The same command without what concerns one execution. */
-function wordsToContinue(path: string, args: Arguments): string[] {
-  const kept = ['run', 'define', 'args', 'nodes', 'secret', 'data', 'tls-ca', 'tls-cert', 'tls-key', 'tls-pin'];
-  return [path, ...kept.flatMap((name) => (args.text(name) === undefined ? [] : [`--${name}`, args.text(name) ?? '']))];
+function wordsToContinue(path: string, directory: string, args: Arguments): string[] {
+  // With nodes, the run may be continued from another machine.
+  const here = args.text('nodes') === undefined ? ['--directory', directory] : [];
+  return [path, ...here, ...wordsOf(args, ['run', 'define', 'args', ...placeOptions])];
 }
 
 /** On a screen, a tree that moves; elsewhere, a line for each thing that happens. */

@@ -5,7 +5,7 @@ import type { Cluster } from '@muster/coordinator';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
-import { nodesOptions, nodesUsage, withNodes } from './nodes.ts';
+import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { run as runCommand } from './run.ts';
 import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';
 
@@ -60,7 +60,7 @@ export const runs: Command = {
 ${nodesUsage}`,
   async run(argv, terminal) {
     if (argv[0] === 'start') return runCommand.run(argv.slice(1), terminal);
-    const args = read(argv, { ...nodesOptions, json: 'switch' }, 'words');
+    const args = withPlaces(read(argv, { ...nodesOptions, json: 'switch' }, 'words'));
     const [verb, name, ...words] = args.words;
     if (verb === undefined)
       return withNodes(args, undefined, terminal, (cluster) => list(cluster, args.is('json'), terminal));
@@ -79,7 +79,8 @@ ${nodesUsage}`,
       throw badUsage(`There is no run "${name}"; there are ${found.map((run) => run.name).join(', ') || 'none'}.`);
     if (entry.command === undefined)
       throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
-    return runCommand.run(entry.command, terminal);
+    // Of two equal options the last one counts, and the run is where it was found now.
+    return runCommand.run([...entry.command, ...wordsOf(args, placeOptions)], terminal);
   },
 };
 

@@ -1,10 +1,13 @@
 /** A run as people see it: a bar for the whole, and one for each checkpoint. */
 import { printable, shortened } from '@muster/base/text';
+import { stripVTControlCharacters } from 'node:util';
 import type { Overview, RunLine, StepView } from '@muster/engine';
 
 const width = 24;
 
-function bar(percent: number): string {
+/** An earlier build reports whatever a checkpoint has said. */
+function bar(said: number): string {
+  const percent = Math.min(100, Math.max(0, Number.isFinite(said) ? said : 0));
   const full = Math.round((width * percent) / 100);
   return `[${'#'.repeat(full)}${'.'.repeat(width - full)}] ${String(Math.floor(percent)).padStart(3)} %`;
 }
@@ -29,7 +32,7 @@ export function treeLines(overview: Overview): string[] {
         step.state,
         node && `on ${node}`,
         attempt > 1 ? `attempt ${attempt}` : '',
-        shortened(printable(text), 40),
+        shortened(printable(typeof text === 'string' ? text : ''), 40),
       ];
       const branch = at === steps.length - 1 ? '└─' : '├─';
       return `${branch} ${step.name.padEnd(widest)}  ${bar(step.percent)}  ${facts.filter(Boolean).join(', ')}`;
@@ -59,7 +62,10 @@ export function lineOf({
   const text = [message, ...more].join(' ');
   const advice = todo === undefined ? '' : ` -> ${todo}`;
   const at = timeText(time).slice(11, 23);
-  return printable(`${at} ${level.padEnd(5)} ${checkpoint} on ${node || 'no node'}: ${text}${advice}`);
+  const who = checkpoint === '' ? 'the run' : `${checkpoint} on ${node || 'no node'}`;
+  // Commands print colours and tabs. Further lines are indented, so that none looks like another line of the log.
+  const lines = stripVTControlCharacters(`${at} ${level.padEnd(5)} ${who}: ${text}${advice}`).split(/\r?\n/);
+  return lines.map((line) => printable(line.replaceAll('\t', '  '))).join('\n    ');
 }
 
 const [up, below] = ['\u001b[F', '\u001b[J'];

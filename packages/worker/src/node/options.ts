@@ -74,7 +74,10 @@ export interface NodeOptions {
   readonly plaintext?: boolean;
   /** Maximum bytes of stored objects. Default 1 GiB. */
   readonly objectBudget?: number;
-  readonly pool?: Pick<PoolOptions, 'limits' | 'spares' | 'execArgv' | 'env' | 'niceness' | 'loadTimeout' | 'warn'>;
+  readonly pool?: Pick<
+    PoolOptions,
+    'limits' | 'spares' | 'execArgv' | 'env' | 'directory' | 'niceness' | 'loadTimeout' | 'warn'
+  >;
   /** Receives the events of the node. */
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
   /**

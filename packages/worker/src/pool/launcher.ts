@@ -25,6 +25,8 @@ export interface LaunchOptions {
   readonly node: string;
   /** The node's own directory. Executors work in a scratch directory below it. */
   readonly dataDir: string;
+  /** The working directory of jobs. Default: a temporary one for each executor. */
+  readonly directory?: string;
   /** Node options for executors, such as `--enable-source-maps` or `--import` with a tracer. Default: none. */
   readonly execArgv?: readonly string[];
   /** Names of the environment variables that jobs see. Default: all variables of the node, without Muster's secrets. */
@@ -96,6 +98,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       main,
       mark,
       cwd,
+      workIn: this.#options.directory,
       addon: this.#addon,
       // The node waits for the first executor, which would only lose time by filling it.
       compiled: id === 1 ? undefined : join(this.#life.scratch, 'compiled'),

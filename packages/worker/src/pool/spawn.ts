@@ -20,6 +20,8 @@ export interface SpawnOptions {
   readonly mark: string;
   /** Its scratch directory, in which its jobs run. */
   readonly cwd: string;
+  /** Where its jobs run instead. */
+  readonly workIn?: string | undefined;
   /** The path of its addon, see `writeAddon`. */
   readonly addon: string | undefined;
   /** The folder in which executors share compiled code. */
@@ -65,7 +67,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   const { pair, main, mark, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
   const directory = startDirectory(cwd);
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
-  const [command, ...args] = commandOf([...options, main, cwd, addon, compiled], make);
+  const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled], make);
   const child = spawn(command, args, {
     cwd: directory,
     env: { ...environmentOfJobs(process.env, directory, env), [markerName]: mark },

@@ -1,0 +1,276 @@
+/* oxlint-disable no-restricted-globals -- the shell around what a checkpoint and its commands print */
+import { ChildProcess, spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { Worker } from 'node:worker_threads';
+import { masked } from './mask.ts';
+import type { Spool } from './spool.ts';
+
+interface Splitter {
+  add(chunk: string | Uint8Array): void;
+  /** Ends a line that has no end yet. Unless `isLast`, it waits if a secret may begin there. */
+  flush(isLast: boolean): void;
+}
+
+/** Makes lines of output, and never cuts a secret. A thread gets the source of this function, so it must use nothing around it. */
+function splitter(forms: readonly string[], take: (lines: readonly string[]) => void): Splitter {
+  const decoder = new TextDecoder();
+  let open = '';
+  const flush = (isLast: boolean): void => {
+    const mayGoOn = (form: string): boolean => {
+      for (let at = Math.max(0, open.length - form.length + 1); at < open.length; at += 1)
+        if (form.startsWith(open.slice(at))) return true;
+      return false;
+    };
+    if (open === '' || (!isLast && forms.some(mayGoOn))) return;
+    take([open]);
+    open = '';
+  };
+  const add = (chunk: string | Uint8Array): void => {
+    const lines = (typeof chunk === 'string' ? chunk : decoder.decode(chunk, { stream: true })).split('\n');
+    lines[0] = open + lines[0];
+    open = lines.pop() ?? '';
+    if (lines.length > 0) take(lines.map((line) => (line.endsWith('\r') ? line.slice(0, -1) : line)));
+    if (open.length > 2 ** 20) flush(open.length > 2 ** 21);
+  };
+  return { add, flush };
+}
+
+interface RelayData {
+  readonly pipe: number;
+  readonly file: number;
+  readonly forms: readonly string[];
+  /** The number of the last request to empty the pipe, that of the last answer, whether it is the last, and the lost lines. */
+  readonly shared: Int32Array;
+}
+
+/** The thread that copies the pipe to the spool. It gets the source of this function, which must use nothing around it. */
+function relay(
+  { pipe, file, forms, shared }: RelayData,
+  { readSync, writeFileSync }: typeof fs,
+  split: typeof splitter,
+  mask: typeof masked,
+): void {
+  const lines = split(forms, (texts) => {
+    const line = (text: string): string =>
+      `${JSON.stringify({ time: Date.now(), level: 'info', message: mask(text, forms) })}\n`;
+    try {
+      writeFileSync(file, texts.map(line).join(''));
+    } catch {
+      Atomics.add(shared, 3, texts.length);
+    }
+  });
+  const buffer = new Uint8Array(2 ** 20);
+  const copy = (): number => {
+    try {
+      const size = readSync(pipe, buffer);
+      lines.add(buffer.subarray(0, size));
+      return size;
+    } catch {
+      return 0; // It is empty.
+    }
+  };
+  for (let idle = 0; ;) {
+    const asked = Atomics.load(shared, 0);
+    const isLast = Atomics.load(shared, 2) === 1;
+    // One read takes all that the pipe holds.
+    idle = copy() > 0 ? 0 : idle + 1;
+    if (isLast || idle === 100) lines.flush(isLast);
+    Atomics.store(shared, 1, asked);
+    Atomics.notify(shared, 1);
+    if (isLast) return;
+    if (idle > 0) Atomics.wait(shared, 0, asked, Math.min(idle, 10));
+  }
+}
+
+/** Milliseconds that the thread may take for an answer. */
+const patience = 10_000;
+
+/**
+ * A named pipe for commands, and a thread that reads it, also during `execSync`. A file would hold secrets, and `> /dev/stderr` would empty
+ * it. With a pipe of Node, `execSync` would wait for a daemon that its command has started.
+ */
+class Pipe {
+  /** For commands. */
+  readonly input: number;
+  readonly #output: number;
+  readonly #shared: Int32Array = new Int32Array(new SharedArrayBuffer(16));
+  readonly #thread: Worker;
+  #isBroken: boolean = false;
+
+  /** @throws the system's error */
+  constructor(spool: Spool) {
+    const file = spool.open();
+    const path = `${spool.path}-pipe`;
+    spawnSync('mkfifo', ['-m', '600', path], { stdio: 'ignore' });
+    this.#output = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
+    this.input = fs.openSync(path, fs.constants.O_WRONLY);
+    fs.rmSync(path);
+    const workerData: RelayData = { pipe: this.#output, file, forms: spool.forms, shared: this.#shared };
+    const tools = `require('node:fs'), ${String(splitter)}, ${String(masked)}`;
+    const source = `(${String(relay)})(require('node:worker_threads').workerData, ${tools})`;
+    this.#thread = new Worker(source, { eval: true, workerData, execArgv: [], env: {} });
+    this.#thread.on('error', () => (this.#isBroken = true));
+  }
+
+  /** Returns when the spool has what commands have printed so far. False: the thread does not answer. */
+  empty(isLast: boolean = false): boolean {
+    const shared = this.#shared;
+    if (this.#isBroken || Atomics.load(shared, 2) === 1) return false;
+    const asked = Atomics.add(shared, 0, 1) + 1;
+    if (isLast) Atomics.store(shared, 2, 1);
+    Atomics.notify(shared, 0);
+    for (let seen; !this.#isBroken && (seen = Atomics.load(shared, 1)) !== asked;)
+      this.#isBroken = Atomics.wait(shared, 1, seen, patience) === 'timed-out';
+    return !this.#isBroken;
+  }
+
+  /** Resolves with the number of lines that could not be written. */
+  async close(): Promise<number> {
+    this.empty(true);
+    await this.#thread.terminate();
+    for (const end of [this.input, this.#output]) fs.closeSync(end);
+    return Atomics.load(this.#shared, 3);
+  }
+}
+
+/** The output of the attempt that runs in this process. */
+let current: Output | undefined;
+let isFollowing = false;
+
+/** Puts what an attempt prints into its spool, and what its commands print if they inherit the output. */
+export class Output {
+  readonly #spool: Spool;
+  readonly #streams: readonly Splitter[];
+  readonly #restores: (() => void)[] = [];
+  #pipe: Pipe | undefined;
+  #hasTried: boolean = false;
+  /** Number of values that are being loaded. Their commands may outlive the attempt, and so its pipe. */
+  #loads: number = 0;
+
+  /** Undefined: the process also runs other code, whose output is not that of the attempt. */
+  static capture(spool: Spool): Output | undefined {
+    if (!isExecutor) return undefined;
+    if (!isFollowing) followCommands();
+    isFollowing = true;
+    return (current = new Output(spool));
+  }
+
+  private constructor(spool: Spool) {
+    this.#spool = spool;
+    this.#streams = [this.#divert(process.stdout, 'info'), this.#divert(process.stderr, 'warn')];
+    this.#listen('exit', () => this.flush(true));
+    if (spool.forms.length === 0) return;
+    // The node logs errors that nobody catches.
+    const hide = (error: unknown): void => {
+      if (!(error instanceof Error)) return;
+      for (const name of ['message', 'stack'] as const)
+        Reflect.set(error, name, masked(error[name] ?? '', spool.forms));
+    };
+    for (const event of ['uncaughtException', 'unhandledRejection']) this.#listen(event, hide);
+  }
+
+  /** Writes what was printed so far, so that the next line follows it. */
+  flush(isLast: boolean = false): void {
+    for (const stream of this.#streams) stream.flush(isLast);
+    this.#pipe?.empty(isLast);
+  }
+
+  async end(): Promise<void> {
+    current = undefined;
+    this.flush(true);
+    for (const restore of this.#restores) restore();
+    if (this.#pipe !== undefined) this.#spool.lose(await this.#pipe.close());
+  }
+
+  /** The same loader, whose commands keep the output of this process. */
+  sparing<Args extends unknown[], T>(load: (...args: Args) => T): (...args: Args) => Promise<Awaited<T>> {
+    return async (...args): Promise<Awaited<T>> => {
+      this.#loads += 1;
+      try {
+        return await load(...args);
+      } finally {
+        this.#loads -= 1;
+      }
+    };
+  }
+
+  /** Where a command writes in the place of this process's output. Undefined: it writes there after all. */
+  target(): number | undefined {
+    if (this.#loads > 0) return undefined;
+    this.flush();
+    if (!this.#hasTried) {
+      this.#hasTried = true;
+      try {
+        this.#pipe = new Pipe(this.#spool);
+      } catch (error) {
+        const message = 'The output of commands is in that of the node, since `mkfifo` has made no pipe for it.';
+        this.#spool.write('warn', message, { cause: String(error) });
+      }
+    }
+    return this.#pipe?.empty() === true ? this.#pipe.input : undefined;
+  }
+
+  #listen(event: string, listener: (error: unknown) => void): void {
+    const events: NodeJS.EventEmitter = process;
+    events.prependListener(event, listener);
+    this.#restores.push(() => events.off(event, listener));
+  }
+
+  #divert(stream: NodeJS.WriteStream, level: 'info' | 'warn'): Splitter {
+    const lines = splitter(this.#spool.forms, (texts) => {
+      this.#pipe?.empty();
+      for (const text of texts) this.#spool.write(level, text);
+    });
+    const write = Reflect.get(stream, 'write') as (...said: unknown[]) => boolean;
+    stream.write = (chunk: string | Uint8Array, ...more: unknown[]): boolean => {
+      // A logger may have kept this function.
+      if (current !== this) return (current === undefined ? write : stream.write).call(stream, chunk, ...(more as []));
+      const [encoding] = more;
+      const isEncoded = typeof chunk === 'string' && typeof encoding === 'string' && Buffer.isEncoding(encoding);
+      lines.add(isEncoded ? Buffer.from(chunk, encoding) : chunk);
+      const done = more.at(-1);
+      if (typeof done === 'function') process.nextTick(done);
+      return true;
+    };
+    this.#restores.push(() => (stream.write = write));
+    return lines;
+  }
+}
+
+/** An executor runs one checkpoint at a time, and nothing else. The programs of jobs inherit its variable, but not its module. */
+const isExecutor: boolean =
+  process.env['MUSTER_EXECUTOR'] !== undefined && /executor[/\\]main\.[jt]s$/.test(process.argv[1] ?? '');
+
+interface Starter {
+  spawn: (this: unknown, options: { stdio?: unknown }) => unknown;
+}
+
+/** All functions of `node:child_process` end in one of two methods, whenever a module has imported them. */
+function followCommands(): void {
+  follow(ChildProcess.prototype as unknown as Starter, (fd) => fd);
+  try {
+    follow((process as unknown as { binding(name: string): Starter }).binding('spawn_sync'), (fd) => ({
+      type: 'fd',
+      fd,
+    }));
+  } catch {
+    // Node's permissions forbid it. The output of these commands stays in that of the node.
+  }
+}
+
+function follow(starter: Starter, entryOf: (fd: number) => unknown): void {
+  const { spawn } = starter;
+  starter.spawn = function (options) {
+    const stdio: unknown = options.stdio === 'inherit' ? [0, 1, 2] : options.stdio;
+    const fd = Array.isArray(stdio) && stdio.some(isInherited) ? current?.target() : undefined;
+    if (fd === undefined) return spawn.call(this, options);
+    options.stdio = (stdio as unknown[]).map((entry, at) => (isInherited(entry, at) ? entryOf(fd) : entry));
+    return spawn.call(this, options);
+  };
+}
+
+/** Whether an entry of `stdio` names the output or the error stream of this process. */
+function isInherited(entry: unknown, at: number): boolean {
+  const fd = entry === 'inherit' ? at : ((entry as { readonly fd?: unknown } | undefined)?.fd ?? entry);
+  return at > 0 && (fd === 1 || fd === 2);
+}

@@ -1,0 +1,102 @@
+import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { textOf } from './failure.ts';
+import { formsOf } from './mask.ts';
+import type { Cursor, SpooledLine } from './spool.ts';
+import { readSpool, Spool } from './spool.ts';
+
+const attempt = { run: 'r'.repeat(300), checkpoint: 'a', fence: 1, attempt: 1 };
+
+function folder(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-spool-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+async function pagesIn(dir: string, knowsOffsets: boolean): Promise<(readonly SpooledLine[])[]> {
+  const pages = [];
+  for (let cursor: Cursor = { after: 0 }, page; (page = await readSpool(dir, attempt, cursor, true)).length > 0;) {
+    pages.push(page);
+    cursor = { after: page.at(-1)?.number ?? 0, offset: knowsOffsets ? page.at(-1)?.offset : undefined };
+  }
+  return pages;
+}
+
+describe('A spool', () => {
+  it.each([true, false])(
+    'returns long lines some at a time, and is then removed; offsets: %s',
+    async (knowsOffsets) => {
+      const dir = folder();
+      const spool = new Spool(dir, attempt);
+      for (let n = 1; n <= 5; n += 1) spool.write('info', 'x'.repeat(400_000));
+      expect(spool.end()).toMatchObject([{ number: 6, level: 'debug' }]);
+      const pages = await pagesIn(dir, knowsOffsets);
+      expect(pages.map((lines) => lines.map(({ number }) => number))).toEqual([[1, 2], [3, 4], [5]]);
+      expect(readdirSync(join(dir, 'runs'))).toEqual([]);
+    },
+  );
+
+  it('continues a message that could not travel in further lines', async () => {
+    const dir = folder();
+    const spool = new Spool(dir, attempt);
+    const message = `x${'😀'.repeat(1_500_000)}`;
+    spool.write('info', message);
+    spool.end();
+    const parts = (await pagesIn(dir, true)).flat().map((line) => Buffer.from(line.message).toString());
+    expect([parts.length, parts.join('') === message]).toEqual([2, true]);
+  });
+
+  it('takes any message and any fields, and hides secrets in all of them', () => {
+    const secret = 'a"b\\c d';
+    const spool = new Spool(folder(), attempt, formsOf({ secret, pin: '4711', empty: '' }));
+    const broken = Object.defineProperty({}, 'bad', { enumerable: true, get: () => expect.unreachable() });
+    spool.write('loud' as 'info', 12n, broken);
+    spool.write('info', '', JSON.parse('{"__proto__":1}'));
+    spool.write('warn', `${secret} ${encodeURIComponent(secret)}`, { pin: 4711, in: { secret }, [secret]: 1 });
+    expect(spool.end()).toMatchObject([
+      { level: 'info', message: '12n', fields: { bad: '[cannot be read]' } },
+      { message: '', fields: { '[__proto__]': 1 } },
+      { level: 'warn', message: '*** ***', fields: { pin: '***', in: "{ secret: '***' }", '***': 1 } },
+    ]);
+  });
+
+  it('returns its lines with the result if it cannot write them', () => {
+    const file = join(folder(), 'no folder');
+    writeFileSync(file, '');
+    const spool = new Spool(file, attempt);
+    for (const message of ['one', 'x'.repeat(400_000)]) spool.write('info', message);
+    expect(spool.end().map(({ message }) => message.slice(0, 19))).toEqual(['one', '1 lines are missing']);
+  });
+
+  it('takes over the lines of an earlier execution, and removes old files of other runs', async () => {
+    const dir = folder();
+    const left = new Spool(dir, attempt);
+    left.write('info', 'dropping');
+    left.end(true);
+    for (const name of ['old', 'new']) writeFileSync(join(dir, 'runs', name), '');
+    utimesSync(join(dir, 'runs', 'old'), 0, 0);
+    const spool = new Spool(dir, { ...attempt, checkpoint: 'b', fence: 2 });
+    await spool.takeLeft();
+    expect(spool.end()).toMatchObject([{ message: 'dropping', of: { checkpoint: 'a', attempt: 1, number: 1 } }]);
+    expect(readdirSync(join(dir, 'runs'))).toEqual(['new']);
+  });
+});
+
+describe('The text of an error', () => {
+  it('names each cause once, also those in an AggregateError', () => {
+    const refused = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
+    const error = new Error('no fetch', { cause: new AggregateError([refused, 'late']) });
+    refused.cause = error;
+    expect(textOf(error).cause).toBe('AggregateError\nrefused (ECONNREFUSED)\nlate');
+  });
+
+  it('exists for whatever was thrown, and says whether that is final', () => {
+    expect(textOf(Object.create(null)).message).toBe('[Object: null prototype] {}');
+    expect(textOf({ message: 'no', final: true, stdout: Buffer.from('key') }, ['key'])).toMatchObject({
+      isFinal: true,
+      output: '***',
+    });
+  });
+});

@@ -1,0 +1,87 @@
+import { spawn } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Cluster } from '@muster/coordinator';
+import { Engine } from '@muster/engine';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab, withoutSpares } from '../harness/lab.ts';
+import { isAlive } from '../harness/machine.ts';
+import { until } from '../harness/wait.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
+const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
+const lab = new Lab({ spares: 0 });
+afterAll(() => lab.close());
+
+describe('An attempt on a node with one executor', () => {
+  let cluster: Cluster;
+  beforeAll(async () => {
+    const { address } = await lab.node('a', { jobs, args: ['--executors', '1'] });
+    cluster = await lab.cluster([address]);
+  });
+  const messages = async (engine: Engine) => (await engine.log({ count: 1e5 })).map(({ message }) => message);
+
+  it('fails once if it exits its process, and keeps its last words', async () => {
+    const engine = new Engine(cluster, { run: 'exits' }).register('exits');
+    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['exits'] });
+    expect(await messages(engine)).toEqual(['giving up', expect.stringContaining('exited with code 1')]);
+  });
+
+  it('has ended with its commands when its run is cancelled', async () => {
+    const file = join(lab.dir, 'left');
+    const handle = new Engine(cluster, { run: 'leaves' }).register('leaves', { args: { file } }).execute();
+    await until('its command runs', () => existsSync(file) && readFileSync(file, 'utf8').endsWith('\n'), 60_000);
+    await handle.cancel();
+    expect(isAlive(Number(readFileSync(file, 'utf8')))).toBe(false);
+  });
+
+  it('keeps each line of a command that prints many, and leaves no file', async () => {
+    const engine = new Engine(cluster, { run: 'floods' }).register('floods');
+    await engine.execute().done;
+    const lines = (await messages(engine)).slice(0, 6_000);
+    expect(lines.join()).toBe(Array.from({ length: 6_000 }, (_, n) => n + 1).join());
+    expect(readdirSync(join(lab.dir, 'data-a', 'runs'))).toEqual([]);
+  });
+});
+
+function start(cwd: string, words: readonly string[]) {
+  const child = spawn(process.execPath, [withoutSpares, muster, ...words], { cwd, env: lab.env });
+  const ended = new Promise<string>(
+    (resolve) => void child.once('close', (code) => resolve(`${code} ${command.said}`)),
+  );
+  const says = (text: string) => until(`it says ${text}`, () => command.said.includes(text), 60_000);
+  const command = { child, said: '', ended, says };
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (command.said += String(chunk)));
+  return command;
+}
+
+function project(name: string): string {
+  const dir = join(lab.dir, name);
+  mkdirSync(dir);
+  return dir;
+}
+
+describe('muster run', () => {
+  it('continues from another directory after a kill, with each line once, while other commands look on', async () => {
+    const dir = project('killed');
+    const first = start(dir, ['run', jobs, '--define', 'blocking']);
+    await first.says('shown');
+    writeFileSync(join(dir, 'last'), '');
+    await until('its command has printed', () => existsSync(join(dir, 'said')), 60_000);
+    first.child.kill('SIGKILL');
+    await first.ended;
+    writeFileSync(join(dir, 'go'), '');
+
+    const second = start(lab.dir, ['runs', 'resume', 'blocking', '--data', 'killed/.muster']);
+    await second.says('waiting');
+    const watcher = start(dir, ['runs', 'watch', 'blocking']);
+    expect(await start(dir, ['run', jobs, '--define', 'blocking']).ended).toMatch(/^2 .*another command/);
+    await watcher.says('running');
+    writeFileSync(join(dir, 'finish'), '');
+    expect(await second.ended).toMatch(/^0 [^]*blocking: completed\n$/);
+    expect(await watcher.ended).toMatch(/^0 [^]*100 % {2}completed/);
+    const log = await start(dir, ['runs', 'log', 'blocking']).ended;
+    expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
+  }, 180_000);
+});
