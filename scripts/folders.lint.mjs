@@ -56,9 +56,11 @@ const mayImport = {
     login: ['http'],
   },
   engine: {
+    code: [],
     document: [],
     plan: ['document'],
-    run: ['document', 'plan'],
+    run: ['code', 'document', 'plan'],
+    model: ['type document', 'type plan', 'run'],
   },
   log: {
     backend: [],
@@ -140,7 +142,7 @@ const mayImport = {
     wire: ['type executor'], // upward: executor
     actor: ['type executor', 'type job', 'log', 'type node', 'supervisor', 'wire'], // upward: job, executor, node
     nested: ['type executor'], // upward: executor
-    job: ['actor', 'type executor'], // upward: executor
+    job: ['actor', 'type executor', 'type imprint'], // upward: executor
     executor: ['actor', 'addon', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
     pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
     inline: ['executor', 'job', 'pool', 'wire'],

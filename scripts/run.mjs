@@ -1,4 +1,4 @@
-// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz, streams and batches on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -102,7 +102,7 @@ if (task !== 'prepare' && !isBuilt) await install();
 // on asks anybody beyond this machine. But benchmarks install what they compare with.
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
 const isTest = task === 'test' || task === 'test:long';
-if (!['check', 'pack', 'streams', 'batches'].includes(task) && !isBuilt)
+if (!['check', 'pack', 'streams', 'batches', 'runs'].includes(task) && !isBuilt)
   await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.
 if (task === 'start') await run('node', [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
@@ -127,9 +127,10 @@ else if (task === 'differ') await run('node', ['packages/testkit/dist/bin/muster
 else if (task === 'fuzz') await run('node', ['test/fuzz/main.mjs', ...args]);
 else if (task === 'streams') await model('stream', 'MUSTER_STREAMS');
 else if (task === 'batches') await model('batch', 'MUSTER_BATCHES');
+else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz, streams and batches.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches and runs.`,
   );
   process.exit(2);
 }

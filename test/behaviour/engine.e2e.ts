@@ -156,7 +156,7 @@ describe('A run', () => {
     engine.register('two', { job: 'mark', args: { name: 'two' } });
     engine.register('breaks', { job: 'fails', args: { until: ready, file }, ...data });
     expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['breaks'] });
-    expect(readFileSync(file, 'utf8')).toBe('begin one half done\n');
+    expect(readFileSync(file, 'utf8')).toBe('begin one ');
     writeFileSync(ready, '');
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
     expect([readFileSync(file, 'utf8'), await marks(engine)]).toEqual(['begin one ', ['two 1']]);

@@ -24,6 +24,11 @@ export const engineCodes = {
   taken_over: { says: 'another process has taken over this run', todo: 'Watch it with `muster runs`.' },
   cancelled: { says: 'the run was cancelled', todo: 'Execute it again to continue.' },
   failed: { says: 'a checkpoint failed', todo: 'Remove the cause, and execute the run again: it continues there.' },
+  changed: {
+    says: 'completed checkpoints have changed',
+    todo: 'Accept each change, or let them run again.',
+  },
+  unknown_run: { says: 'there is no such run', todo: 'Check its name; `muster runs` lists all.' },
   newer_format: { says: 'a later version of Muster has stored this run', todo: 'Upgrade the node.' },
   unavailable: { says: 'the document cannot be reached', todo: 'Check the nodes, and try again.' },
 } as const;

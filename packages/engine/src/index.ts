@@ -10,9 +10,10 @@ export type { DocumentChange, NodeChange } from './document/owner.ts';
 export { fromXml, toXml } from './document/xml.ts';
 export type { Scope } from './document/scope.ts';
 
-export { Engine, RunHandle } from './run/engine.ts';
+export { Engine } from './run/engine.ts';
+export { RunHandle } from './run/run-handle.ts';
 export type { EngineOptions, ExecuteOptions } from './run/engine.ts';
-export type { ResourceOptions, RunResult } from './run/conductor.ts';
+export type { RunResult } from './run/conductor.ts';
 export type { CheckpointOptions } from './plan/registration.ts';
 export type { Plan, PlannedStep, PlanOptions, StartingPoint } from './plan/plan.ts';
 export type { RunStatus, StepState } from './plan/execution.ts';
@@ -20,8 +21,8 @@ export { levels } from './run/lines.ts';
 export type { Level, LineFilter, LogLine, RunLine } from './run/lines.ts';
 export type { Overview, RunView, StepView } from './run/live-run.ts';
 
-export { listRuns, Run } from './run/run.ts';
+export { listRuns, removeRuns, Run } from './run/run.ts';
 export type { RunOptions } from './run/run.ts';
-export type { ListedRun } from './run/run-state.ts';
+export type { ListedRun, ResourceOptions } from './run/records.ts';
 export { runsIn } from './run/definition.ts';
 export type { RunDefinition } from './run/definition.ts';

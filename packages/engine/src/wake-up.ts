@@ -4,7 +4,11 @@ import { onAbort } from '@muster/base';
 export class WakeUp {
   readonly #waiting: Set<() => void> = new Set();
 
+  /** Number of changes so far. */
+  count: number = 0;
+
   all(): void {
+    this.count += 1;
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const wake of waiting) wake();

@@ -10,7 +10,7 @@ function execution(given: Readonly<Record<string, CheckpointOptions>>, options =
   const registrations = new Registrations();
   for (const [name, each] of Object.entries(given)) registrations.add(name, each);
   const checkpoints = registrations.checkpoints();
-  const plan = planOf({ checkpoints, completed: [], codeOf: () => '' }, { pauseBefore });
+  const plan = planOf({ checkpoints, completed: [], codeOf: () => ({ code: '' }) }, { pauseBefore });
   const retries = new Map(checkpoints.map(({ name, retry }) => [name, retry]));
   const made = new Execution({ plan, retries, stopOnError: true, concurrency: 8, ...options });
   const say = (effect: Effect): string =>

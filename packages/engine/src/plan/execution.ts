@@ -16,8 +16,9 @@ export type ExecutionEvent =
   /** The job has returned; its changes are to be committed. */
   | { readonly is: 'returned'; readonly name: string }
   | { readonly is: 'committed'; readonly name: string }
-  /** `again`: it failed through no fault of its own, so another attempt does not count. */
-  | { readonly is: 'failed'; readonly name: string; readonly again: boolean }
+  /** `again`: it failed through no fault of its own, so another attempt does not count. `isFinal`: no other attempt can help. */
+  | { readonly is: 'failed'; readonly name: string; readonly again: boolean; readonly isFinal?: boolean | undefined }
+  /** It was cancelled, or has not begun since nothing may start any more. */
   | { readonly is: 'stopped'; readonly name: string }
   /** Start nothing more. */
   | { readonly is: 'pause' }
@@ -71,19 +72,24 @@ export class Execution {
         return [name, { name, state, attempt: 0, retries, repetitions: mostRepetitions, missing: 0, next: [] }];
       }),
     );
+    // A checkpoint that was added in the middle may have completed ones behind it. What waits for those waits for it too.
+    const awaited = new Map<string, ReadonlySet<Step>>();
     for (const { name, after } of steps) {
       const step = this.#step(name);
-      for (const other of after.map((each) => this.#step(each))) {
-        if (other.state === 'done') continue;
-        step.missing += 1;
-        other.next.push(step);
-      }
+      const open = new Set(after.flatMap((each) => [...(awaited.get(each) ?? [this.#step(each)])]));
+      if (step.state === 'done') awaited.set(name, open);
+      step.missing = open.size;
+      for (const other of open) other.next.push(step);
     }
     this.#ready = [...this.#steps.values()].filter(({ state, missing }) => state === 'waiting' && missing === 0);
   }
 
   get status(): RunStatus {
     return this.#status;
+  }
+
+  get mayStart(): boolean {
+    return this.#order === 'go' && (this.#failed.length === 0 || !this.#options.stopOnError);
   }
 
   stateOf(name: string): StepState {
@@ -124,15 +130,17 @@ export class Execution {
     } else if (state === 'stopping' && event.is !== 'committed') {
       this.#leave(step, 'cancelled');
     } else if (event.is === 'failed' && (state === 'running' || state === 'committing')) {
-      this.#fail(step, event.again);
+      this.#fail(step, event.again, event.isFinal === true);
+    } else if (event.is === 'stopped' && state === 'running') {
+      this.#leave(step, 'waiting');
     }
     return [];
   }
 
-  #fail(step: Step, again: boolean): void {
+  #fail(step: Step, again: boolean, isFinal: boolean): void {
     const kind = again && step.repetitions > 0 ? 'repetitions' : 'retries';
     if (this.#order === 'cancel') this.#leave(step, 'cancelled');
-    else if (step[kind] > 0) {
+    else if (step[kind] > 0 && !isFinal) {
       step[kind] -= 1;
       this.#leave(step, 'waiting');
       this.#ready.unshift(step);
@@ -149,9 +157,7 @@ export class Execution {
 
   #go(): Effect[] {
     const effects: Effect[] = [];
-    const { stopOnError, concurrency } = this.#options;
-    const mayStart = this.#order === 'go' && (this.#failed.length === 0 || !stopOnError);
-    const most = mayStart ? concurrency : 0;
+    const most = this.mayStart ? this.#options.concurrency : 0;
     while (this.#active < most) {
       const step = this.#ready.shift();
       if (step === undefined) break;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Completed } from './plan.ts';
-import { fingerprintOf, planOf, startingPoints } from './plan.ts';
+import type { CodePrint, Completed } from './changes.ts';
+import { changesOf, fingerprintOf } from './changes.ts';
+import { planOf, startingPoints } from './plan.ts';
 import type { CheckpointOptions } from './registration.ts';
 import { Registrations } from './registration.ts';
 
@@ -16,8 +17,10 @@ function registered(given: Given): Registrations {
 const waits = (registrations: Registrations) =>
   Object.fromEntries(registrations.checkpoints().map(({ name, after }) => [name, after.join(' ')]));
 
+const printOf = (job: string): CodePrint => ({ code: job, parsed: job });
+
 /** A run of which these were completed as they were registered then. */
-function known(given: Given, done: string, before: Given = given, codeOf = (job: string) => job) {
+function known(given: Given, done: string, before: Given = given, codeOf = printOf, codeThen = printOf) {
   const earlier = new Map(
     registered(before)
       .checkpoints()
@@ -25,7 +28,7 @@ function known(given: Given, done: string, before: Given = given, codeOf = (job:
   );
   const completed = done.split(' ').flatMap((name): Completed[] => {
     const checkpoint = earlier.get(name);
-    return checkpoint === undefined ? [] : [{ name, fingerprint: fingerprintOf(checkpoint, checkpoint.job) }];
+    return checkpoint === undefined ? [] : [{ name, fingerprint: fingerprintOf(checkpoint, codeThen(checkpoint.job)) }];
   });
   return { checkpoints: registered(given).checkpoints(), completed, codeOf };
 }
@@ -71,6 +74,10 @@ describe('A checkpoint waits for', () => {
     expect(d?.because).toEqual({ c: 'one reads /machines/*/state, and the other writes it' });
     expect(e?.because).toEqual({ a: 'both change the resource disk' });
   });
+});
+
+it('A checkpoint that only declares what it reads waits for its writer', () => {
+  expect(waits(registered({ a: { writes: ['/x'] }, b: { parallel: true, reads: ['/x'] } }))).toEqual({ a: '', b: 'a' });
 });
 
 describe('A wrong registration is rejected, and changes nothing:', () => {
@@ -121,7 +128,11 @@ describe('A plan', () => {
     ['other arguments', { ...given, b: { args: { n: 2 } } }, 'b has other arguments than when it was completed'],
     ['another job', { ...given, b: { job: 'other' } }, 'b ran the job b, and now has the job other'],
     ['other paths', { ...given, b: { reads: ['/a'] } }, 'b declares other paths or resources'],
-    ['another place', { a: {}, x: {}, b: {}, c: {}, d: {} }, 'b was completed after a, and now comes after x'],
+    [
+      'changed places with a later one',
+      { a: {}, c: {}, b: {}, d: {} },
+      'b was completed before c, and now comes after it',
+    ],
     ['no registration', { a: {}, c: { after: ['a'] }, d: {} }, 'b is not registered any more'],
   ])('runs a checkpoint again that has %s, and all that was completed later', (_, now, why) => {
     const plan = planOf(known(now, 'a b c', given));
@@ -131,8 +142,53 @@ describe('A plan', () => {
   });
 
   it('runs a checkpoint again whose code has changed, whatever the time of its file', () => {
-    const changed = planOf(known(given, 'a b c', given, (job) => (job === 'c' ? 'changed' : job)));
+    const changed = planOf(known(given, 'a b c', given, (job) => printOf(job === 'c' ? 'changed' : job)));
     expect([changed.undo, String(changed)]).toEqual([['c'], expect.stringContaining('c has other code')]);
+  });
+
+  it.each<[string, Given]>([
+    ['at the end', { ...given, x: {} }],
+    ['at the beginning', { x: {}, ...given }],
+    ['in the middle', { a: {}, x: {}, b: {}, c: {}, d: {} }],
+    ['beside another one', { a: {}, x: { parallel: true }, b: {}, c: {}, d: {} }],
+  ])('runs a checkpoint that was added %s, and undoes nothing, neither then nor later', (_, now) => {
+    const then = known(now, 'a b c', given);
+    const plan = planOf(then);
+    expect([plan.undo, does(plan)]).toEqual([[], { a: 'keep', b: 'keep', c: 'keep', d: 'run', x: 'run' }]);
+    expect(planOf({ ...then, completed: [...then.completed, ...known(now, 'x').completed] }).undo).toEqual([]);
+  });
+
+  it('undoes what waits for a new checkpoint if it is to start there', () => {
+    expect(planOf(known({ a: {}, x: {}, b: {}, c: {} }, 'a b c', given), { from: 'x' }).undo).toEqual(['c', 'b']);
+  });
+
+  it('keeps a checkpoint whose attempts, estimate or compensation have changed', () => {
+    const b = { retry: 2, retryDelay: 10, timeout: 10, estimate: 9, compensate: 'x', version: 1 };
+    expect(planOf(known({ ...given, b }, 'a b c', given)).undo).toEqual([]);
+  });
+
+  it('looks at the version of a checkpoint that states one, and not at its code', () => {
+    const at = (version: number) => ({ a: { version } });
+    expect(planOf(known(at(1), 'a', at(1), () => printOf('other'))).undo).toEqual([]);
+    expect(String(planOf(known(at(2), 'a', at(1))))).toContain('a was completed in version 1, and now has version 2');
+  });
+
+  it('keeps changed checkpoints or refuses them, as it is told', () => {
+    const changed = known({ ...given, b: { args: 1 } }, 'a b c', given);
+    expect(String(planOf(changed, { changed: 'keep' }))).toMatch(/^keep {2}b .*kept although it has other arguments/m);
+    expect(() => planOf(changed, { changed: 'refuse' })).toThrow('have changed: b has other arguments');
+    expect(planOf(changed, { changed: 'refuse', from: 'b' }).undo).toEqual(['c', 'b']);
+  });
+
+  it('keeps what an earlier release has completed, says if that may have changed, and learns its code', () => {
+    const earlier = known(given, 'a b', given, printOf, (job) => ({ code: job === 'a' ? job : 'other' }));
+    expect(planOf(earlier).steps.map(({ why }) => why)).toEqual([
+      'it is completed',
+      expect.stringContaining('cannot tell'),
+      '',
+      '',
+    ]);
+    expect(changesOf(earlier).renewed.map(({ fingerprint }) => fingerprint.parsed)).toEqual(['a', 'b']);
   });
 
   it('keeps a checkpoint if the properties of its arguments only have another order', () => {

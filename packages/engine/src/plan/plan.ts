@@ -1,25 +1,8 @@
 /** Decides what an execution will do, from the registered and the completed checkpoints. */
-import { createHash } from 'node:crypto';
-import { types } from 'node:util';
-import type { Checkpoint } from './registration.ts';
+import { EngineError } from '../errors.ts';
+import type { Changes, Known } from './changes.ts';
+import { changesOf, followersOf } from './changes.ts';
 import { bad } from './registration.ts';
-
-/** Identifies a checkpoint by its content. A completed one with another fingerprint has changed. */
-export interface Fingerprint {
-  readonly job: string;
-  /** Hashes of the job's code and of its arguments. */
-  readonly code: string;
-  readonly args: string;
-  readonly after: readonly string[];
-  /** Declared paths and resources. */
-  readonly uses: string;
-}
-
-/** A completed checkpoint. */
-export interface Completed {
-  readonly name: string;
-  readonly fingerprint: Fingerprint;
-}
 
 export interface PlanOptions {
   /** Start here; what was completed from here on is undone. Default: after all that is completed and unchanged. */
@@ -28,6 +11,8 @@ export interface PlanOptions {
   readonly pauseBefore?: string | undefined;
   /** Only go back: undo this checkpoint and all that was completed later, and run nothing. */
   readonly backTo?: string | undefined;
+  /** For a completed checkpoint that has changed: undo it and run it `again`, `keep` it this time, or `refuse` to run. Default `again`. */
+  readonly changed?: 'again' | 'keep' | 'refuse' | undefined;
 }
 
 export interface PlannedStep {
@@ -42,6 +27,10 @@ export interface Plan {
   readonly steps: readonly PlannedStep[];
   /** Completed checkpoints that are undone first, the last one first. */
   readonly undo: readonly string[];
+  /** Checkpoints that have left work half done outside of the document. That is undone before them. */
+  readonly clean: readonly string[];
+  /** Resources that go back to how they were before a checkpoint. All that was written to them since is lost. */
+  readonly restore: readonly { readonly resource: string; readonly before: string }[];
   /** Number of completed checkpoints that are kept: those before the first that is undone. */
   readonly kept: number;
   /** The plan for people, with a line for each checkpoint. */
@@ -55,148 +44,126 @@ export interface StartingPoint {
   readonly why: string;
 }
 
-export function fingerprintOf({ job, args, after, reads, writes, resources }: Checkpoint, code: string): Fingerprint {
-  return { job, code, args: hashOf(args), after, uses: hashOf([reads, writes, resources]) };
+/** What a checkpoint has changed outside of the document. */
+interface Outside {
+  readonly name: string;
+  readonly resources: readonly string[];
 }
 
-/** Equal for equal contents, whatever the order of properties. */
-export function hashOf(value: unknown): string {
-  return createHash('sha256').update(canonical(value)).digest('base64url').slice(0, 16);
+export interface Planning extends Known {
+  readonly completed: readonly (Known['completed'][number] & { readonly undo?: Outside | undefined })[];
+  /** In the order in which they are undone. */
+  readonly begun?: readonly Outside[] | undefined;
 }
 
-function canonical(value: unknown): string {
-  if (typeof value === 'bigint') return `${value}n`;
-  if (typeof value === 'string') return JSON.stringify(value);
-  if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : String(value);
-  if (types.isDate(value)) return `Date(${value.getTime()})`;
-  if (value instanceof Map) return `Map(${canonical([...value])})`;
-  if (value instanceof Set) return `Set(${canonical([...value])})`;
-  if (value instanceof Error) return `Error(${value.name}: ${value.message})`;
-  if (ArrayBuffer.isView(value))
-    return `Bytes(${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')})`;
-  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
-  const entries = Object.entries(value).filter(([, inner]) => inner !== undefined);
-  const sorted = entries.sort(([a], [b]) => (a < b ? -1 : 1));
-  return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner)}`).join()}}`;
+/** The first completed checkpoint that has to be undone. Later ones may rely on what it did, so none of them is kept. */
+interface Break {
+  readonly at: number;
+  readonly why: string;
 }
 
-/** The facts from which a plan is made. */
-export interface Known {
-  readonly checkpoints: readonly Checkpoint[];
-  /** In the order of their completion. */
-  readonly completed: readonly Completed[];
-  /** The hash of a job's code. */
-  readonly codeOf: (job: string) => string;
+function breakOf({ completed }: Known, { changed }: Changes, choice: PlanOptions['changed']): Break {
+  const [name, why] = (choice === 'keep' ? undefined : [...changed][0]) ?? [];
+  if (name === undefined) return { at: completed.length, why: '' };
+  return { at: completed.findIndex((step) => step.name === name), why: `${name} ${why}` };
 }
 
-/**
- * The first completed checkpoint that is not the same any more. Later ones may rely on what it did, so none of them is kept. Every
- * beginning of the list is closed: a checkpoint completes after all that it waits for.
- */
-function firstChanged({ checkpoints, completed, codeOf }: Known): { readonly at: number; readonly why: string } {
-  const known = new Map(checkpoints.map((checkpoint) => [checkpoint.name, checkpoint]));
-  for (const [at, { name, fingerprint }] of completed.entries()) {
-    const checkpoint = known.get(name);
-    const why =
-      checkpoint === undefined
-        ? 'is not registered any more'
-        : difference(fingerprint, fingerprintOf(checkpoint, codeOf(checkpoint.job)));
-    if (why !== undefined) return { at, why: `${name} ${why}` };
-  }
-  return { at: completed.length, why: '' };
+/** @throws EngineError `bad_options` if a name is unknown, or the run cannot start there; `changed` */
+export function planOf(known: Planning, options: PlanOptions = {}, changes: Changes = changesOf(known)): Plan {
+  const { backTo, from = backTo, pauseBefore, changed } = options;
+  const { checkpoints, completed, begun = [] } = known;
+  checkNames(known, { backTo, from, pauseBefore });
+  const first = breakOf(known, changes, changed);
+  const place = from === undefined ? completed.length : placeOf(known, from);
+  if (changed === 'refuse' && first.at < place)
+    throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
+  const problem = from === undefined ? undefined : obstacle(known, from, first);
+  if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
+  const kept = Math.min(place, first.at);
+  const done = new Set(completed.slice(0, kept).map(({ name }) => name));
+  if (pauseBefore !== undefined && done.has(pauseBefore))
+    throw bad(`the run cannot pause before "${pauseBefore}", which is completed`);
+  const undone = completed.slice(kept).toReversed();
+  const undo = undone.map(({ name }) => name);
+  const again = new Set(undo);
+  const isChange = first.at === kept && first.why !== '';
+  const held = pauseBefore === undefined ? new Set() : new Set([pauseBefore, ...followersOf(pauseBefore, checkpoints)]);
+  const steps = checkpoints.map(({ name, after, because }): PlannedStep => {
+    if (done.has(name)) return { name, does: 'keep', after, why: whyKept(name, changes) };
+    if (held.has(name)) {
+      const why = name === pauseBefore ? 'the run pauses here' : `it waits for ${after.find((each) => held.has(each))}`;
+      return { name, does: 'hold', after, why };
+    }
+    if (backTo !== undefined) return { name, does: 'hold', after, why: again.has(name) ? 'it is undone' : '' };
+    const reasons = Object.entries(because).map(([other, why]) => `it waits for ${other}: ${why}`);
+    const cause = name === from ? 'you start here' : isChange ? first.why : `it comes after ${from}`;
+    return { name, does: 'run', after, why: [...(again.has(name) ? [`again: ${cause}`] : []), ...reasons].join('; ') };
+  });
+  const outside = [...begun, ...undone.flatMap((step) => step.undo ?? [])];
+  const earliest = new Map(outside.flatMap(({ name, resources }) => resources.map((each) => [each, name] as const)));
+  const restore = [...earliest].map(([resource, before]) => ({ resource, before }));
+  const plan = { steps, undo, clean: begun.map(({ name }) => name), restore, kept };
+  // If no line of a checkpoint says why something is undone, the first line does.
+  const isTold = !isChange || steps.some(({ why }) => why.includes(first.why));
+  return { ...plan, toString: () => asText(plan, isTold ? '' : first.why) };
 }
 
-function difference(before: Fingerprint, now: Fingerprint): string | undefined {
-  if (before.job !== now.job) return `ran the job ${before.job}, and now has the job ${now.job}`;
-  if (before.code !== now.code) return 'has other code than when it was completed';
-  if (before.args !== now.args) return 'has other arguments than when it was completed';
-  if (before.after.toSorted().join() !== now.after.toSorted().join())
-    return `was completed after ${listed(before.after)}, and now comes after ${listed(now.after)}`;
-  return before.uses === now.uses ? undefined : 'declares other paths or resources than when it was completed';
+function checkNames({ checkpoints }: Known, { backTo, from, pauseBefore }: PlanOptions): void {
+  if (backTo !== undefined && (from !== backTo || pauseBefore !== undefined))
+    throw bad('`backTo` cannot be combined with `from` or `pauseBefore`');
+  const names = checkpoints.map(({ name }) => name);
+  for (const name of [from, pauseBefore])
+    if (name !== undefined && !names.includes(name))
+      throw bad(`there is no checkpoint "${name}"; there are ${listed(names)}`);
+  if (from !== undefined && from === pauseBefore) throw bad(`the run cannot start at "${from}" and pause before it`);
+}
+
+function whyKept(name: string, { changed, doubted }: Changes): string {
+  const change = changed.get(name);
+  if (change !== undefined) return `it is completed, and kept although it ${change}`;
+  return doubted.has(name)
+    ? 'it is completed; its module has changed, and an earlier release of Muster cannot tell whether it has'
+    : 'it is completed';
+}
+
+/** Number of completed checkpoints before this one. One that was added in the middle has completed ones behind it. */
+function placeOf({ checkpoints, completed }: Known, from: string): number {
+  const followers = followersOf(from, checkpoints);
+  const place = completed.findIndex(({ name }) => name === from || followers.has(name));
+  return place === -1 ? completed.length : place;
+}
+
+function obstacle({ checkpoints, completed }: Known, from: string, first: Break): string | undefined {
+  const valid = new Set(completed.slice(0, first.at).map(({ name }) => name));
+  if (valid.has(from) || completed[first.at]?.name === from) return undefined;
+  const missing = checkpoints.find(({ name }) => name === from)?.after.find((name) => !valid.has(name));
+  return missing === undefined ? undefined : `${missing} is not completed${first.why === '' ? '' : ` (${first.why})`}`;
+}
+
+/** Tells for each checkpoint if the run can start there, and why. */
+export function startingPoints(known: Known): StartingPoint[] {
+  const first = breakOf(known, changesOf(known), 'again');
+  const done = new Set(known.completed.map(({ name }) => name));
+  return known.checkpoints.map(({ name }) => {
+    const why = obstacle(known, name, first);
+    if (why !== undefined) return { name, isPossible: false, why };
+    return { name, isPossible: true, why: done.has(name) ? 'it is completed; starting here undoes it' : 'it is next' };
+  });
 }
 
 function listed(names: readonly string[]): string {
   return names.join(', ') || 'nothing';
 }
 
-/** @throws EngineError `bad_options` if a name is unknown, or the run cannot start there */
-export function planOf(known: Known, { backTo, from = backTo, pauseBefore }: PlanOptions = {}): Plan {
-  const { checkpoints, completed } = known;
-  if (backTo !== undefined && (from !== backTo || pauseBefore !== undefined))
-    throw bad('`backTo` cannot be combined with `from` or `pauseBefore`');
-  for (const name of [from, pauseBefore])
-    if (name !== undefined && !checkpoints.some((checkpoint) => checkpoint.name === name))
-      throw bad(
-        `there is no checkpoint "${name}"; there are ${listed(checkpoints.map((checkpoint) => checkpoint.name))}`,
-      );
-  if (from !== undefined && from === pauseBefore) throw bad(`the run cannot start at "${from}" and pause before it`);
-  const changed = firstChanged(known);
-  const place = completed.findIndex(({ name }) => name === from);
-  const kept = place === -1 ? changed.at : Math.min(place, changed.at);
-  const done = new Set(completed.slice(0, kept).map(({ name }) => name));
-  if (from !== undefined) {
-    const problem = obstacle(known, from, done, changed.why);
-    if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
-  }
-  if (pauseBefore !== undefined && done.has(pauseBefore))
-    throw bad(`the run cannot pause before "${pauseBefore}", which is completed`);
-  const undone = new Set(completed.slice(kept).map(({ name }) => name));
-  const held = new Set<string>();
-  const steps = checkpoints.map(({ name, after, because }): PlannedStep => {
-    const waits = after.find((other) => held.has(other));
-    if (name === pauseBefore || waits !== undefined) {
-      held.add(name);
-      return { name, does: 'hold', after, why: name === pauseBefore ? 'the run pauses here' : `it waits for ${waits}` };
-    }
-    if (done.has(name)) return { name, does: 'keep', after, why: 'it is completed' };
-    if (backTo !== undefined) return { name, does: 'hold', after, why: undone.has(name) ? 'it is undone' : '' };
-    const reasons = Object.entries(because).map(([other, why]) => `it waits for ${other}: ${why}`);
-    const again =
-      name === from
-        ? 'you start here'
-        : changed.at === kept && changed.why !== ''
-          ? changed.why
-          : `it comes after ${from}`;
-    return { name, does: 'run', after, why: [...(undone.has(name) ? [`again: ${again}`] : []), ...reasons].join('; ') };
-  });
-  const undo = completed
-    .slice(kept)
-    .map(({ name }) => name)
-    .toReversed();
-  return { steps, undo, kept, toString: () => asText(steps, undo) };
-}
-
-function obstacle(
-  { checkpoints }: Known,
-  from: string,
-  done: ReadonlySet<string>,
-  changed: string,
-): string | undefined {
-  const missing = checkpoints.find(({ name }) => name === from)?.after.find((name) => !done.has(name));
-  return missing === undefined ? undefined : `${missing} is not completed${changed === '' ? '' : ` (${changed})`}`;
-}
-
-/** Tells for each checkpoint if the run can start there, and why. */
-export function startingPoints(known: Known): StartingPoint[] {
-  const changed = firstChanged(known);
-  const places = new Map(known.completed.map(({ name }, at) => [name, at]));
-  return known.checkpoints.map(({ name }) => {
-    const kept = Math.min(places.get(name) ?? changed.at, changed.at);
-    const done = new Set(known.completed.slice(0, kept).map((completed) => completed.name));
-    const why = obstacle(known, name, done, changed.why);
-    if (why !== undefined) return { name, isPossible: false, why };
-    return {
-      name,
-      isPossible: true,
-      why: places.has(name) ? 'it is completed; starting here undoes it' : 'it is next',
-    };
-  });
-}
-
-function asText(steps: readonly PlannedStep[], undo: readonly string[]): string {
-  const width = Math.max(...steps.map(({ name }) => name.length), 0);
-  const lines = steps.map(({ name, does, after, why }) =>
-    [does.padEnd(4), name.padEnd(width), `after ${listed(after)}`, ...(why === '' ? [] : [`(${why})`])].join('  '),
-  );
-  return [...(undo.length === 0 ? [] : [`undo  ${undo.join(', ')}`]), ...lines].join('\n');
+function asText({ steps, undo, clean, restore }: Omit<Plan, 'toString'>, whyUndone: string): string {
+  const width = steps.reduce((most, { name }) => Math.max(most, name.length), 0);
+  const reason = (why: string): string => (why === '' ? '' : `  (${why})`);
+  return [
+    ...clean.map((name) => `undo  what ${name} has half done`),
+    ...(undo.length === 0 ? [] : [`undo  ${undo.join(', ')}${reason(whyUndone)}`]),
+    ...restore.map(({ resource, before }) => `undo  all changes of the resource ${resource} since ${before} began`),
+    ...steps.map(
+      ({ name, does, after, why }) => `${does.padEnd(4)}  ${name.padEnd(width)}  after ${listed(after)}${reason(why)}`,
+    ),
+  ].join('\n');
 }

@@ -18,6 +18,12 @@ export interface CheckpointOptions {
   readonly estimate?: number | undefined;
   /** Number of further attempts after a failure. If its node is lost or its changes conflict, it runs again in any case, up to 3 times. Default 0. */
   readonly retry?: number | undefined;
+  /** Milliseconds between a failed attempt and the next one. Default 0. */
+  readonly retryDelay?: number | undefined;
+  /** Milliseconds after which an attempt is killed, and has failed. Default: no limit. */
+  readonly timeout?: number | undefined;
+  /** Stands for its code: a completed checkpoint counts as changed when this changes, and not when its code does. */
+  readonly version?: string | number | undefined;
   /** A job that undoes what this one has done outside of the document. It gets the same arguments, and must tolerate half-done work. */
   readonly compensate?: string | undefined;
   /** Paths of the document that it reads, such as `/machines/*`. Everything else is refused. Default: all. */
@@ -37,6 +43,9 @@ export interface Checkpoint {
   readonly after: readonly string[];
   readonly estimate: number;
   readonly retry: number;
+  readonly retryDelay: number;
+  readonly timeout: number;
+  readonly version: string | undefined;
   readonly compensate: string | undefined;
   readonly reads: readonly string[] | undefined;
   readonly writes: readonly string[] | undefined;
@@ -52,6 +61,10 @@ export const aName: Rule = {
 };
 const names: Rule = { holds: (value) => Array.isArray(value) && value.every(aName.holds), is: 'a list of names' };
 const paths: Rule = { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of paths' };
+const milliseconds = (least: number): Rule => ({
+  holds: (value) => typeof value === 'number' && value >= least && value < 2 ** 31,
+  is: `${least} or more milliseconds, and less than 24 days`,
+});
 const rules: Rules<CheckpointOptions> = {
   job: aText,
   args: { holds: () => true, is: 'a value' },
@@ -60,6 +73,9 @@ const rules: Rules<CheckpointOptions> = {
   insertBefore: aName,
   estimate: { holds: (value) => Number(value) > 0 && Number.isFinite(value), is: 'a positive number of seconds' },
   retry: anInteger(0),
+  retryDelay: milliseconds(0),
+  timeout: milliseconds(1),
+  version: { holds: (value) => aText.holds(value) || Number.isFinite(value), is: 'a text or a number' },
   compensate: aText,
   reads: paths,
   writes: paths,
@@ -89,6 +105,10 @@ export class Registrations {
     this.#list = this.#list.toSpliced(at, 0, [name, options]);
   }
 
+  get size(): number {
+    return this.#list.length;
+  }
+
   has(name: string): boolean {
     return this.#list.some(([known]) => known === name);
   }
@@ -114,7 +134,10 @@ export class Registrations {
 
 function checkpointOf(name: string, options: CheckpointOptions, after: readonly string[]): Checkpoint {
   const { job = name, args, estimate = 1, retry = 0, compensate, reads, writes, resources = [] } = options;
-  return { name, job, args, after, estimate, retry, compensate, reads, writes, resources, because: {} };
+  const { retryDelay = 0, timeout = Infinity } = options;
+  const version = options.version === undefined ? undefined : String(options.version);
+  const attempts = { retry, retryDelay, timeout };
+  return { name, job, args, version, after, estimate, ...attempts, compensate, reads, writes, resources, because: {} };
 }
 
 /** Checkpoints that would disturb each other run in the order of their registration. */
@@ -133,16 +156,16 @@ function ordered(checkpoints: readonly Checkpoint[]): Checkpoint[] {
     ((before[at]?.[other >>> 5] ?? 0) & (1 << (other & 31))) !== 0;
   return checkpoints.map((checkpoint, at) => {
     for (const name of checkpoint.after) add(at, places.get(name) ?? at);
-    const because: Record<string, string> = {};
-    const declares = checkpoint.writes !== undefined || checkpoint.resources.length > 0;
+    const because = new Map<string, string>();
+    const declares = (checkpoint.writes ?? checkpoint.reads) !== undefined || checkpoint.resources.length > 0;
     for (let other = declares ? at - 1 : -1; other >= 0; other -= 1) {
       const earlier = checkpoints[other];
       const why = earlier === undefined || isBefore(other, at) ? undefined : disturbance(earlier, checkpoint);
       if (earlier === undefined || why === undefined) continue;
-      because[earlier.name] = why;
+      because.set(earlier.name, why);
       add(at, other);
     }
-    return { ...checkpoint, because, after: [...checkpoint.after, ...Object.keys(because)] };
+    return { ...checkpoint, because: Object.fromEntries(because), after: [...checkpoint.after, ...because.keys()] };
   });
 }
 

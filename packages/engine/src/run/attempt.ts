@@ -62,8 +62,8 @@ export interface Outcome {
   readonly draft: Draft | undefined;
   readonly value: unknown;
   readonly error: FailureText | undefined;
-  /** The hash of its code as parsed. */
-  readonly parsed?: string;
+  /** The code that has run. */
+  readonly ran?: { readonly parsed: string | undefined; readonly version: string | undefined };
   /** Its last lines. */
   readonly lines: readonly SpooledLine[];
 }

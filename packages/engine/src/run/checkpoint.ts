@@ -1,29 +1,48 @@
+import { rowsName } from '@muster/rexi';
 import type { JobContext, JobLimits } from '@muster/worker/jobs';
 import { job } from '@muster/worker/jobs';
+import type { Code, LoadedFiles } from '../code/code-hash.ts';
+import { callerFile, rememberSource, textHash } from '../code/text-hash.ts';
+import type { CodePrint } from '../plan/changes.ts';
 import type { CheckpointContext, LinesOrder, RunOrder } from './attempt.ts';
 import { linesOf, perform, textOf } from './attempt.ts';
-import { callerFile, codeHash, rememberSource } from './code.ts';
 
-/** Options of `checkpoint`; the first three are those of `job`. */
+/** Options of `checkpoint`; the first two are those of `job`. */
 export interface CheckpointSettings {
   readonly lane?: string;
   readonly limits?: JobLimits;
   /** Checks the arguments before anything runs: returns or throws what is wrong with them. */
   readonly check?: (args: never) => string | undefined | void;
+  /** Stands for its code: a completed checkpoint counts as changed when this changes, and not when its code does. */
+  readonly version?: string | number;
+}
+
+/** Asks for the hashes of its code, and checks these arguments. */
+export interface DescribeOrder {
+  readonly do: 'describe';
+  readonly args: readonly unknown[];
 }
 
 /** A request of the engine to the job of a checkpoint. */
-export type CheckpointOrder =
-  /** Asks for the hash of its code, and checks these arguments. */
-  { readonly do: 'describe'; readonly args: readonly unknown[] } | RunOrder | LinesOrder;
+export type CheckpointOrder = DescribeOrder | RunOrder | LinesOrder;
 
-export interface Description {
-  readonly code: string;
+export interface Description extends CodePrint {
   readonly problems: readonly (string | undefined)[];
 }
 
 /** A checkpoint as its module exports it. */
 export type CheckpointJob = ReturnType<typeof job<CheckpointOrder, Promise<unknown>>>;
+
+/** What a node tells a checkpoint when it loads the jobs module. */
+interface Place {
+  readonly name: string;
+  readonly files: (() => Promise<LoadedFiles>) | undefined;
+}
+
+/** The hidden job that describes a checkpoint. Other jobs have none, so asking cannot run one by mistake. */
+export function describerOf(name: string): string {
+  return rowsName(`${name}?`);
+}
 
 /**
  * Makes a checkpoint of a function. Export it from your jobs module.
@@ -35,26 +54,53 @@ export type CheckpointJob = ReturnType<typeof job<CheckpointOrder, Promise<unkno
  * });
  */
 export function checkpoint<Args>(
-  run: (args: Args, ctx: CheckpointContext) => unknown,
-  { lane, limits, check }: CheckpointSettings = {},
+  work: (args: Args, ctx: CheckpointContext) => unknown,
+  { lane, limits, check, version }: CheckpointSettings = {},
 ): CheckpointJob {
-  const source = run.toString();
+  const source = work.toString();
   const file = callerFile(checkpoint);
   rememberSource(file, source);
+  const runAt = (place?: Place) => {
+    const parsed = async (): Promise<string | undefined> =>
+      place?.files && ((await codeIn(place.files)).hashOf(place.name) ?? textHash(file, source));
+    return async (order: CheckpointOrder, ctx: JobContext): Promise<unknown> => {
+      if (order.do === 'lines') return linesOf(order, ctx);
+      const stated = version === undefined ? undefined : String(version);
+      if (order.do === 'describe') {
+        const problems = order.args.map((args) => problemOf(check, args));
+        return {
+          code: textHash(file, source),
+          parsed: await parsed(),
+          version: stated,
+          problems,
+        } satisfies Description;
+      }
+      // This process may have other code than the one that has described the checkpoint.
+      const ran = { parsed: await parsed().catch(() => undefined), version: stated };
+      return { ...(await perform(work as (args: unknown, ctx: CheckpointContext) => unknown, order, ctx)), ran };
+    };
+  };
   return job<CheckpointOrder, Promise<unknown>>({
     isolation: 'exclusive',
     ...(lane !== undefined && { lane }),
     ...(limits !== undefined && { limits }),
-    // oxlint-disable-next-line require-await -- a job is an async function
-    async run(order: CheckpointOrder, ctx: JobContext): Promise<unknown> {
-      if (order.do === 'describe') {
-        const problems = order.args.map((args) => problemOf(check, args));
-        return { code: codeHash(file, source), problems } satisfies Description;
-      }
-      if (order.do === 'lines') return linesOf(order, ctx);
-      return perform(run as (args: unknown, ctx: CheckpointContext) => unknown, order, ctx);
+    run: runAt(),
+    ...{
+      [Symbol.for('muster.job.place')]: (place: Place) => {
+        const run = runAt(place);
+        return { run, about: { name: describerOf(place.name), run } };
+      },
     },
   });
+}
+
+const codes: WeakMap<object, Promise<Code>> = new WeakMap();
+
+/** The parser is loaded only by processes that need it. */
+function codeIn(files: () => Promise<LoadedFiles>): Promise<Code> {
+  const code = codes.get(files) ?? import('../code/code-hash.ts').then(async (made) => new made.Code(await files()));
+  codes.set(files, code);
+  return code;
 }
 
 function problemOf(check: CheckpointSettings['check'], args: unknown): string | undefined {

@@ -1,16 +1,17 @@
-import { rounds } from '@muster/rexi/testing';
+import { rounds, virtualClock } from '@muster/rexi/testing';
 import type { Clock } from '@muster/rexi';
 import { ClusterError } from '@muster/rexi';
 import fc from 'fast-check';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import type { EngineCluster } from './job-calls.ts';
-import { listRuns } from './run.ts';
+import { listRuns, removeRuns, Run } from './run.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'muster-engine-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -39,15 +40,33 @@ function world() {
       const all = text.split('').flatMap((each) => ['a', 'b', 'c'].map((part) => each + part));
       if (found.join() !== all.join()) throw new Error(`there is ${found.join()}`);
     }),
+    discard: checkpoint(({ token }: { token: string }) => {
+      if (failing.has('discard')) throw new Error('it is in use');
+      said.push(`discard "${token}"`);
+    }),
+    hang: checkpoint(async (_: unknown, ctx) => {
+      said.push('hang');
+      await once(ctx.signal, 'abort');
+    }),
+    refuse: checkpoint(({ final }: { final: boolean }) => {
+      said.push('refuse');
+      throw Object.assign(new Error('no'), { final });
+    }),
+    chat: checkpoint((_: unknown, ctx) => {
+      ctx.progress(1);
+      for (let line = 0; line < 1_200; line += 1) ctx.log('bad', {}, 'error');
+    }),
+    plain: { run: () => said.push('plain') },
     count: checkpoint(async (_: unknown, ctx) => {
       const counter = await ctx.document.one('/counter');
       ctx.document.set(counter, { value: Number(counter.fields['value']) + 1 });
     }),
   };
   const cluster = clusterHere(jobs, dir);
-  const open = () => {
-    const engine = new Engine(cluster, { run: 'test' });
-    for (const file of ['a', 'b']) engine.resource(file, { snapshot: 'keep', restore: 'restore', args: { file } });
+  const open = (clock?: Clock) => {
+    const engine = new Engine(cluster, { run: 'test', clock });
+    for (const file of ['a', 'b'])
+      engine.resource(file, { snapshot: 'keep', restore: 'restore', discard: 'discard', args: { file } });
     return engine;
   };
   const names = async (engine: Engine) => (await engine.document.children()).slice(1).map(({ name }) => name);
@@ -128,7 +147,7 @@ describe('An engine', () => {
     expect([disk, await names(engine)]).toEqual([{ a: '', b: '' }, []]);
   });
 
-  it('restores what a failed checkpoint has half done, before it or another process tries again', async () => {
+  it('restores at once what a failed checkpoint has half done', async () => {
     const { disk, failing, open, names } = world();
     failing.add('2');
     for (const retry of [1, 0]) {
@@ -136,7 +155,7 @@ describe('An engine', () => {
         .register('1', writes('1', 'a'))
         .register('2', { ...writes('2', 'a'), retry });
       expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['2'] });
-      expect(disk['a']).toBe('12');
+      expect(disk['a']).toBe('1');
     }
     failing.clear();
     const engine = open().register('1', writes('1', 'a')).register('2', writes('2', 'a'));
@@ -216,4 +235,118 @@ it('Every request of a run has a timeout of its own, so that the default of the 
   engine.register('hello', { job: 'say', args: { text: 'hello' } });
   await engine.execute().done;
   expect([timeouts.has(Infinity), timeouts.has(undefined)]).toEqual([true, false]);
+});
+
+describe('An attempt', () => {
+  it('waits for its delay after a failure, which a pause ends', async () => {
+    const { said, open } = world();
+    const clock = virtualClock();
+    const engine = open(clock).register('refuse', { args: { final: false }, retry: 5, retryDelay: 60_000 });
+    const handle = engine.execute();
+    const waits = (attempt: number) => vi.waitFor(() => expect(handle.view.steps[0]?.attempt).toBe(attempt));
+    await waits(2);
+    clock.advance(59_999);
+    expect(said).toHaveLength(1);
+    clock.advance(1);
+    await waits(3);
+    expect([(await handle.pause()).status, said.length]).toEqual(['paused', 2]);
+  });
+
+  it('is not repeated after an error that is final', async () => {
+    const { said, open } = world();
+    const engine = open().register('refuse', { args: { final: true }, retry: 5 });
+    expect([(await engine.execute().done).status, said]).toEqual(['failed', ['refuse']]);
+  });
+
+  it('is killed at its time limit, and has failed', async () => {
+    const { said, open } = world();
+    const clock = virtualClock();
+    const engine = open(clock).register('hang', { timeout: 5_000 });
+    const { done } = engine.execute();
+    await vi.waitFor(() => expect(said).toEqual(['hang']));
+    clock.advance(5_000);
+    expect(await done).toEqual({ status: 'failed', failed: ['hang'] });
+    expect(await engine.errors()).toMatchObject([{ message: 'The attempt was killed at its time limit of 5000 ms' }]);
+  });
+});
+
+describe('Nothing runs', () => {
+  it.each([
+    [{ job: 'plain' }, '"plain", the job of "x", is no checkpoint'],
+    [{ job: 'say', compensate: 'unsey' }, '"unsey", the compensation of "x", is no checkpoint'],
+  ])('with %j', async (options, message) => {
+    const { said, open } = world();
+    const engine = open().register('x', options);
+    await expect(engine.plan()).rejects.toThrow(message);
+    await expect(engine.execute().accepted).rejects.toThrow(message);
+    expect(said).toEqual([]);
+  });
+
+  it('and nothing is undone unless the plan is confirmed', async () => {
+    const { disk, open } = world();
+    const plans: string[] = [];
+    const confirm = (plan: object) => plans.push(String(plan)) > 1;
+    await open().register('1', writes('1', 'a')).execute({ confirm }).done;
+    const engine = open().register('1', writes('2', 'a'));
+    expect((await engine.execute({ confirm }).done).status).toBe('cancelled');
+    expect([disk['a'], (await engine.overview()).status]).toEqual(['1', 'completed']);
+    await engine.execute({ confirm }).done;
+    expect([disk['a'], plans[1]]).toEqual([
+      '2',
+      expect.stringContaining('all changes of the resource a since 1 began'),
+    ]);
+  });
+});
+
+describe('A run', () => {
+  it('can be found when it is accepted, and is unknown before', async () => {
+    const { cluster, open } = world();
+    const run = new Run(cluster, { run: 'test' });
+    expect((await run.overview()).status).toBe('unknown');
+    await expect(run.errors()).rejects.toMatchObject({ code: 'unknown_run' });
+    const handle = open().register('hang').execute();
+    await handle.accepted;
+    expect([(await run.overview()).status, await run.log()]).toEqual(['running', []]);
+    expect(await listRuns(cluster)).toMatchObject([{ name: 'test', status: 'running' }]);
+    await handle.cancel();
+  });
+
+  it('is still unknown after a dry run', async () => {
+    const { cluster, open } = world();
+    const engine = open().register('1', { job: 'put', args: { text: '1' } });
+    await engine.execute({ dryRun: true }).done;
+    expect([await engine.overview(), await listRuns(cluster)]).toMatchObject([{ status: 'unknown', by: '' }, []]);
+  });
+
+  it('gives all of its lines and errors, also to a reader that follows it', async () => {
+    const { open } = world();
+    const engine = open().register('chat');
+    await engine.execute().accepted;
+    const positions: number[] = [];
+    for await (const { position } of engine.tail()) positions.push(position);
+    expect([positions.length, positions.at(-1), (await engine.errors()).length]).toEqual([1_200, 1_200, 1_200]);
+  });
+
+  it('keeps a checkpoint that is not registered any more once that is accepted', async () => {
+    const { disk, open } = world();
+    await open().register('1', writes('1', 'a')).execute().done;
+    const engine = open().register('2', writes('2', 'a'));
+    await engine.accept('1');
+    await engine.execute().done;
+    expect(disk['a']).toBe('12');
+  });
+
+  it('is removed with all of its snapshots, and cannot go back once they begin to go', async () => {
+    const { cluster, said, failing, open } = world();
+    const engine = open().register('1', writes('1', 'a')).register('2', writes('2', 'a'));
+    await engine.execute().done;
+    expect(await removeRuns(cluster, { olderThan: 3_600_000 })).toEqual([]);
+    failing.add('discard');
+    await expect(engine.remove()).rejects.toThrow('a:discard: it is in use');
+    await expect(engine.execute({ backTo: '1' }).done).rejects.toThrow('is partly removed');
+    failing.clear();
+    expect(await removeRuns(cluster, { olderThan: 0 })).toEqual(['test']);
+    expect([said, await listRuns(cluster)]).toEqual([['discard ""', 'discard "1"'], []]);
+    await expect(engine.remove()).rejects.toMatchObject({ code: 'unknown_run' });
+  });
 });

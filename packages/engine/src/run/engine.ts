@@ -1,34 +1,37 @@
 import {
+  aFunction,
   anInteger,
   aSwitch,
   aText,
   checkOptions,
-  ClusterError,
+  isObject,
+  onAbort,
+  oneOf,
   pause,
-  systemClock,
   wallClock,
-  type Clock,
   type Rules,
 } from '@muster/base';
-import { EventEmitter } from 'node:events';
-import { hostname } from 'node:os';
 import { EngineError } from '../errors.ts';
+import type { Changes } from '../plan/changes.ts';
+import { changesOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
-import type { Known, Plan, PlanOptions, StartingPoint } from '../plan/plan.ts';
+import type { Plan, Planning, PlanOptions, StartingPoint } from '../plan/plan.ts';
 import { planOf, startingPoints } from '../plan/plan.ts';
-import type { Checkpoint, CheckpointOptions } from '../plan/registration.ts';
+import type { CheckpointOptions } from '../plan/registration.ts';
 import { aName, bad, Registrations } from '../plan/registration.ts';
-import type { CheckpointOrder, Description } from './checkpoint.ts';
-import type { ResourceOptions, RunResult } from './conductor.ts';
+import { amendment } from './amendment.ts';
+import type { RunResult } from './conductor.ts';
 import { Conductor } from './conductor.ts';
+import type { Described } from './describe.ts';
+import { describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
-import type { Level, LogLine } from './lines.ts';
-import type { Order, RunView, StepView } from './live-run.ts';
+import type { Facts, Order } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
-import { Ownership } from './ownership.ts';
+import { Ownership, thisProcess } from './ownership.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, Run } from './run.ts';
-import type { ListedRun } from './run-state.ts';
+import { RunHandle } from './run-handle.ts';
+import type { ListedRun, ResourceOptions } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
   /** Words with which `muster runs resume` continues the run. Default: none. */
@@ -44,81 +47,40 @@ export interface ExecuteOptions extends PlanOptions {
   readonly concurrency?: number | undefined;
   /** Take the run from a process that still has it. Default: false. */
   readonly takeOver?: boolean | undefined;
+  /** Asked before anything is undone. Unless it answers true, the execution ends as `cancelled`, and nothing has changed. */
+  readonly confirm?: ((plan: Plan) => boolean | Promise<boolean>) | undefined;
 }
 
 const rules: Rules<ExecuteOptions> = {
   from: aText,
   pauseBefore: aText,
   backTo: aText,
+  changed: oneOf('again', 'keep', 'refuse'),
   dryRun: aSwitch,
   stopOnError: aSwitch,
   concurrency: anInteger(1),
   takeOver: aSwitch,
+  confirm: aFunction,
 };
 
-interface RunEvents {
-  /** Percent of the whole run; never goes back. */
-  progress: [number];
-  step: [StepView];
-  line: [LogLine];
-}
+const resourceRules: Rules<ResourceOptions> = {
+  snapshot: aText,
+  restore: aText,
+  discard: aText,
+  args: { holds: isObject, is: 'an object' },
+};
 
-/** Milliseconds that a run waits for the list of runs at its end. */
+/** Milliseconds that a run waits for the list of runs. */
 const listMs = 2_000;
 
-/** One execution of a run. */
-export class RunHandle extends EventEmitter<RunEvents> {
-  /**
-   * How it ended. Failed checkpoints are no error of it.
-   * @throws EngineError `busy`, `taken_over`, `bad_options`; ClusterError
-   */
-  readonly done: Promise<RunResult>;
-  readonly #order: (order: Order) => void;
-  #percent: number = 0;
-  readonly #steps: Map<string, StepView> = new Map();
-
-  constructor(start: (handle: RunHandle) => Promise<RunResult>, order: (order: Order) => void) {
-    super();
-    this.#order = order;
-    this.done = start(this);
-  }
-
-  /** 0 to 100; never goes back. */
-  get percent(): number {
-    return this.#percent;
-  }
-
-  /** All checkpoints as they are now. */
-  get view(): RunView {
-    return { percent: this.#percent, steps: [...this.#steps.values()] };
-  }
-
-  /** Kills what runs, and resolves when it has ended. Nothing of what it did to the document is kept. */
-  async cancel(): Promise<RunResult> {
-    this.#order({ is: 'cancel' });
-    return this.done;
-  }
-
-  /** Starts nothing more, and resolves when everything that runs has completed. */
-  async pause(): Promise<RunResult> {
-    this.#order({ is: 'pause' });
-    return this.done;
-  }
-
-  /** Sets the level of the lines that are kept, of one checkpoint or of all. Default `info`. */
-  level(level: Level, checkpoint?: string): void {
-    this.#order({ is: 'level', checkpoint, level });
-  }
-
-  /** For the engine: a checkpoint has changed. */
-  tell(step: StepView, percent: number): void {
-    this.#steps.set(step.name, step);
-    this.emit('step', step);
-    if (percent === this.#percent) return;
-    this.#percent = percent;
-    this.emit('progress', percent);
-  }
+/** An execution before and after it has a conductor. */
+interface Orders {
+  readonly early: Order[];
+  readonly cancel: AbortController;
+  conductor?: Conductor;
 }
+
+type Survey = Planning & Described & { readonly changes: Changes };
 
 /**
  * A run of checkpoints over a document. Stop it, look at it, and continue where it was, in this process or another one.
@@ -130,7 +92,6 @@ export class RunHandle extends EventEmitter<RunEvents> {
  */
 export class Engine extends Run {
   readonly #cluster: EngineCluster;
-  readonly #clock: Clock;
   readonly #command: readonly string[] | undefined;
   readonly #registrations: Registrations = new Registrations();
   readonly #resources: Map<string, ResourceOptions> = new Map();
@@ -141,7 +102,6 @@ export class Engine extends Run {
   constructor(cluster: EngineCluster, options: EngineOptions) {
     super(cluster, options);
     this.#cluster = cluster;
-    this.#clock = options.clock ?? systemClock;
     this.#command = options.command;
   }
 
@@ -168,23 +128,59 @@ export class Engine extends Run {
   resource(name: string, options: ResourceOptions): this {
     this.#idle();
     if (!aName.holds(name)) throw bad(`the name of a resource must be ${aName.is}`);
+    checkOptions(options, resourceRules, { of: `the resource "${name}"` });
+    for (const job of ['snapshot', 'restore'] as const)
+      if (!aText.holds(options[job])) throw bad(`the resource "${name}" needs \`${job}\`, the name of a checkpoint`);
     this.#resources.set(name, options);
     return this;
   }
 
   /**
-   * What `execute` would do, and why.
+   * What `execute` would do, and why. It runs nothing.
    * @example
    * console.log(String(await engine.plan({ from: 'install' })));
-   * @throws EngineError `bad_options`
+   * @throws EngineError `bad_options`, `changed`
    */
   async plan(options: PlanOptions = {}): Promise<Plan> {
-    return planOf(await this.#known(), options);
+    checkOptions(options, rules, { of: 'plan' });
+    const survey = await this.#survey(await this.facts());
+    return planOf(survey, options, survey.changes);
   }
 
   /** Each checkpoint, and whether the run can start there. */
   async resumable(): Promise<StartingPoint[]> {
-    return startingPoints(await this.#known());
+    return startingPoints(await this.#survey(await this.facts()));
+  }
+
+  /**
+   * Lets a completed checkpoint stay completed as it is registered now, or although it is not registered any more.
+   * @throws EngineError `bad_options` if it is not completed, `busy`
+   */
+  async accept(name: string): Promise<void> {
+    await this.#amend(name, false);
+  }
+
+  /**
+   * Completes a checkpoint without running it, since its work was done by hand. Nothing that it has half done is undone.
+   * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`
+   */
+  async markDone(name: string): Promise<void> {
+    await this.#amend(name, true);
+  }
+
+  async #amend(name: string, completes: boolean): Promise<void> {
+    this.#idle();
+    const { owner, taken } = await Ownership.take({ cluster: this.#cluster, run: this.run, clock: this.clock });
+    try {
+      const survey = await this.#survey(taken);
+      const { step, renewed, status } = amendment(survey, taken, name, completes);
+      if (step !== undefined)
+        await owner.complete({ draft: { id: `done ${name}`, from: 0, operations: [] }, step, lines: [] });
+      await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed }]);
+      if (status !== taken.status) await this.#list(status);
+    } finally {
+      await owner.close();
+    }
   }
 
   /**
@@ -199,104 +195,109 @@ export class Engine extends Run {
     checkOptions(options, rules, { of: 'execute' });
     this.#idle();
     this.#isRunning = true;
-    const early: Order[] = [];
-    let order = (one: Order): void => void early.push(one);
-    const start = async (handle: RunHandle): Promise<RunResult> => {
+    const orders: Orders = { early: [], cancel: new AbortController() };
+    const start = async (handle: RunHandle, accept: () => void): Promise<RunResult> => {
       try {
-        return await this.#execute(options, handle, early, (next) => (order = next));
+        return await this.#execute(options, handle, orders, accept);
+      } catch (error) {
+        if (orders.conductor !== undefined || !orders.cancel.signal.aborted) throw error;
+        return { status: 'cancelled', failed: [] };
       } finally {
         this.#isRunning = false;
       }
     };
-    return new RunHandle(start, (one) => order(one));
+    return new RunHandle(start, (order) => pass(order, orders));
   }
 
-  async #execute(
-    options: ExecuteOptions,
-    handle: RunHandle,
-    early: readonly Order[],
-    listen: (order: (order: Order) => void) => void,
-  ): Promise<RunResult> {
-    const { dryRun = false, stopOnError = true, concurrency = 8, takeOver = false } = options;
-    let conductor: Conductor | undefined;
-    // oxlint-disable-next-line no-restricted-globals -- people want to know which process has the run
-    const by = `${process.pid}@${hostname()}`;
+  async #execute(options: ExecuteOptions, handle: RunHandle, orders: Orders, accept: () => void): Promise<RunResult> {
+    const { dryRun: isDryRun = false, stopOnError = true, concurrency = 8, takeOver = false, confirm } = options;
+    const { signal } = orders.cancel;
+    const place = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
     const { owner, taken } = await Ownership.take({
-      ...{ cluster: this.#cluster, run: this.run, clock: this.#clock, by, isForced: takeOver },
-      onOrder: (order) => conductor?.order(order),
-      onLoss: (error) => conductor?.abandon(error),
+      ...{ ...place, isForced: takeOver, signal },
+      onOrder: (order) => pass(order, orders),
+      onLoss: (error) => orders.conductor?.abandon(error),
     });
     try {
-      const known = await this.#known(taken.completed);
-      const plan = planOf(known, options);
-      conductor = new Conductor({
-        ...{ run: this.run, cluster: this.#cluster, clock: this.#clock, owner, taken, plan, codeOf: known.codeOf },
-        ...{ stopOnError, concurrency, isDryRun: dryRun, resources: this.#resources },
-        checkpoints: new Map(known.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])),
+      const survey = await this.#survey(taken, signal);
+      const plan = planOf(survey, options, survey.changes);
+      const conductor = new Conductor({
+        ...{
+          ...place,
+          owner,
+          taken,
+          plan,
+          stopOnError,
+          concurrency,
+          resources: this.#resources,
+          secrets: this.secrets,
+        },
+        ...{ codeOf: survey.codeOf, missing: survey.missing, renewed: survey.changes.renewed },
+        checkpoints: new Map(survey.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])),
         onStep: (step, percent) => handle.tell(step, percent),
         onLines: (lines) => {
           for (const line of lines) handle.emit('line', line);
         },
       });
-      for (const order of early) conductor.order(order);
-      listen((order) => conductor?.order(order));
-      void this.#list('running', by);
-      const result = await conductor.run();
-      await this.#list(result.status, by);
+      if (confirm !== undefined && !isDryRun && plan.undo.length + plan.clean.length > 0) {
+        const cancelled = new Promise<false>((resolve) => void onAbort(signal, () => resolve(false)));
+        const answer: unknown = await Promise.race([confirm(plan), cancelled]);
+        if (answer !== true) orders.cancel.abort();
+      }
+      signal.throwIfAborted();
+      orders.conductor = conductor;
+      for (const order of orders.early) conductor.order(order);
+      await conductor.begin();
+      const listed = (isDryRun ? Promise.resolve() : this.#list('running')).then(accept);
+      const result = await conductor.run((status) => listed.then(() => this.#list(status)));
+      await listed;
       return result;
     } finally {
-      this.#completed = new Set((await this.overview().catch(() => undefined))?.completed.map(({ name }) => name));
+      if (orders.conductor !== undefined) this.#know(await this.overview().catch(() => undefined));
       await owner.close();
     }
   }
 
-  /** The list of runs may be on a node that is away, and no run waits for that. */
-  async #list(status: RunStatus, by: string): Promise<void> {
+  /** The list of runs may be on a node that is away, and no run waits long for that. */
+  async #list(status: RunStatus): Promise<void> {
     const command = this.#command && { command: this.#command };
-    const run: ListedRun = { name: this.run, status, by, time: wallClock(), ...command };
+    const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command };
     const list = this.#cluster.actor(runsKind, listKey);
-    const patience = pause(listMs, { clock: this.#clock });
+    const patience = pause(listMs, { clock: this.clock });
     await Promise.race([list.call('list', run, { timeout: Infinity }).catch(() => undefined), patience]);
   }
 
-  /** @throws EngineError `bad_options` with what is wrong with the arguments of a checkpoint; then nothing runs */
-  async #known(completed?: Known['completed']): Promise<Known> {
+  /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */
+  async #survey(facts: Facts, signal?: AbortSignal): Promise<Survey> {
+    if (facts.isRemoved === true) throw bad(`the run "${this.run}" is partly removed; remove it again`);
     const checkpoints = this.#registrations.checkpoints();
-    const done = completed ?? (await this.overview()).completed;
-    this.#completed = new Set(done.map(({ name }) => name));
-    const codes = await this.#describe(checkpoints);
-    return { checkpoints, completed: done, codeOf: (job) => codes.get(job) ?? '' };
+    this.#know(facts);
+    const described = await describe({
+      cluster: this.#cluster,
+      checkpoints,
+      resources: this.#resources,
+      facts,
+      signal,
+    });
+    const known = { checkpoints, completed: facts.completed, begun: facts.leftovers?.begun, ...described };
+    return { ...known, changes: changesOf(known) };
   }
 
-  async #describe(checkpoints: readonly Checkpoint[]): Promise<ReadonlyMap<string, string>> {
-    const byJob = new Map<string, Checkpoint[]>();
-    for (const checkpoint of checkpoints) byJob.set(checkpoint.job, [...(byJob.get(checkpoint.job) ?? []), checkpoint]);
-    const found = await Promise.all(
-      [...byJob].map(async ([job, users]) => {
-        const { code, problems } = await this.#description(job, users);
-        for (const [at, problem] of problems.entries())
-          if (problem !== undefined) throw bad(`the arguments of "${users[at]?.name}": ${problem}`);
-        return [job, code] as const;
-      }),
-    );
-    return new Map(found);
+  #know(facts: Facts | undefined): void {
+    this.#completed = new Set(facts?.completed.map(({ name }) => name));
   }
 
-  /** Asks about fewer checkpoints at a time if their arguments are too large together. */
-  async #description(job: string, users: readonly Checkpoint[]): Promise<Description> {
-    const order: CheckpointOrder = { do: 'describe', args: users.map(({ args }) => args) };
-    try {
-      return (await this.#cluster.call(job, order, { timeout: Infinity })) as Description;
-    } catch (error) {
-      if (users.length === 1 || !(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
-      const half = users.length >> 1;
-      const first = await this.#description(job, users.slice(0, half));
-      const second = await this.#description(job, users.slice(half));
-      return { ...first, problems: [...first.problems, ...second.problems] };
-    }
+  protected override get isDefined(): boolean {
+    return this.#registrations.size > 0;
   }
 
   #idle(): void {
     if (this.#isRunning) throw new EngineError('busy', { detail: 'this engine executes the run now' });
   }
+}
+
+function pass(order: Order, { conductor, early, cancel }: Orders): void {
+  if (conductor !== undefined) conductor.order(order);
+  else if (order.is === 'cancel') cancel.abort(new EngineError('cancelled'));
+  else early.push(order);
 }

@@ -1,9 +1,11 @@
 /** The part of a run that its owner keeps in memory only: the process that executes it, its reports, and the listeners. */
+import type { DocumentOwner, Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { RunStatus, StepState } from '../plan/execution.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { Level } from './lines.ts';
-import type { CompletedStep, KeptRun, Leftovers, RunEvent, Tokens } from './run-state.ts';
+import type { KeptRun } from './kept-run.ts';
+import type { CompletedStep, Leftovers, RunEvent, Tokens } from './records.ts';
 import { RunState } from './run-state.ts';
 
 /** An order to the process that executes a run. */
@@ -30,7 +32,8 @@ export interface RunView {
 
 export interface Overview {
   readonly name: string;
-  readonly status: RunStatus;
+  /** `unknown`: nobody has executed a run of this name. */
+  readonly status: RunStatus | 'unknown';
   /** A process executes it now. If the status is `running` and this is false, that process is gone. */
   readonly isHeld: boolean;
   readonly by: string;
@@ -38,18 +41,31 @@ export interface Overview {
   readonly view: RunView | undefined;
 }
 
-/** The first message to the process that has taken a run. */
-export interface Taken {
-  readonly fence: number;
+/** What a plan is made from. Owners of earlier releases tell none of the optional properties. */
+export interface Facts {
   readonly completed: readonly CompletedStep[];
+  readonly leftovers?: Leftovers;
+  /** The node of the owner. */
+  readonly node?: string;
+  readonly status?: Overview['status'];
+  /** An attempt may have outlived its execution. */
+  readonly mayRun?: boolean;
+  /** Somebody has begun to remove the run. */
+  readonly isRemoved?: boolean;
+}
+
+/** The first message to the process that has taken a run. */
+export interface Taken extends Facts {
+  readonly fence: number;
   readonly leftovers: Leftovers;
+  /** Snapshots of earlier releases: after the last completed checkpoint, and before any. */
   readonly tokens: Tokens;
-  /** The states of resources before any checkpoint. */
   readonly first: Tokens;
 }
 
 interface Holder {
   readonly orders: Order[];
+  readonly isDryRun: boolean;
   isOver: boolean;
 }
 
@@ -59,6 +75,8 @@ export class LiveRun {
   readonly wakeUp: WakeUp = new WakeUp();
   #holder: Holder | undefined;
   #view: RunView | undefined;
+  /** The document of a dry run. */
+  #copy: DocumentOwner | undefined;
 
   constructor(name: string, kept?: KeptRun) {
     this.name = name;
@@ -71,17 +89,42 @@ export class LiveRun {
   }
 
   overview(): Overview {
-    const { status, by, completed } = this.state;
-    return { name: this.name, status, isHeld: this.#holder !== undefined, by, completed, view: this.#view };
+    const { by, completed } = this.state;
+    const isHeld = this.#holder !== undefined;
+    const status = this.state.status ?? (isHeld && this.#holder?.isDryRun !== true ? 'running' : 'unknown');
+    return { name: this.name, status, isHeld, by, completed, view: this.#view };
   }
 
-  taken(): Taken {
-    const { fence, completed, leftovers, tokens, firstTokens: first } = this.state;
-    return { fence, completed, leftovers, tokens, first };
+  facts(node: string): Taken {
+    const {
+      fence,
+      completed,
+      leftovers,
+      tokens,
+      firstTokens: first,
+      status = 'unknown',
+      mayRun,
+      isRemoved,
+    } = this.state;
+    return { fence, completed, leftovers, tokens, first, node, status, mayRun, isRemoved };
+  }
+
+  /** Gives a dry run a document of its own. */
+  rehearse(fence: number, kept: number): void {
+    this.state.check(fence);
+    this.#copy = this.state.copy(kept);
+  }
+
+  /** The document that a transaction works on. @throws EngineError `unavailable` */
+  documentOf(draft: Draft | undefined): DocumentOwner {
+    if (draft?.scope === undefined || !('isDryRun' in draft.scope)) return this.state.document;
+    if (this.#copy !== undefined) return this.#copy;
+    throw new EngineError('unavailable', { detail: 'the owner of the run has started again during the dry run' });
   }
 
   report(fence: number, view: RunView): void {
     this.state.check(fence);
+    if (this.#holder?.isDryRun === true) return;
     this.#view = view;
     this.wakeUp.all();
   }
@@ -98,11 +141,11 @@ export class LiveRun {
    * Makes the caller the one who executes the run, for as long as he listens. `begin` makes him the owner, if he was not before.
    * @throws EngineError `busy`
    */
-  hold(isForced: boolean, begin: () => void): (signal: AbortSignal) => AsyncGenerator<Order> {
+  hold(isForced: boolean, isDryRun: boolean, begin: () => void): (signal: AbortSignal) => AsyncGenerator<Order> {
     if (this.#holder !== undefined && !isForced) throw new EngineError('busy', { detail: this.state.by });
     if (this.#holder !== undefined) this.#holder.isOver = true;
     begin();
-    const holder: Holder = { orders: [], isOver: false };
+    const holder: Holder = { orders: [], isDryRun, isOver: false };
     this.#holder = holder;
     this.wakeUp.all();
     return (signal) => this.#orders(holder, signal);
@@ -116,7 +159,7 @@ export class LiveRun {
         else yield order;
       }
     } finally {
-      if (this.#holder === holder) this.#holder = undefined;
+      if (this.#holder === holder) [this.#holder, this.#copy] = [undefined, undefined];
       this.wakeUp.all();
     }
   }

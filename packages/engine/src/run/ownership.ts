@@ -1,23 +1,33 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
-import { pause, type Clock } from '@muster/base';
+import { onAbort, pause, type Clock } from '@muster/base';
+import { hostname } from 'node:os';
+import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { explained, valueOf } from './reply.ts';
-import type { RunEvent } from './run-state.ts';
+import type { RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
 
 export interface OwnershipOptions {
   readonly cluster: WithActors;
   readonly run: string;
   readonly clock: Clock;
-  readonly by: string;
-  readonly isForced: boolean;
-  readonly onOrder: (order: Order) => void;
+  readonly isForced?: boolean;
+  readonly isDryRun?: boolean;
+  /** Ends the wait for the run. */
+  readonly signal?: AbortSignal;
+  readonly onOrder?: (order: Order) => void;
   /** Another process has the run. */
-  readonly onLoss: (error: unknown) => void;
+  readonly onLoss?: (error: unknown) => void;
+}
+
+/** This process and its machine, for people. */
+export function thisProcess(): string {
+  // oxlint-disable-next-line no-restricted-globals -- people want to know which process has the run
+  return `${process.pid}@${hostname()}`;
 }
 
 export class Ownership {
@@ -33,15 +43,18 @@ export class Ownership {
     this.#client = new OwnerClient(options.cluster, options.run, options.clock);
   }
 
-  /** @throws EngineError `busy` */
+  /** @throws EngineError `busy`; the reason of the signal */
   static async take(options: OwnershipOptions): Promise<{ readonly owner: Ownership; readonly taken: Taken }> {
     const owner = new Ownership(options);
+    const { signal } = options;
+    let forget: (() => void) | undefined;
     const taken = await new Promise<Taken>((resolve, reject) => {
+      forget = signal && onAbort(signal, () => (owner.#end.abort(), reject(signal.reason)));
       owner.#holding = owner.#hold(resolve).catch((error: unknown) => {
         reject(error);
-        if (owner.#fence !== 0 && !owner.#end.signal.aborted) options.onLoss(error);
+        if (owner.#fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
       });
-    });
+    }).finally(() => forget?.());
     return { owner, taken };
   }
 
@@ -65,6 +78,16 @@ export class Ownership {
     await this.#client.value('complete', { fence: this.#fence, ...completion });
   }
 
+  /** Gives a dry run its own document, in which only the first `kept` checkpoints are completed. */
+  async rehearse(kept: number): Promise<void> {
+    await this.#client.value('rehearse', { fence: this.#fence, kept });
+  }
+
+  /** Changes the document of a dry run. @throws EngineError `conflict`, … */
+  async commit(draft: Draft): Promise<void> {
+    await this.#client.commit(draft);
+  }
+
   async report(view: RunView): Promise<void> {
     await this.#client.value('report', { fence: this.#fence, view });
   }
@@ -77,16 +100,17 @@ export class Ownership {
 
   /** The owner of the run may move or start again, which changes nothing about who has the run. */
   async #hold(taken: (taken: Taken) => void): Promise<void> {
-    const { by, isForced, onOrder, clock } = this.#options;
+    const { isForced, isDryRun = false, onOrder, clock } = this.#options;
+    const by = thisProcess();
     const { signal } = this.#end;
     while (!signal.aborted) {
       const known = this.#fence === 0 ? { isForced } : { fence: this.#fence };
       try {
         let isFirst = true;
-        for await (const row of this.#client.stream('hold', { by, ...known } satisfies Holding, signal)) {
+        for await (const row of this.#client.stream('hold', { by, isDryRun, ...known } satisfies Holding, signal)) {
           const answer = valueOf(row);
           if ('again' in answer) continue;
-          if (!isFirst) onOrder(answer.value as Order);
+          if (!isFirst) onOrder?.(answer.value as Order);
           else {
             const first = answer.value as Taken;
             this.#fence = first.fence;

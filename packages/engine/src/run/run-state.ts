@@ -3,93 +3,44 @@
  * actor can repeat them. Everything that depends on an owner names his fence, and events of earlier owners are refused.
  */
 import { EngineError } from '../errors.ts';
-import type { DocumentEvent, Draft } from '../document/owner.ts';
+import type { Draft } from '../document/owner.ts';
 import { DocumentOwner } from '../document/owner.ts';
-import type { NodeRecord, Tree } from '../document/tree.ts';
-import { differences, emptyTree, treeOf, withRecords } from '../document/tree.ts';
-import type { Completed } from '../plan/plan.ts';
+import type { Tree } from '../document/tree.ts';
+import { hashOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
-import type { LogLine } from './lines.ts';
+import { History } from './history.ts';
+import type { KeptRun } from './kept-run.ts';
 import { Lines } from './lines.ts';
-
-/** The results of `snapshot` by resource, which `restore` needs. */
-export type Tokens = Readonly<Record<string, unknown>>;
-
-export interface CompletedStep extends Completed {
-  /** The revision of the document that has its changes. */
-  readonly revision: number;
-  /** The states of all resources at that moment; in events, of those that it has changed. */
-  readonly tokens: Tokens;
-  /** The facts that undoing it requires. `undefined`: it has changed the document only. */
-  readonly undo: Begun | undefined;
-}
-
-/** A checkpoint that may have left something outside of the document: it began, and did not complete. */
-export interface Begun {
-  readonly name: string;
-  readonly job: string;
-  readonly args: unknown;
-  readonly compensate: string | undefined;
-  readonly resources: readonly string[];
-}
-
-export type RunEvent =
-  | { readonly is: 'document'; readonly event: DocumentEvent }
-  | { readonly is: 'owned'; readonly by: string }
-  | { readonly is: 'begun'; readonly step: Begun }
-  | { readonly is: 'cleaned'; readonly name: string }
-  /** Follows the event of its commit. */
-  | { readonly is: 'completed'; readonly step: Omit<CompletedStep, 'revision'> }
-  /** The last completed checkpoint was undone outside of the document. */
-  | { readonly is: 'undone'; readonly name: string }
-  /** The document goes back to where the remaining completed checkpoints have left it. */
-  | { readonly is: 'returned' }
-  | { readonly is: 'tokens'; readonly tokens: Tokens }
-  /** A resource is as its token says. */
-  | { readonly is: 'restored'; readonly resource: string }
-  /** `batch`: counted by the owner of the run, whose message may come twice. */
-  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number }
-  | { readonly is: 'status'; readonly status: RunStatus }
-  /** For the run that lists the others. */
-  | { readonly is: 'listed'; readonly run: ListedRun };
-
-export interface ListedRun {
-  readonly name: string;
-  readonly status: RunStatus;
-  /** The process that executes it or has done so, and its machine. */
-  readonly by: string;
-  /** Milliseconds since 1970. */
-  readonly time: number;
-  /** Words with which `muster runs resume` continues it. */
-  readonly command?: readonly string[] | undefined;
-}
-
-interface Point {
-  readonly step: CompletedStep;
-  readonly tree: Tree;
-}
-
-/** Work that has to be done before the run can continue. */
-export interface Leftovers {
-  /** Checkpoints that began and did not complete. */
-  readonly begun: readonly Begun[];
-  /** Resources that differ from their tokens. */
-  readonly resources: readonly string[];
-  /** The document has changes of checkpoints that were undone. */
-  readonly isAhead: boolean;
-}
+import type {
+  Begun,
+  CompletedStep,
+  Leftovers,
+  ListedRun,
+  ResourceOptions,
+  Resources,
+  RunEvent,
+  Snapshot,
+  Tokens,
+} from './records.ts';
 
 export class RunState {
   readonly document: DocumentOwner;
+  readonly #history: History;
   #fence: number;
   #by: string;
-  #status: RunStatus;
-  #points: Point[];
-  /** The states of resources before any checkpoint has changed them. */
+  /** `undefined`: no execution has begun. */
+  #status: RunStatus | undefined;
+  #mayRun: boolean;
+  #isRemoved: boolean;
+  /** The document before the last event, if that has changed it. */
+  #previous: Tree | undefined;
+  /** The snapshots that earlier releases took before any checkpoint. */
   #tokens: Tokens;
+  /** All that were ever taken, by their hash. */
+  readonly #snapshots: Map<string, Snapshot> = new Map();
+  readonly #resources: Map<string, ResourceOptions>;
   readonly #begun: Map<string, Begun>;
   readonly #dirty: Set<string>;
-  #isAhead: boolean;
   /** The last lines that the owner of the run has sent. */
   #batch: number;
   readonly lines: Lines;
@@ -99,16 +50,21 @@ export class RunState {
   constructor(kept?: KeptRun) {
     if (kept !== undefined && kept.version !== 1)
       throw new EngineError('newer_format', { detail: `version ${String(kept.version)}` });
-    const trees = kept === undefined ? [emptyTree] : treesOf(kept.trees);
-    this.document = new DocumentOwner(trees.at(-1), kept?.revision, kept?.commits);
+    const { history, head } = History.from(kept);
+    this.#history = history;
+    this.document = new DocumentOwner(head, kept?.revision, kept?.commits);
     this.#fence = kept?.fence ?? 0;
     this.#by = kept?.by ?? '';
-    this.#status = kept?.status ?? 'paused';
-    this.#points = (kept?.completed ?? []).map((step, at) => ({ step, tree: trees[at] ?? emptyTree }));
+    this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
+    this.#mayRun = kept?.mayRun ?? false;
+    this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
+    for (const snapshot of kept?.snapshots ?? []) this.#snapshots.set(hashOf(snapshot), snapshot);
+    if (kept?.snapshots === undefined) for (const { tokens } of [this, ...this.completed]) this.#remember(tokens);
+    this.#remember(this.#tokens);
+    this.#resources = new Map(kept?.resources);
     this.#begun = new Map(kept?.begun.map((step) => [step.name, step]));
     this.#dirty = new Set(kept?.dirty);
-    this.#isAhead = kept?.isAhead ?? false;
     this.#batch = kept?.batch ?? 0;
     this.lines = new Lines(kept?.lines, kept?.firstLine);
     this.runs = new Map(kept?.runs.map((run) => [run.name, run]));
@@ -122,25 +78,48 @@ export class RunState {
     return this.#by;
   }
 
-  get status(): RunStatus {
+  get status(): RunStatus | undefined {
     return this.#status;
   }
 
+  /** Whether an attempt may have outlived its execution. */
+  get mayRun(): boolean {
+    return this.#status === 'running' || this.#mayRun;
+  }
+
+  get isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
   get completed(): CompletedStep[] {
-    return this.#points.map(({ step }) => step);
+    return this.#history.completed;
   }
 
   get leftovers(): Leftovers {
-    return { begun: [...this.#begun.values()], resources: [...this.#dirty], isAhead: this.#isAhead };
+    return { begun: [...this.#begun.values()], resources: [...this.#dirty], isAhead: this.#history.isAhead };
   }
 
   get firstTokens(): Tokens {
     return this.#tokens;
   }
 
-  /** The states of resources that belong to the document as it is. */
+  /** What an earlier release would restore. */
   get tokens(): Tokens {
-    return { ...this.#tokens, ...this.#points.at(-1)?.step.tokens };
+    return { ...this.#tokens, ...this.#history.last?.tokens };
+  }
+
+  get snapshots(): Snapshot[] {
+    return [...this.#snapshots.values()];
+  }
+
+  get resources(): Resources {
+    return [...this.#resources];
+  }
+
+  /** Whether an earlier release would restore the wrong snapshots. */
+  get hasFreshSnapshots(): boolean {
+    const steps = [...this.#begun.values(), ...this.completed.flatMap(({ undo }) => undo ?? [])];
+    return steps.some(({ before, resources }) => before !== undefined && resources.length > 0);
   }
 
   /** @throws EngineError `taken_over` */
@@ -154,14 +133,39 @@ export class RunState {
    */
   complete(fence: number, draft: Draft, step: Omit<CompletedStep, 'revision'>): RunEvent[] {
     this.check(fence);
-    if (this.#points.some((point) => point.step.name === step.name)) return [];
+    if (this.#history.has(step.name)) return [];
     const event = this.document.merge(draft);
-    return [...(event === undefined ? [] : [{ is: 'document', event } as const]), { is: 'completed', step }];
+    if (event === undefined) return [{ is: 'completed', step, isBare: true }];
+    return [
+      { is: 'document', event },
+      { is: 'completed', step },
+    ];
+  }
+
+  /** What to record for an event of the process that executes the run. */
+  noted(event: RunEvent): RunEvent[] {
+    if (event.is !== 'returned') return [event];
+    // The message may come twice.
+    if (!this.#history.isAhead) return [];
+    return [this.#history.hasUpdates ? { is: 'rewound' } : event];
+  }
+
+  /** A copy of the document for a dry run, as it would be if only the first `kept` checkpoints stayed. */
+  copy(kept: number): DocumentOwner {
+    const { tree, revision } = this.document;
+    const copy = new DocumentOwner(tree, revision);
+    const back = this.#history.treeWith(kept, revision);
+    if (back !== undefined) restore(copy, back, kept === 0);
+    return copy;
   }
 
   apply(event: RunEvent): void {
+    const previous = this.#previous;
+    this.#previous = undefined;
     switch (event.is) {
       case 'document':
+        this.#previous = this.document.tree;
+        if (event.event.is === 'commit') this.#history.updated(event.event.operations);
         return this.document.apply(event.event);
       case 'owned':
         this.#fence += 1;
@@ -171,34 +175,20 @@ export class RunState {
       case 'begun':
         this.#begun.set(event.step.name, event.step);
         for (const resource of event.step.resources) this.#dirty.add(resource);
-        return;
+        return this.#remember(event.step.before ?? {});
       case 'cleaned':
         this.#begun.delete(event.name);
         return;
-      case 'completed': {
-        const { revision, tree } = this.document;
-        const { name, tokens } = event.step;
-        this.#begun.delete(name);
-        for (const resource of Object.keys(tokens)) this.#dirty.delete(resource);
-        const step = { ...event.step, tokens: { ...this.tokens, ...tokens }, revision };
-        this.#points.push({ step, tree });
-        return;
-      }
+      case 'completed':
+        return this.#completed(event.step, event.isBare === true ? undefined : previous);
       case 'undone':
-        if (this.#points.at(-1)?.step.name !== event.name) return;
-        for (const resource of this.#points.pop()?.step.undo?.resources ?? []) this.#dirty.add(resource);
-        this.#isAhead = true;
-        return;
-      case 'returned': {
-        const point = this.#points.at(-1);
-        this.document.apply({ is: 'restore', to: point?.step.revision ?? 0 }, point?.tree ?? emptyTree);
-        if (point === undefined) this.document.apply({ is: 'clear' });
-        this.#isAhead = false;
-        return;
-      }
+        return this.#undone(event.name);
+      case 'returned':
+      case 'rewound':
+        return this.#returned(event.is === 'rewound');
       case 'tokens':
         this.#tokens = { ...this.#tokens, ...event.tokens };
-        return;
+        return this.#remember(event.tokens);
       case 'restored':
         this.#dirty.delete(event.resource);
         return;
@@ -208,10 +198,15 @@ export class RunState {
         return this.lines.add(event.lines);
       case 'status':
         this.#status = event.status;
+        this.#mayRun = event.mayRun === true;
+        for (const [name, resource] of event.resources ?? []) this.#resources.set(name, resource);
+        return this.#history.renew(event.renewed ?? []);
+      case 'removing':
+        this.#isRemoved = true;
         return;
       case 'listed':
         this.runs.delete(event.run.name);
-        this.runs.set(event.run.name, event.run);
+        if (event.isRemoved !== true) this.runs.set(event.run.name, event.run);
         return;
       default:
         // Leaving one out would change all that follows.
@@ -219,30 +214,51 @@ export class RunState {
     }
   }
 
-  /** All of it as plain data. Revisions that completed checkpoints keep cost what differs between them. */
+  #completed(step: Omit<CompletedStep, 'revision'>, before: Tree | undefined): void {
+    const { revision, tree } = this.document;
+    this.#begun.delete(step.name);
+    for (const resource of Object.keys(step.tokens)) this.#dirty.delete(resource);
+    this.#remember(step.tokens);
+    this.#history.add({ ...step, tokens: { ...this.tokens, ...step.tokens }, revision }, before ?? tree, tree);
+  }
+
+  #undone(name: string): void {
+    const { last } = this.#history;
+    if (last?.name !== name) return;
+    for (const resource of last.undo?.resources ?? []) this.#dirty.add(resource);
+    this.#history.undo();
+  }
+
+  #returned(keepsUpdates: boolean): void {
+    const history = this.#history;
+    const tree = keepsUpdates ? history.treeWith(Infinity, this.document.revision + 1) : undefined;
+    restore(this.document, tree ?? history.lastTree, history.last === undefined);
+    history.returned();
+  }
+
+  #remember(tokens: Tokens): void {
+    for (const [resource, token] of Object.entries(tokens))
+      this.#snapshots.set(hashOf({ resource, token }), { resource, token });
+  }
+
+  /** All of it as plain data. */
   keep(): KeptRun {
-    const trees = [...this.#points.map(({ tree }) => tree), this.document.tree];
     return {
       version: 1,
       revision: this.document.revision,
       commits: this.document.commits,
       fence: this.#fence,
       by: this.#by,
-      status: this.#status,
-      trees: trees.map((tree, at) => {
-        const changes = [
-          ...differences(trees[at - 1] ?? { records: undefined, children: undefined, names: undefined }, tree),
-        ];
-        return {
-          put: changes.flatMap(({ after }) => after ?? []),
-          removed: changes.flatMap(({ key, after }) => (after === undefined ? [key] : [])),
-        };
-      }),
-      completed: this.completed,
+      status: this.#status ?? 'paused',
+      hasStatus: this.#status !== undefined,
+      mayRun: this.#mayRun,
+      isRemoved: this.#isRemoved,
+      ...this.#history.keep(this.document.tree),
       tokens: this.#tokens,
+      snapshots: this.snapshots,
+      resources: this.resources,
       begun: [...this.#begun.values()],
       dirty: [...this.#dirty],
-      isAhead: this.#isAhead,
       batch: this.#batch,
       lines: [...this.lines.all()],
       firstLine: this.lines.first,
@@ -251,37 +267,7 @@ export class RunState {
   }
 }
 
-interface KeptTree {
-  readonly put: readonly NodeRecord[];
-  readonly removed: readonly string[];
-}
-
-/** A run as its actor stores it. */
-export interface KeptRun {
-  readonly version: 1;
-  readonly revision: number;
-  readonly commits: readonly (readonly [string, number])[];
-  readonly fence: number;
-  readonly by: string;
-  readonly status: RunStatus;
-  /** The differences from one kept tree to the next. The last tree is the document as it is. */
-  readonly trees: readonly KeptTree[];
-  readonly completed: readonly CompletedStep[];
-  readonly tokens: Tokens;
-  readonly begun: readonly Begun[];
-  readonly dirty: readonly string[];
-  readonly isAhead: boolean;
-  readonly batch: number;
-  readonly lines: readonly LogLine[];
-  readonly firstLine: number;
-  readonly runs: readonly ListedRun[];
-}
-
-function treesOf(kept: readonly KeptTree[]): Tree[] {
-  let before: Tree | undefined;
-  return kept.map(({ put, removed }) => {
-    if (before === undefined) return (before = treeOf(put));
-    if (put.length === 0 && removed.length === 0) return before;
-    return (before = withRecords(before, put, removed));
-  });
+function restore(document: DocumentOwner, tree: Tree, startsOver: boolean): void {
+  document.apply({ is: 'restore', to: 0 }, tree);
+  if (startsOver) document.apply({ is: 'clear' });
 }

@@ -1,27 +1,61 @@
-import { systemClock, type Clock } from '@muster/base';
+import { ClusterError, isObject, systemClock, wallClock, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
+import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
+import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
-import type { Order, Overview } from './live-run.ts';
+import type { Facts, Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
 import { readPage } from '../pages.ts';
-import { defaultLines } from './lines.ts';
 import { OwnerClient } from './owner-client.ts';
+import { remove } from './removal.ts';
 import { valueOf } from './reply.ts';
-import type { ListedRun } from './run-state.ts';
+import type { ListedRun } from './records.ts';
 
 export interface RunOptions {
   /** The name of the run. Another process continues a run by its name. */
   readonly run: string;
+  /** What checkpoints get as `ctx.secrets`. The run stores none of it, and masks the values in its log. */
+  readonly secrets?: Readonly<Record<string, string>> | undefined;
   readonly clock?: Clock | undefined;
 }
 
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
 
+/** Lines that one message asks for. */
+const pageLines = 5_000;
+
 /** All runs of a cluster, the latest last. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
   return (await new OwnerClient(cluster, listKey).value('runs')) as ListedRun[];
+}
+
+/**
+ * Removes all runs that nobody has executed for `olderThan` milliseconds, whatever their status. Resolves with their names.
+ * @throws what `remove` throws for the first run that fails, after it has tried all
+ */
+export async function removeRuns(
+  cluster: EngineCluster,
+  { olderThan, secrets }: { readonly olderThan: number } & Pick<RunOptions, 'secrets'>,
+): Promise<string[]> {
+  if (typeof olderThan !== 'number' || !(olderThan >= 0))
+    throw bad(`\`olderThan\` must be 0 or more milliseconds; got ${String(olderThan)}`);
+  const old = (await listRuns(cluster)).filter(({ time }) => time <= wallClock() - olderThan);
+  const removed: string[] = [];
+  const errors: unknown[] = [];
+  for (const { name } of old) {
+    try {
+      // It may have been executed while others were removed.
+      if ((await listRuns(cluster)).some((run) => run.name === name && run.time > wallClock() - olderThan)) continue;
+      await new Run(cluster, { run: name, secrets }).remove();
+      removed.push(name);
+    } catch (error) {
+      if (!(error instanceof EngineError && ['busy', 'unknown_run'].includes(error.code))) errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
+  return removed;
 }
 
 /**
@@ -35,15 +69,45 @@ export class Run {
   /** The document that all checkpoints share. */
   readonly document: Document;
   protected readonly client: OwnerClient;
+  protected readonly clock: Clock;
+  readonly #secrets: RunOptions['secrets'];
+  readonly #cluster: WithActors;
 
-  constructor(cluster: WithActors, { run, clock = systemClock }: RunOptions) {
+  constructor(cluster: WithActors, { run, clock = systemClock, secrets }: RunOptions) {
     if (!aName.holds(run)) throw bad(`the name of a run must be ${aName.is}`);
+    if (secrets !== undefined && !isObject(secrets)) throw bad('`secrets` must be an object of texts');
+    for (const [name, value] of Object.entries(secrets ?? {}))
+      if (typeof value !== 'string')
+        throw bad(`the secret "${name}" must be a text; it is of the type ${typeof value}`);
     this.run = run;
+    this.clock = clock;
+    this.#secrets = secrets && { ...secrets };
+    this.#cluster = cluster;
     this.client = new OwnerClient(cluster, run, clock);
     this.document = new Document(this.client);
   }
 
-  /** The state of the run now. */
+  /** No property, so that printing the run shows none of them. */
+  protected get secrets(): RunOptions['secrets'] {
+    return this.#secrets;
+  }
+
+  /** Whether this process defines the run, so that it is known before its first execution. */
+  protected get isDefined(): boolean {
+    return false;
+  }
+
+  protected async facts(): Promise<Facts & { readonly fence?: number }> {
+    try {
+      return (await this.client.value('facts')) as Facts;
+    } catch (error) {
+      // An owner of an earlier release has no such handler.
+      if (!(error instanceof EngineError && error.cause instanceof ClusterError)) throw error;
+      return { completed: (await this.overview()).completed };
+    }
+  }
+
+  /** The state of the run now. Its status is `unknown` if nobody has executed it. */
   async overview(): Promise<Overview> {
     return (await this.client.value('overview')) as Overview;
   }
@@ -56,19 +120,45 @@ export class Run {
     }
   }
 
-  /** Lines of all checkpoints, from all nodes. @throws EngineError */
+  /** Lines of all checkpoints, from all nodes: all, or the first `count`. @throws EngineError `unknown_run` */
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
-    const { count: wanted = defaultLines } = filter;
-    let lines: RunLine[] = [];
-    for (let most = wanted; ;) {
+    const { count: wanted = Infinity } = filter;
+    const lines: RunLine[] = [];
+    for (let most = pageLines; lines.length < wanted;) {
       const after = lines.at(-1)?.position ?? filter.after;
       const read = (count: number): Promise<RunLine[]> =>
         this.client.value('lines', { ...filter, after, count }) as Promise<RunLine[]>;
       const page = await readPage(Math.min(most, wanted - lines.length), read);
-      lines = [...lines, ...page.items];
+      if (page.items.length === 0) break;
+      for (const line of page.items) lines.push(line);
       most = page.count;
-      if (!(page.items.length >= most && lines.length < wanted)) return lines;
     }
+    const isDoubtful = lines.length === 0 && (filter.after ?? 0) === 0 && !this.isDefined;
+    if (isDoubtful && (await this.facts()).fence === 0) throw new EngineError('unknown_run', { detail: this.run });
+    return lines;
+  }
+
+  /** The same, and then new lines as they come, until no process executes the run. @throws EngineError `unknown_run` */
+  async *tail(filter: Omit<LineFilter, 'count'> = {}, signal?: AbortSignal): AsyncGenerator<RunLine> {
+    let { after } = filter;
+    for await (const { isHeld } of this.follow(signal)) {
+      const lines = await this.log({ ...filter, after });
+      yield* lines;
+      after = lines.at(-1)?.position ?? after;
+      if (!isHeld) return;
+    }
+  }
+
+  /**
+   * Removes the run: its document, its log, and through each resource's `discard` its snapshots. Nothing is undone, and a run of the
+   * same name begins anew. @throws EngineError `unknown_run`, `busy`, `failed`
+   */
+  async remove(): Promise<void> {
+    const cluster = this.#cluster as EngineCluster;
+    const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
+    if (isStored) await remove({ cluster, run: this.run, clock: this.clock, secrets: this.#secrets });
+    const wasListed = await new OwnerClient(cluster, listKey, this.clock).value('unlist', this.run);
+    if (!isStored && wasListed !== true) throw new EngineError('unknown_run', { detail: this.run });
   }
 
   /** The errors of the run: who, where, and what to do. */

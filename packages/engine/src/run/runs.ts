@@ -2,12 +2,14 @@ import type { Actor, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { Draft } from '../document/owner.ts';
 import type { Question } from '../document/queries.ts';
+import { EngineError } from '../errors.ts';
+import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
 import type { Order, RunView } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { reply } from './reply.ts';
-import type { CompletedStep, KeptRun, ListedRun, RunEvent } from './run-state.ts';
+import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
 
 /** The arguments of `complete`. */
 export interface Completion {
@@ -23,6 +25,8 @@ export interface Holding {
   /** Of a process that had the run before its owner was lost. */
   readonly fence?: number | undefined;
   readonly isForced?: boolean | undefined;
+  /** Processes of earlier releases do not say that. */
+  readonly isDryRun?: boolean | undefined;
 }
 
 type Context = MessageContext<RunEvent>;
@@ -38,29 +42,34 @@ export const runs: Actor = actor({
   durable: true,
   isolation: 'shared',
   throws: 'reply',
-  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'follow', 'lines', 'tail'],
+  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'follow', 'lines', 'tail'],
   init: (key) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
   snapshot: (run) => run.state.keep(),
   restore: (key, kept: KeptRun) => new LiveRun(key, kept),
   handlers: {
-    ask: async ({ state }: LiveRun, { question, draft }: { question: Question; draft?: Draft }) =>
-      reply(() => state.document.ask(question, draft)),
+    ask: async (run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) =>
+      reply(() => run.documentOf(draft).ask(question, draft)),
 
     /** For a list that no message can carry. The first row has the revision, and each further one an item. */
-    async *askInRows({ state }: LiveRun, { question, draft }: { question: Question; draft?: Draft }) {
-      const answer = reply(() => state.document.ask(question, draft));
+    async *askInRows(run: LiveRun, { question, draft }: { question: Question; draft?: Draft }) {
+      const answer = reply(() => run.documentOf(draft).ask(question, draft));
       if (answer.is !== 'value') return void (yield answer);
       yield { is: 'value', value: answer.value.revision };
       for (const value of answer.value.value as unknown[]) yield { is: 'value', value };
     },
 
-    commit: async ({ state }: LiveRun, { draft }: { draft: Draft }, ctx: Context) =>
+    commit: async (run: LiveRun, { draft }: { draft: Draft }, ctx: Context) =>
       reply(() => {
-        const event = state.document.merge(draft);
-        if (event !== undefined) ctx.record({ is: 'document', event });
-        return state.document.committed(draft.id);
+        const document = run.documentOf(draft);
+        const event = document.merge(draft);
+        if (event !== undefined && document === run.state.document) ctx.record({ is: 'document', event });
+        else if (event !== undefined) document.apply(event);
+        return document.committed(draft.id);
       }),
+
+    rehearse: async (run: LiveRun, { fence, kept }: { fence: number; kept: number }) =>
+      reply(() => run.rehearse(fence, kept)),
 
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
@@ -98,19 +107,25 @@ export const runs: Actor = actor({
     note: async ({ state }: LiveRun, { fence, events }: { fence: number; events: RunEvent[] }, ctx: Context) =>
       reply(() => {
         state.check(fence);
-        ctx.record(...events);
+        const noted = events.flatMap((event) => state.noted(event));
+        if (noted.length > 0) ctx.record(...noted);
       }),
 
-    async *hold(run: LiveRun, { by, fence, isForced = false }: Holding, ctx: Context) {
+    async *hold(run: LiveRun, { by, fence, isForced = false, isDryRun }: Holding, ctx: Context) {
       const isBack = fence !== undefined && fence === run.state.fence;
       const held = reply(() => {
         if (fence !== undefined) run.state.check(fence);
-        return run.hold(isForced || isBack, () => {
-          if (!isBack) ctx.record({ is: 'owned', by });
+        if (isDryRun === undefined && run.state.hasFreshSnapshots)
+          throw new EngineError('bad_options', {
+            detail:
+              'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
+          });
+        return run.hold(isForced || isBack, isDryRun === true, () => {
+          if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
         });
       });
       if (held.is !== 'value') return void (yield held);
-      yield { is: 'value', value: run.taken() };
+      yield { is: 'value', value: run.facts(ctx.node) };
       for await (const order of held.value(ctx.signal)) yield { is: 'value', value: order };
     },
 
@@ -121,10 +136,23 @@ export const runs: Actor = actor({
 
     overview: async (run: LiveRun) => reply(() => run.overview()),
 
+    facts: async (run: LiveRun, _: undefined, ctx: Context) => reply(() => run.facts(ctx.node)),
+
+    snapshots: async ({ state: { snapshots, resources } }: LiveRun) => reply(() => ({ snapshots, resources })),
+
+    remove: async ({ state }: LiveRun, { fence }: { fence: number }, ctx: Context) =>
+      reply(() => {
+        // The message may come twice.
+        if (state.fence === 0) return;
+        state.check(fence);
+        ctx.delete();
+      }),
+
     async *follow(run: LiveRun, _: undefined, { signal }: Context) {
       while (!signal.aborted) {
+        const { count } = run.wakeUp;
         yield reply(() => run.overview());
-        await run.wakeUp.next(signal);
+        if (count === run.wakeUp.count) await run.wakeUp.next(signal);
       }
     },
 
@@ -143,6 +171,12 @@ export const runs: Actor = actor({
 
     /** Of the run that lists the others. */
     list: async (_run: LiveRun, run: ListedRun, ctx: Context) => reply(() => ctx.record({ is: 'listed', run })),
+    unlist: async ({ state }: LiveRun, name: string, ctx: Context) =>
+      reply(() => {
+        const run = state.runs.get(name);
+        if (run !== undefined) ctx.record({ is: 'listed', run, isRemoved: true });
+        return run !== undefined;
+      }),
     runs: async ({ state }: LiveRun) => reply(() => [...state.runs.values()]),
   },
 }) as unknown as Actor; // its messages are the engine's own

@@ -10,10 +10,11 @@ import { childrenIn, countIn, recordIn, rootId, subtreeIn, treeOf, volatileId } 
 import { EngineError } from '../errors.ts';
 import type { Effect, ExecutionEvent } from '../plan/execution.ts';
 import { Execution } from '../plan/execution.ts';
-import { fingerprintOf, planOf } from '../plan/plan.ts';
+import { fingerprintOf } from '../plan/changes.ts';
+import { planOf } from '../plan/plan.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import { Registrations } from '../plan/registration.ts';
-import type { RunEvent } from '../run/run-state.ts';
+import type { RunEvent } from '../run/records.ts';
 import { RunState } from '../run/run-state.ts';
 import { entriesOf } from '../document/sorted-map.ts';
 import type { Tree } from '../document/tree.ts';
@@ -77,7 +78,7 @@ export class SimulatedRun {
   /** Somebody executes the run, from a random start if that is possible. Others may still believe that they have it. */
   #begin(choice: number): void {
     this.#record({ is: 'owned', by: `${choice}` });
-    const known = { checkpoints: this.#checkpoints, completed: this.#state.completed, codeOf: () => '' };
+    const known = { checkpoints: this.#checkpoints, completed: this.#state.completed, codeOf: () => ({ code: '' }) };
     const wanted = names[Math.floor(choice / 16) % 12];
     let plan = planOf(known);
     if (wanted !== undefined && choice % 7 === 0) {
@@ -145,7 +146,7 @@ export class SimulatedRun {
     const draft = jobs.get(name)?.draft;
     const checkpoint = this.#checkpoints.find((each) => each.name === name);
     if (draft === undefined || checkpoint === undefined) return false;
-    const step = { name, fingerprint: fingerprintOf(checkpoint, ''), tokens: {}, undo: undefined };
+    const step = { name, fingerprint: fingerprintOf(checkpoint, { code: '' }), tokens: {}, undo: undefined };
     try {
       const events = this.#state.complete(this.#bug === 'no fence' ? this.#state.fence : fence, draft, step);
       if (events.length > 0) same(fence, this.#state.fence, 'a process that has lost the run has changed it');
@@ -196,7 +197,7 @@ export class SimulatedRun {
 function fingerprintsOf(checkpoints: readonly Checkpoint[], done: readonly string[]) {
   return done.map((name) => {
     const checkpoint = checkpoints.find((each) => each.name === name);
-    return checkpoint && fingerprintOf(checkpoint, '');
+    return checkpoint && fingerprintOf(checkpoint, { code: '' });
   });
 }
 

@@ -119,7 +119,11 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     // Without symbolic links, so that the loaded module stays the same when a link changes.
     const entry = anew ? import.meta.resolve(jobs) : jobs;
     const loaded = asNoJob(() => (anew ? (import(entry) as Promise<object>) : loadAsBefore(jobs, imprint)));
-    const table = loadJobs(await loaded);
+    const table = loadJobs(await loaded, async () => {
+      // Loaded only when needed.
+      const { loadedFiles } = await import('../imprint/loaded-files.ts');
+      return loadedFiles(entry, imprint, performance.timeOrigin);
+    });
     if (!codecs.understands('finish')) refuseFinishing(table.values());
     stopTracking();
     const unkept = anew ? await keep(imprint, entry) : '';

@@ -9,6 +9,8 @@ import type { Job, RefArgs } from './job.ts';
 import { jobMark } from './job.ts';
 import type { JobLimits } from './limits.ts';
 import { checkLimits, ofProcesses } from './limits.ts';
+import type { Place, Placed } from './place.ts';
+import { placeMark } from './place.ts';
 import { kindOf, runForRows } from './rows.ts';
 import type { StandardSchema } from './standard-schema.ts';
 
@@ -44,10 +46,10 @@ const maxNameBytes = 128;
  * @throws ClusterError `bad_options` for a module without jobs, a default export, an invalid name, or a synchronous
  * generator.
  */
-export function loadJobs(namespace: object): ReadonlyMap<string, LoadedJob> {
+export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap<string, LoadedJob> {
   const table = new Map<string, LoadedJob>();
   for (const [name, exported] of exportsOf(namespace)) {
-    for (const described of describe(name, exported)) {
+    for (const described of describe(name, exported, files)) {
       if (table.has(described.name)) throw bad(`Two jobs have the name "${described.name}"; rename one.`);
       table.set(described.name, described);
     }
@@ -69,11 +71,24 @@ function exportsOf(namespace: object): [string, unknown][] {
   return Object.entries(all);
 }
 
-function describe(name: string, exported: unknown): LoadedJob[] {
+function describe(name: string, exported: unknown, files: Place['files']): LoadedJob[] {
   if (isActor(exported)) return messages(name, exported).map((message) => withLimits(name, exported, message));
-  if (isJob(exported)) return entries(name, exported);
+  if (isJob(exported)) return isPlaced(exported) ? placed(exported, { name, files }) : entries(name, exported);
   if (typeof exported !== 'function' || isClass(exported)) return [];
   return entries(name, { run: exported as Job['run'] });
+}
+
+function isPlaced(job: object): job is Placed {
+  return placeMark in job;
+}
+
+/** The job, and the hidden one that describes it. */
+function placed(job: Partial<Job> & Placed, place: Place): LoadedJob[] {
+  const { run, about } = job[placeMark](place);
+  const own = entry(place.name, { ...job, run });
+  if (Buffer.byteLength(about.name) > maxNameBytes)
+    throw bad(`The name of the job "${place.name}" is too long; shorten it.`);
+  return [own, { ...own, ...about }];
 }
 
 /** Two entries if it is not known before a call whether the job returns a value or rows. */

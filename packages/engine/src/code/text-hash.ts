@@ -1,4 +1,4 @@
-/** Finds out whether the code of a checkpoint has changed, by its content. */
+/** The hash of a checkpoint's text. Earlier releases have stored it, and their services compare it, so it must stay as it is. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -25,7 +25,7 @@ export function rememberSource(file: string, source: string): void {
  * A hash of the checkpoint's own function, of its file without the other checkpoints, and of the files which that imports by relative
  * paths.
  */
-export function codeHash(file: string, source: string): string {
+export function textHash(file: string, source: string): string {
   const hash = createHash('sha256').update(source);
   for (const text of texts(file, new Set())) hash.update(text);
   return hash.digest('base64url').slice(0, 16);

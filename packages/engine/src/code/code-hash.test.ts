@@ -1,0 +1,154 @@
+import { posix } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { Code } from './code-hash.ts';
+
+type Files = Readonly<Record<string, string>>;
+
+/** The hash of the export `a` of the first file. */
+function hashOf(files: Files): string | undefined {
+  const at = (path: string) => files[posix.relative('/', path)];
+  return new Code({
+    entry: `/${Object.keys(files)[0]}`,
+    read: (path) => at(path) ?? '',
+    resolve: (from, name) =>
+      [posix.join(posix.dirname(from), name), `/node_modules/${name}.js`].find((path) => at(path) !== undefined),
+  }).hashOf('a');
+}
+
+/** `«before|after»` marks what is edited. */
+function hashesOf(given: string | Files) {
+  const files = Object.entries(typeof given === 'string' ? { 'jobs.mjs': given } : given);
+  return ['$1', '$2'].map((side) =>
+    hashOf(Object.fromEntries(files.map(([name, text]) => [name, text.replaceAll(/«(.*?)\|(.*?)»/gs, side)]))),
+  );
+}
+
+const a = (body: string) => `export const a = checkpoint(async (args, ctx) => { ${body} });`;
+
+describe('The code of a checkpoint has changed with', () => {
+  it.each<[string, string | Files]>([
+    ['its function', a('return «1|2»')],
+    ['the spaces in a text', a('return `a«|  »b`')],
+    ['a text that becomes a number', a('return «"1"|1n»')],
+    ['a regular expression', a('return /x/«|g»')],
+    ['a constant', `const port = «80|443»; ${a('return { port }')}`],
+    ['a function that a function calls', `function f() { g() } function g() { f(«1|2») } ${a('f()')}`],
+    ['a class', `class T { m() { return «1|2» } } ${a('new T()')}`],
+    ['a default value', `const n = «1|2»; const f = ({ x = n }) => x; ${a('f({})')}`],
+    ['a computed key', `const k = «"x"|"y"»; ${a('return [{ [k]: 1 }]')}`],
+    ['a member that it uses', `const s = { db: { port: «1|2» } }; ${a('const { db } = s')}`],
+    ['a member that a method uses', `const s = { n: «1|2», f() { return this.n } }; ${a('s.f()')}`],
+    ['a member that is spread in', `const b = { n: «1|2» }, s = { ...b }; ${a('s.n')}`],
+    ['a member that is set later', `const s = {}; s.n = «1|2»; ${a('s.n')}`],
+    ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
+    ['a condition', `let n = 1; if («true|false») n = 2; ${a('return n')}`],
+    ['another member of a result', `const { «x|y»: n } = make(); ${a('return n')}`],
+    ['another package', `import { f } from '«pg|mysql»'; ${a('f()')}`],
+    ['what a wrapper gets', { 'j.mjs': `import { w } from './w.mjs'; export const a = w(() => «1|2»)`, 'w.mjs': '' }],
+    [
+      'its wrapper',
+      { 'j.mjs': `import w from './w.mjs'; export const a = w(f)`, 'w.mjs': 'export default () => «1|2»' },
+    ],
+    ['a file that exports it', { 'j.mjs': `export * from './s.mjs'`, 's.mjs': a('return «1|2»') }],
+    ['a package that exports it', { 'j.mjs': `export { a } from 'steps'`, 'node_modules/steps.js': a('«1|2»') }],
+    ['a whole module', { 'j.mjs': `import * as m from './m.mjs'; ${a('m[args]')}`, 'm.mjs': 'export const x = «1|2»' }],
+    ['a file that it imports itself', { 'j.mjs': a(`import('./m.mjs').then(f)`), 'm.mjs': 'export let x = «1|2»' }],
+    ['JSON', { 'j.mjs': `import s from './s.json' with { type: 'json' }; ${a('s.n')}`, 's.json': '{"n":«1|2»}' }],
+    [
+      'a variable of the environment',
+      { 'j.mjs': `import './e.mjs'; ${a('process.env.N')}`, 'e.mjs': 'process.env.N = «1|2»' },
+    ],
+    ['a file that cannot be parsed', { 'j.mjs': `import { f } from './m.js'; ${a('f()')}`, 'm.js': '%% «1|2»' }],
+    [
+      'a required file',
+      {
+        'j.cjs': `const { n } = require('./s.cjs'); exports.a = checkpoint(() => n)`,
+        's.cjs': 'module.exports = { n: «1|2» }',
+      },
+    ],
+    [
+      'a file that createRequire loads',
+      {
+        'j.mjs': `const load = createRequire(import.meta.url); ${a(`load('./s.cjs')()`)}`,
+        's.cjs': 'module.exports = () => «1|2»',
+      },
+    ],
+    ['an enum', { 'j.ts': `enum E { x = «1|2» } ${a('return E.x as number')}` }],
+    [
+      'its function in a bundle',
+      { 'j.cjs': 'var o = {}; put(o, { a: () => a }); module.exports = wrap(o); var a = checkpoint(() => «1|2»)' },
+    ],
+  ])('%s', (_, files) => {
+    const [before, after] = hashesOf(files);
+    expect(after).not.toBe(before);
+  });
+});
+
+describe('The code of a checkpoint has not changed with', () => {
+  it.each<[string, string | Files]>([
+    ['comments, layout and quotes', a(`«return {a:"x",b}|// why\nreturn { 'a': 'x', b: b, };;»`)],
+    ['another checkpoint', `${a('return 1')} «|export const b = checkpoint(() => 2);»`],
+    [
+      'the definition of the run',
+      `${a('return 1')} export const r = defineRun((e) => e.register('a'«|, { retry: 2 }»));`,
+    ],
+    ['its settings', 'export const a = checkpoint(() => 1«|, { lane: "slow", version: 2 }»)'],
+    ['an import that it does not use', `import { rm«|, cp» } from '«fs|node:fs»'; ${a('rm()')}`],
+    [
+      'a variable that has the name of one of its own',
+      `«|const args = 1, x = 1, y = 1, z = 1, e = 1, l = 1, m = 1;» ${a('l: for (const [x] of args) { try { y(z.m) } catch (e) { break l } function y() { e2(x) } } if (1) { var z }')}`,
+    ],
+    ['another member', `const s = { n: 1«|, m: 2» }; «|s.k = 3;» ${a('const { n } = s; return s.n')}`],
+    [
+      'a move to another file',
+      { 'j.mjs': `«const n = 1|import { n } from './s.mjs'»; ${a('n')}`, 's.mjs': 'export const n = 1' },
+    ],
+    [
+      'another export of a file',
+      { 'j.mjs': `import * as m from './m.mjs'; ${a('m.x')}`, 'm.mjs': 'export const x = 1, y = «1|2»' },
+    ],
+    ['a package', { 'j.mjs': `import { f } from 'p'; ${a('f()')}`, 'node_modules/p.js': 'export const f = «1|2»' }],
+    [
+      'a program in the same file',
+      `const n = 1; ${a('n')} if (main) { engine.register('a', n); «|engine.register('b');» }`,
+    ],
+    [
+      'types',
+      {
+        'j.ts':
+          '«|interface A { n: number } import type { B } from "./b.ts";» export const a = checkpoint«|<A>»((x«|?: A»)«|: void» => x«|!».n «|as B»)',
+      },
+    ],
+    [
+      'another checkpoint in TypeScript',
+      { 'j.ts': `${a('const n: number = 1')} export const b = checkpoint((x: «string|number») => «1|2»)` },
+    ],
+    [
+      'another checkpoint in CommonJS',
+      { 'j.cjs': 'const a = checkpoint(() => 1)«|, b = checkpoint(() => 2)»; module.exports = { a«|, b» }' },
+    ],
+    [
+      'another checkpoint in compiled TypeScript',
+      {
+        'j.js':
+          'exports.a = «|exports.b = »void 0; exports.a = (0, j.checkpoint)(() => 1«|, {}»); «|exports.b = (0, j.checkpoint)(() => 2)»',
+      },
+    ],
+  ])('%s', (_, files) => {
+    const [before, after] = hashesOf(files);
+    expect([typeof before, after]).toEqual(['string', before]);
+  });
+});
+
+it('Modules that export each other are followed once', () => {
+  expect(hashOf({ 'j.mjs': `export * from './k.mjs'`, 'k.mjs': `export * from './j.mjs'` })).toBeUndefined();
+});
+
+// If this fails, every completed checkpoint of every user would be undone.
+it('The hash of a checkpoint stays what runs have stored', () => {
+  const body = `class A extends B { static #n = 1n; get x() { return /a/u } }
+    for await (const { k = 0, ...r } of args?.[0] ?? []) switch (k) { case null: throw new A(\`\${k}\`, ...r); default: k ||= !1 }
+    try { await (function* () { yield* [, 1] })() } catch { do ctx.n++; while (false) } finally { import.meta.url }`;
+  expect(hashOf({ 'j.mjs': a(body) })).toMatchInlineSnapshot(`"b0lA5GqZrBv_lExn"`);
+  expect(hashOf({ 'j.ts': a(body) })).toBe(hashOf({ 'j.mjs': a(body) }));
+});

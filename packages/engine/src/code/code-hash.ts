@@ -1,0 +1,162 @@
+/** A hash of all code that an export of the jobs module uses, and of nothing else. */
+import { createHash } from 'node:crypto';
+import type { Origin } from './module.ts';
+import { exported, Module } from './module.ts';
+import type { Reference } from './references.ts';
+import { referenceOf, referencesIn } from './references.ts';
+import type { Syntax } from './syntax.ts';
+import { childrenOf, keyOf, parse, textOf } from './syntax.ts';
+
+/** The files of a jobs module, as its executor has loaded them. */
+export interface LoadedFiles {
+  readonly entry: string;
+  read(path: string): string;
+  resolve(from: string, name: string, isRequired: boolean): string | undefined;
+}
+
+type Path = readonly string[];
+
+/** The names of a project's own files, as opposed to packages. */
+const ownName = /^(?:[.#~]|@\/)/;
+
+/** The code of a jobs module. Each file is parsed once, when it is needed. */
+export class Code {
+  readonly files: LoadedFiles;
+  readonly #modules: Map<string, Module> = new Map();
+  readonly #hashes: Map<string, string | undefined> = new Map();
+
+  constructor(files: LoadedFiles) {
+    this.files = files;
+  }
+
+  /** Undefined: the source does not show where this export comes from. @throws Error if a file cannot be read as it was loaded */
+  hashOf(name: string): string | undefined {
+    if (!this.#hashes.has(name)) this.#hashes.set(name, new Walk(this).hashOf(name));
+    return this.#hashes.get(name);
+  }
+
+  moduleAt(path: string): Module {
+    const known = this.#modules.get(path);
+    if (known !== undefined) return known;
+    const text = /\.(?:[cm]?[jt]sx?|json)$/.test(path) ? this.files.read(path) : '';
+    // A file that cannot be parsed counts as a whole.
+    const whole = `module.exports = ${JSON.stringify(text)}`;
+    const module = new Module(path, parse(path, text) ?? parse('', whole) ?? []);
+    this.#modules.set(path, module);
+    return module;
+  }
+}
+
+/** Follows references from one export. Files and names on the way do not count, so code can move to another file. */
+class Walk {
+  readonly #code: Code;
+  readonly #parts: string[] = [];
+  /** The code that was found, in order. Its references are followed in that order. */
+  readonly #found: Map<Syntax, { readonly at: number; readonly module: Module }> = new Map();
+  /** Variables that are being followed: they may refer to each other. */
+  readonly #open: Set<string> = new Set();
+
+  constructor(code: Code) {
+    this.#code = code;
+  }
+
+  hashOf(name: string): string | undefined {
+    const entry = this.#code.moduleAt(this.#code.files.entry);
+    this.#variable(entry, exported, [name]);
+    // Bundlers hide their exports behind functions of their own, but keep the names.
+    if (entry.isCommonJs) this.#variable(entry, name, []);
+    if (this.#found.size === 0) return undefined;
+    for (const [node, { module }] of this.#found)
+      for (const reference of referencesIn(node, module.loaders)) this.#follow(module, reference, []);
+    return createHash('sha256').update(this.#parts.join('\n')).digest('base64url').slice(0, 16);
+  }
+
+  #follow(module: Module, { is, name, path: first }: Reference, rest: Path): void {
+    const path = [...first, ...rest];
+    if (is !== 'variable') return this.#module(module, { is, name, path });
+    if (module.isCommonJs && name === 'exports') return this.#variable(module, exported, path);
+    if (module.isCommonJs && name === 'module' && path[0] === 'exports')
+      return this.#variable(module, exported, path.slice(1));
+    this.#variable(module, name, path);
+    if (name !== 'process' && name !== 'globalThis') return;
+    for (const effect of module.effects) {
+      const other = this.#loaded(module, effect);
+      if (other !== undefined) this.#variable(other, name, path);
+    }
+  }
+
+  #module(from: Module, reference: Reference): void {
+    const { is, name, path } = reference;
+    const module = this.#loaded(from, reference);
+    if (module === undefined) {
+      // An upgrade of a package changes nothing, and neither does another way to Muster.
+      if (this.#found.size > 0 && !/^(?:@?muster\b|file:|\/)/.test(name)) this.#parts.push(name.replace(/^node:/, ''));
+      return;
+    }
+    const isWhole = is === 'import' && module.isCommonJs && path[0] === 'default';
+    this.#variable(module, exported, isWhole ? path.slice(1) : path);
+    if (isWhole && path.length > 1) this.#variable(module, exported, path);
+  }
+
+  /** Undefined for packages, unless the checkpoint itself may come from one. */
+  #loaded(from: Module, { is, name }: Reference): Module | undefined {
+    const isSought = this.#found.size === 0 && !/^@?muster\b/.test(name);
+    const path =
+      isSought || ownName.test(name) ? this.#code.files.resolve(from.path, name, is === 'require') : undefined;
+    try {
+      return path === undefined ? undefined : this.#code.moduleAt(path);
+    } catch (error) {
+      // The code may only try to load it.
+      if (path !== undefined && (error as NodeJS.ErrnoException).path === path) return undefined;
+      throw error;
+    }
+  }
+
+  #variable(module: Module, name: string, path: Path): void {
+    const key = JSON.stringify([module.path, name, path[0]]);
+    if (this.#open.has(key)) return;
+    this.#open.add(key);
+    const origins = module
+      .originsOf(name)
+      .filter(({ at }) => at.every((part, depth) => (path[depth] ?? part) === part));
+    // An export of the module's own hides those of `export *`.
+    const isNamed =
+      name === exported && !module.isCommonJs && path.length > 0 && origins.some(({ at }) => at.length > 0);
+    for (const origin of origins) if (!isNamed || origin.at.length > 0) this.#origin(module, origin, path);
+    this.#open.delete(key);
+  }
+
+  #origin(module: Module, { at, value, takes, heads }: Origin, path: Path): void {
+    if (at.length > path.length) this.#parts.push(at.slice(path.length).join('.'));
+    const rest = [...takes, ...path.slice(at.length)];
+    if ('is' in value) this.#follow(module, value, rest);
+    else if (!this.#value(module, value, rest)) this.#parts.push(takes.join('.'));
+    for (const head of heads) this.#add(module, head);
+  }
+
+  /** Of an object, only the member that is used counts. False: the value counts as a whole. */
+  #value(module: Module, node: Syntax, path: Path): boolean {
+    const reference = referenceOf(node, module.loaders);
+    if (reference !== undefined) return (this.#follow(module, reference, path), true);
+    const [key, ...rest] = path;
+    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || usesThis(node))
+      return (this.#add(module, node), false);
+    for (const property of node.properties ?? []) {
+      const name = keyOf(property);
+      if (property.argument !== undefined) this.#value(module, property.argument, path);
+      else if (name === undefined) this.#add(module, property);
+      else if (name === key) this.#value(module, property.value as Syntax, rest);
+    }
+    return true;
+  }
+
+  #add(module: Module, node: Syntax): void {
+    const known = this.#found.get(node);
+    if (known === undefined) this.#found.set(node, { at: this.#found.size, module });
+    this.#parts.push(known === undefined ? textOf(node) : String(known.at));
+  }
+}
+
+function usesThis(node: Syntax): boolean {
+  return node.type === 'ThisExpression' || childrenOf(node).some(usesThis);
+}

@@ -1,0 +1,101 @@
+/** Finds what a piece of code uses from outside of itself. */
+import type { Syntax } from './syntax.ts';
+import { childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
+
+/** A variable or another module, and the members that are taken from it: `settings.port`. */
+export type Reference =
+  | { readonly is: 'variable'; readonly name: string; readonly path: readonly string[] }
+  | { readonly is: 'import' | 'require'; readonly name: string; readonly path: readonly string[] };
+
+/** The variables that load CommonJS modules. */
+export type Loaders = ReadonlySet<string>;
+
+/** Undefined: the expression is more than a reference. */
+export function referenceOf(node: Syntax | undefined, loaders: Loaders): Reference | undefined {
+  if (node?.type === 'Identifier') return { is: 'variable', name: node.name ?? '', path: [] };
+  if (node?.type === 'MemberExpression') {
+    const [key, object] = [keyOf(node), referenceOf(node.object, loaders)];
+    return key === undefined ? undefined : object && { ...object, path: [...object.path, key] };
+  }
+  const loaded = node?.type === 'AwaitExpression' && node.argument?.type === 'ImportExpression' ? node.argument : node;
+  const isRequired = loaded?.type === 'CallExpression' && isLoader(loaded.callee, loaders);
+  const source = isRequired ? loaded.arguments?.[0] : loaded?.type === 'ImportExpression' ? loaded.source : undefined;
+  // The members of `import()` without `await` are those of a promise.
+  if (source?.type !== 'Literal' || node?.type === 'ImportExpression') return undefined;
+  return { is: isRequired ? 'require' : 'import', name: String(source.value), path: [] };
+}
+
+export function isLoader(node: Syntax | undefined, loaders: Loaders): boolean {
+  const maker = node?.callee?.property ?? node?.callee;
+  return loaders.has(node?.name ?? '') || maker?.name === 'createRequire';
+}
+
+/** All references to what the code does not declare itself, in the order of its text. */
+export function* referencesIn(
+  node: Syntax,
+  loaders: Loaders,
+  outer: readonly ReadonlySet<string>[] = [],
+): Generator<Reference> {
+  const isFree = ({ is, name }: Reference): boolean => is !== 'variable' || !outer.some((scope) => scope.has(name));
+  const whole = referenceOf(node, loaders);
+  if (whole !== undefined) return void (isFree(whole) && (yield whole));
+  if (node.type === 'ImportExpression' && node.source?.type === 'Literal')
+    yield { is: 'import', name: String(node.source.value), path: [] };
+  const taken = node.type === 'VariableDeclarator' ? referenceOf(node.init, loaders) : undefined;
+  const members = taken && membersOf(node.id);
+  if (taken !== undefined && members !== undefined) {
+    if (isFree(taken)) for (const key of members.values()) yield { ...taken, path: [...taken.path, key] };
+    return;
+  }
+  const own = declaredBy(node);
+  const scopes = own.length === 0 ? outer : [...outer, new Set(own)];
+  for (const child of usesOf(node)) yield* referencesIn(child, loaders, scopes);
+}
+
+/** The children of a node, without names that are no variables. */
+function usesOf(node: Syntax): Syntax[] {
+  if (/^(?:MetaProperty|BreakStatement|ContinueStatement)$/.test(node.type)) return [];
+  if (node.type === 'LabeledStatement') return [node.body as Syntax];
+  return childrenOf(node).filter((child) => child !== node.property || node.computed === true);
+}
+
+/** The keys by variable, for a pattern like `{ a, b: c }`. Undefined: it is another kind of pattern. */
+export function membersOf(pattern: Syntax | undefined): ReadonlyMap<string, string> | undefined {
+  if (pattern?.type !== 'ObjectPattern') return undefined;
+  const members = new Map<string, string>();
+  for (const property of pattern.properties ?? []) {
+    const [key, name] = [keyOf(property), (property.value as Syntax | undefined)?.name];
+    if (key === undefined || name === undefined) return undefined;
+    members.set(name, key);
+  }
+  return members;
+}
+
+/** The variables whose scope is this node. */
+function declaredBy(node: Syntax): string[] {
+  if (isFunction(node))
+    return [...[node.id, ...(node.params ?? [])].flatMap(namesIn), ...childrenOf(node).flatMap(hoisted)];
+  if (node.type === 'CatchClause') return namesIn(node.param);
+  if (node.type.startsWith('Class')) return namesIn(node.id);
+  if (node.type === 'SwitchStatement') return childrenOf(node).flatMap(childrenOf).flatMap(declaredIn);
+  return /^(?:BlockStatement|StaticBlock|For\w*Statement)$/.test(node.type) ? childrenOf(node).flatMap(declaredIn) : [];
+}
+
+function hoisted(node: Syntax): string[] {
+  if (isFunction(node)) return [];
+  return node.kind === 'var' ? declaredIn(node) : childrenOf(node).flatMap(hoisted);
+}
+
+/** The variables that a statement declares. */
+export function declaredIn(statement: Syntax): string[] {
+  if (!statement.type.endsWith('Declaration')) return [];
+  return (statement.declarations ?? [statement]).flatMap(({ id }) => namesIn(id));
+}
+
+export function namesIn(pattern: Syntax | null | undefined): string[] {
+  if (pattern === undefined || pattern === null) return [];
+  if (pattern.type === 'Identifier') return [nameOf(pattern) ?? ''];
+  if (pattern.type === 'Property') return namesIn(pattern.value as Syntax);
+  const { properties, elements, left, argument, parameter } = pattern;
+  return (properties ?? elements ?? [left ?? argument ?? parameter]).flatMap(namesIn);
+}

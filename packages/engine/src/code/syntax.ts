@@ -1,0 +1,123 @@
+/** Parses a source file into a tree without what does not change how it runs: comments, layout, quotes and types. */
+import { tsPlugin } from '@sveltejs/acorn-typescript';
+import { Parser } from 'acorn';
+
+/** A node as ESTree describes it. Only the properties that are looked at have names here. */
+export interface Syntax {
+  readonly type: string;
+  readonly name?: string;
+  readonly kind?: string;
+  readonly operator?: string;
+  readonly computed?: boolean;
+  readonly value?: unknown;
+  readonly body?: Syntax | readonly Syntax[];
+  readonly arguments?: readonly Syntax[];
+  readonly declarations?: readonly Syntax[];
+  readonly elements?: readonly (Syntax | null)[];
+  readonly params?: readonly Syntax[];
+  readonly properties?: readonly Syntax[];
+  readonly specifiers?: readonly Syntax[];
+  readonly argument?: Syntax;
+  readonly callee?: Syntax;
+  readonly declaration?: Syntax;
+  readonly exported?: Syntax;
+  readonly expression?: Syntax;
+  readonly id?: Syntax;
+  readonly imported?: Syntax;
+  readonly init?: Syntax;
+  readonly key?: Syntax;
+  readonly left?: Syntax;
+  readonly local?: Syntax;
+  readonly object?: Syntax;
+  readonly param?: Syntax;
+  readonly parameter?: Syntax;
+  readonly property?: Syntax;
+  readonly right?: Syntax;
+  readonly source?: Syntax;
+  readonly test?: Syntax;
+}
+
+const options = { ecmaVersion: 'latest', allowHashBang: true } as const;
+const asModule = { ...options, sourceType: 'module' } as const;
+const asScript = { ...options, sourceType: 'script', allowReturnOutsideFunction: true } as const;
+
+/** The statements of a file. JSON is a CommonJS module. Undefined: it cannot be parsed. */
+export function parse(path: string, source: string): readonly Syntax[] | undefined {
+  const text = path.endsWith('.json') ? `module.exports = ${source}` : source;
+  const plainly = [() => Parser.parse(text, asModule), () => Parser.parse(text, asScript)];
+  const typed = (): unknown =>
+    Parser.extend(tsPlugin({ jsx: path.endsWith('x') })).parse(text, { ...asModule, locations: true });
+  for (const read of /\.[cm]?tsx?$/.test(path) ? [typed] : [...plainly, typed]) {
+    try {
+      return childrenOf(essence(read()) as Syntax);
+    } catch {
+      // The next way may fit.
+    }
+  }
+  return undefined;
+}
+
+const ignored: ReadonlySet<string> = new Set([
+  ...['start', 'end', 'loc', 'range', 'raw', 'extra', 'shorthand', 'directive', 'attributes'],
+  ...['typeAnnotation', 'typeParameters', 'typeArguments', 'superTypeParameters', 'returnType', 'implements'],
+  ...['accessibility', 'readonly', 'override', 'abstract', 'definite', 'importKind', 'exportKind'],
+]);
+
+/** What only says something about the type of its expression. */
+const wrappers = /^(?:TS(?:As|Satisfies|NonNull|Instantiation)Expression|TSTypeAssertion|ChainExpression)$/;
+const nothing = /^(?:EmptyStatement|TS(?:InterfaceDeclaration|TypeAliasDeclaration|Declare\w+|IndexSignature))$/;
+
+/** Stored hashes depend on this form. So it has no property that is false or empty, which a later parser may add. */
+function essence(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(essence).filter((item) => item !== undefined);
+  if (typeof value !== 'object' || value === null) return value;
+  const node = value as Readonly<Record<string, unknown>>;
+  const type = String(node['type']);
+  if (wrappers.test(type)) return essence(node['expression']);
+  if (nothing.test(type) || node['declare'] === true || [node['importKind'], node['exportKind']].includes('type'))
+    return undefined;
+  if (type === 'Literal') return { type, value: node['regex'] ?? node['value'] };
+  if (type === 'Identifier') return { type, name: node['name'] };
+  if (type === 'TemplateElement') return { type, value: (node['value'] as { readonly raw: string }).raw };
+  const entries = Object.keys(node)
+    .filter((key) => !ignored.has(key))
+    .toSorted()
+    .map((key) => [key, essence(node[key])] as const)
+    .filter(([, part]) => (Array.isArray(part) ? part.length > 0 : Boolean(part)));
+  return withoutSettings(Object.fromEntries(entries) as unknown as Syntax);
+}
+
+/** The quotes of a key are a matter of style, and the limits of a checkpoint are no part of its work. */
+function withoutSettings(node: Syntax): Syntax {
+  if (node.key !== undefined && node.computed !== true)
+    return { ...node, key: { type: 'Key', name: keyOf(node) ?? '' } };
+  if (node.type !== 'CallExpression') return node;
+  // Compilers write `(0, jobs.checkpoint)(…)`.
+  const callee = node.callee?.type === 'SequenceExpression' ? childrenOf(node.callee).at(-1) : node.callee;
+  const isCheckpoint = (callee?.property ?? callee)?.name === 'checkpoint';
+  return isCheckpoint ? { ...node, arguments: node.arguments?.slice(0, 1) ?? [] } : node;
+}
+
+/** The name of a property or member. Undefined: it is computed when the code runs. */
+export function keyOf({ key, property = key, computed }: Syntax): string | undefined {
+  return computed === true && property?.type !== 'Literal' ? undefined : nameOf(property);
+}
+
+/** Of an identifier, or of a literal in its place. */
+export function nameOf(node: Syntax | undefined): string | undefined {
+  return node?.type === 'Literal' ? String(node.value) : node?.name;
+}
+
+export function childrenOf(node: Syntax): Syntax[] {
+  return Object.values(node)
+    .flat()
+    .filter((part): part is Syntax => typeof part === 'object' && part !== null && 'type' in part);
+}
+
+export function textOf(node: Syntax): string {
+  return JSON.stringify(node, (_key, value: unknown) => (typeof value === 'bigint' ? [String(value)] : value));
+}
+
+export function isFunction({ type }: Syntax): boolean {
+  return type.includes('Function');
+}

@@ -1,0 +1,140 @@
+/** Decides whether a completed checkpoint is still the one that is registered. */
+import { createHash } from 'node:crypto';
+import { types } from 'node:util';
+import type { Checkpoint } from './registration.ts';
+
+/** What a node says of the code of a job. */
+export interface CodePrint {
+  /** The hash of its text, which is all that earlier releases know. It changes with nearly all of the module. */
+  readonly code: string;
+  /** The hash of the code that it uses. */
+  readonly parsed?: string | undefined;
+  /** What its author states instead. */
+  readonly version?: string | undefined;
+}
+
+/** Identifies a checkpoint by its content. */
+export interface Fingerprint extends CodePrint {
+  readonly job: string;
+  /** The hash of its arguments. */
+  readonly args: string;
+  readonly after: readonly string[];
+  /** The hash of its declared paths and resources. */
+  readonly uses: string;
+  /** Somebody has accepted that it is not registered any more. */
+  readonly isRetired?: boolean | undefined;
+}
+
+/** A completed checkpoint. */
+export interface Completed {
+  readonly name: string;
+  readonly fingerprint: Fingerprint;
+}
+
+/** The facts from which a plan is made. */
+export interface Known {
+  /** Each behind those that it waits for. */
+  readonly checkpoints: readonly Checkpoint[];
+  /** In the order of their completion. */
+  readonly completed: readonly Completed[];
+  readonly codeOf: (job: string) => CodePrint;
+}
+
+export function fingerprintOf(checkpoint: Checkpoint, { code, parsed, version }: CodePrint): Fingerprint {
+  const { job, args, after, reads, writes, resources } = checkpoint;
+  const uses = hashOf([reads, writes, resources]);
+  return { job, code, parsed, version: checkpoint.version ?? version, args: hashOf(args), after, uses };
+}
+
+/** Equal for equal contents, whatever the order of properties. */
+export function hashOf(value: unknown): string {
+  return createHash('sha256').update(canonical(value)).digest('base64url').slice(0, 16);
+}
+
+function canonical(value: unknown): string {
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : String(value);
+  if (types.isDate(value)) return `Date(${value.getTime()})`;
+  if (value instanceof Map) return `Map(${canonical([...value])})`;
+  if (value instanceof Set) return `Set(${canonical([...value])})`;
+  if (value instanceof Error) return `Error(${value.name}: ${value.message})`;
+  if (ArrayBuffer.isView(value))
+    return `Bytes(${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')})`;
+  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
+  const entries = Object.entries(value).filter(([, inner]) => inner !== undefined);
+  const sorted = entries.sort(([a], [b]) => (a < b ? -1 : 1));
+  return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner)}`).join()}}`;
+}
+
+export interface Changes {
+  /** What has changed, by the names of completed checkpoints, in their order. */
+  readonly changed: ReadonlyMap<string, string>;
+  /** Completed checkpoints of which nobody can tell, since an earlier release knew their code only together with its module. */
+  readonly doubted: ReadonlySet<string>;
+  /** Unchanged checkpoints whose code is known better now. */
+  readonly renewed: readonly Completed[];
+}
+
+export function changesOf(known: Known): Changes {
+  const registered = new Map(known.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint]));
+  const changed = new Map<string, string>();
+  const doubted = new Set<string>();
+  const renewed: Completed[] = [];
+  for (const { name, fingerprint: before } of known.completed) {
+    const checkpoint = registered.get(name);
+    if (checkpoint === undefined) {
+      if (before.isRetired !== true) changed.set(name, 'is not registered any more');
+      continue;
+    }
+    const now = fingerprintOf(checkpoint, known.codeOf(checkpoint.job));
+    const why = difference(before, now) ?? (isSame(before.after, now.after) ? undefined : reversal(known, name));
+    const { code, parsed, version } = now;
+    if (why !== undefined) changed.set(name, why);
+    else if (parsed !== undefined && (parsed !== before.parsed || version !== before.version))
+      renewed.push({ name, fingerprint: { ...before, code, parsed, version } });
+    if ((parsed === undefined) !== (before.parsed === undefined) && code !== before.code) doubted.add(name);
+  }
+  return { changed, doubted, renewed };
+}
+
+function difference(before: Fingerprint, now: Fingerprint): string | undefined {
+  if (before.job !== now.job) return `ran the job ${before.job}, and now has the job ${now.job}`;
+  const hasVersions = before.version !== undefined && now.version !== undefined;
+  if (hasVersions && before.version !== now.version)
+    return `was completed in version ${before.version}, and now has version ${now.version}`;
+  if (!hasVersions && hasOtherCode(before, now)) return 'has other code than when it was completed';
+  if (before.args !== now.args) return 'has other arguments than when it was completed';
+  return before.uses === now.uses ? undefined : 'declares other paths or resources than when it was completed';
+}
+
+function hasOtherCode(before: CodePrint, now: CodePrint): boolean {
+  if (before.parsed === undefined) return now.parsed === undefined && before.code !== now.code;
+  return now.parsed !== undefined && before.parsed !== now.parsed;
+}
+
+/** Another order is a change only if the checkpoint now waits for one that has waited for it. A new one before it is none. */
+function reversal({ checkpoints, completed }: Known, name: string): string | undefined {
+  const earlier = new Set([name]);
+  for (const { name: other, after } of checkpoints.toReversed())
+    if (earlier.has(other)) for (const each of after) earlier.add(each);
+  const later = followersOf(
+    name,
+    completed.map((step) => ({ name: step.name, after: step.fingerprint.after })),
+  );
+  const other = [...later].find((each) => earlier.has(each));
+  return other === undefined ? undefined : `was completed before ${other}, and now comes after it`;
+}
+
+/** The steps that wait for one, however indirectly. */
+export function followersOf(name: string, steps: readonly Pick<Checkpoint, 'name' | 'after'>[]): ReadonlySet<string> {
+  const followers = new Set<string>();
+  for (const step of steps)
+    if (step.name !== name && step.after.some((other) => other === name || followers.has(other)))
+      followers.add(step.name);
+  return followers;
+}
+
+function isSame(one: readonly string[], other: readonly string[]): boolean {
+  return one.toSorted().join() === other.toSorted().join();
+}

@@ -1,0 +1,100 @@
+/** Asks the nodes about the jobs of a run, without running any of them. */
+import { ClusterError } from '@muster/base';
+import type { Known } from '../plan/changes.ts';
+import type { Checkpoint } from '../plan/registration.ts';
+import { bad } from '../plan/registration.ts';
+import type { DescribeOrder, Description } from './checkpoint.ts';
+import { describerOf } from './checkpoint.ts';
+import type { EngineCluster } from './job-calls.ts';
+import type { Facts } from './live-run.ts';
+import type { ResourceOptions } from './records.ts';
+
+export interface Describing {
+  readonly cluster: EngineCluster;
+  readonly checkpoints: readonly Checkpoint[];
+  readonly resources: ReadonlyMap<string, ResourceOptions>;
+  readonly facts: Facts;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Described {
+  readonly codeOf: Known['codeOf'];
+  /** Compensations that the run has recorded, and that are no checkpoints. */
+  readonly missing: ReadonlySet<string>;
+}
+
+/** @throws EngineError `bad_options` for a job that is no checkpoint, and for wrong arguments; then nothing runs */
+export async function describe(options: Describing): Promise<Described> {
+  const { checkpoints, resources, facts } = options;
+  /** Who needs each job. */
+  const needs = new Map<string, string>();
+  const users = new Map<string, Checkpoint[]>();
+  for (const checkpoint of checkpoints) {
+    const { name, job, compensate } = checkpoint;
+    if (compensate !== undefined) needs.set(compensate, `the compensation of "${name}"`);
+    needs.set(job, `the job of "${name}"`);
+    if (users.get(job)?.push(checkpoint) === undefined) users.set(job, [checkpoint]);
+  }
+  for (const [name, { snapshot, restore, discard }] of resources)
+    for (const job of [snapshot, restore, discard])
+      if (job !== undefined) needs.set(job, `a job of the resource "${name}"`);
+  const begun = [...(facts.leftovers?.begun ?? []), ...facts.completed.flatMap(({ undo }) => undo ?? [])];
+  const jobs = new Set([...needs.keys(), ...begun.flatMap(({ compensate }) => compensate ?? [])]);
+  const found = new Map<string, Description>();
+  // One at a time: each process that answers has to parse the jobs module.
+  for (const job of jobs) {
+    const own = users.get(job) ?? [];
+    const description = await descriptionOf(
+      options,
+      job,
+      own.map(({ args }) => args),
+    );
+    if (description === undefined && needs.has(job))
+      throw bad(
+        `"${job}", ${needs.get(job)}, is no checkpoint: make it with checkpoint(), and export it from the jobs module`,
+      );
+    for (const [at, problem] of description?.problems.entries() ?? [])
+      if (problem !== undefined) throw bad(`the arguments of "${own[at]?.name}": ${problem}`);
+    if (description !== undefined) found.set(job, description);
+  }
+  return {
+    codeOf(job) {
+      const { code = '', parsed, version } = found.get(job) ?? {};
+      return { code, parsed, version };
+    },
+    missing: new Set([...jobs].filter((job) => !found.has(job))),
+  };
+}
+
+/** `undefined`: it is no checkpoint. Asks about fewer arguments at a time if they are too large together. */
+async function descriptionOf(
+  options: Describing,
+  job: string,
+  args: readonly unknown[],
+): Promise<Description | undefined> {
+  const {
+    cluster,
+    signal,
+    facts: { node },
+  } = options;
+  const ask = (name: string, where: { readonly node?: string } = {}): Promise<Description | undefined> =>
+    (
+      cluster.call(name, { do: 'describe', args } satisfies DescribeOrder, {
+        timeout: Infinity,
+        ...(signal && { signal }),
+        ...where,
+      }) as Promise<Description>
+    ).catch((error: unknown) =>
+      error instanceof ClusterError && error.code === 'unknown_job' ? undefined : Promise.reject(error),
+    );
+  try {
+    // Nodes of earlier releases have no describers. The node of the owner has if it tells its name.
+    return (await ask(describerOf(job))) ?? (await (node === undefined ? ask(job) : ask(describerOf(job), { node })));
+  } catch (error) {
+    if (args.length < 2 || !(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
+    const half = args.length >> 1;
+    const first = await descriptionOf(options, job, args.slice(0, half));
+    const second = await descriptionOf(options, job, args.slice(half));
+    return first && second && { ...first, problems: [...first.problems, ...second.problems] };
+  }
+}

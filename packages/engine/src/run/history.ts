@@ -1,0 +1,122 @@
+/** The completed checkpoints of a run, each with the document before and after it. */
+import type { Placed } from '../document/operations.ts';
+import { applied } from '../document/operations.ts';
+import type { Tree } from '../document/tree.ts';
+import { differences, emptyTree, isWithin, recordIn } from '../document/tree.ts';
+import type { Completed } from '../plan/changes.ts';
+import type { KeptRun } from './kept-run.ts';
+import { keptTree, treeFrom } from './kept-run.ts';
+import type { CompletedStep } from './records.ts';
+
+interface Point {
+  readonly step: CompletedStep;
+  readonly before: Tree;
+  readonly tree: Tree;
+}
+
+type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'updates' | 'isAhead'>;
+
+export class History {
+  #points: Point[] = [];
+  /** The document before the checkpoint that was undone last, until the document has gone back. */
+  #back: Tree | undefined;
+  /** What others have written since then. They were told that it is stored, so it must outlast going back. */
+  #updates: Placed[] = [];
+
+  /** Resolves the stored trees. `head` is the document as it is. */
+  static from(kept: Kept | undefined): { readonly history: History; readonly head: Tree } {
+    const history = new History();
+    if (kept === undefined) return { history, head: emptyTree };
+    let last: Tree | undefined;
+    for (const [at, step] of kept.completed.entries()) {
+      const tree = treeFrom(last, kept.trees[at]);
+      const before = kept.befores === undefined ? (last ?? emptyTree) : treeFrom(last ?? tree, kept.befores[at]);
+      history.add(step, before, tree);
+      last = tree;
+    }
+    const head = treeFrom(last, kept.trees.at(-1));
+    if (kept.isAhead) history.#back = kept.back === undefined ? history.lastTree : treeFrom(head, kept.back);
+    history.#updates = [...(kept.updates ?? [])];
+    return { history, head };
+  }
+
+  get completed(): CompletedStep[] {
+    return this.#points.map(({ step }) => step);
+  }
+
+  get last(): CompletedStep | undefined {
+    return this.#points.at(-1)?.step;
+  }
+
+  /** The document as the last completed checkpoint has left it. */
+  get lastTree(): Tree {
+    return this.#points.at(-1)?.tree ?? emptyTree;
+  }
+
+  /** The document still has changes of checkpoints that were undone. */
+  get isAhead(): boolean {
+    return this.#back !== undefined;
+  }
+
+  /** Whether the document has to go back to something else than `lastTree`. */
+  get hasUpdates(): boolean {
+    return this.#updates.length > 0 || differences(this.lastTree, this.#back ?? this.lastTree).next().done !== true;
+  }
+
+  has(name: string): boolean {
+    return this.#points.some(({ step }) => step.name === name);
+  }
+
+  add(step: CompletedStep, before: Tree, tree: Tree): void {
+    this.#points.push({ step, before, tree });
+  }
+
+  renew(renewed: readonly Completed[]): void {
+    const prints = new Map(renewed.map(({ name, fingerprint }) => [name, fingerprint]));
+    this.#points = this.#points.map((point) => {
+      const fingerprint = prints.get(point.step.name);
+      return fingerprint === undefined ? point : { ...point, step: { ...point.step, fingerprint } };
+    });
+  }
+
+  undo(): void {
+    this.#back = this.#points.pop()?.before;
+  }
+
+  updated(operations: readonly Placed[]): void {
+    if (this.isAhead) for (const operation of operations) this.#updates.push(operation);
+  }
+
+  /** The document if only the first `kept` checkpoints stay. `undefined`: it stays as it is. */
+  treeWith(kept: number, revision: number): Tree | undefined {
+    let tree = this.#points[kept]?.before ?? this.#back;
+    if (tree === undefined) return undefined;
+    for (const operation of this.#updates) if (fits(tree, operation)) tree = applied(tree, operation, revision);
+    return tree;
+  }
+
+  returned(): void {
+    this.#back = undefined;
+    this.#updates = [];
+  }
+
+  /** Each tree costs what differs from its neighbour. */
+  keep(head: Tree): Kept {
+    const trees = [...this.#points.map(({ tree }) => tree), head];
+    return {
+      completed: this.completed,
+      trees: trees.map((tree, at) => keptTree(trees[at - 1], tree)),
+      befores: this.#points.map(({ before, tree }, at) => keptTree(trees[at - 1] ?? tree, before)),
+      back: this.#back && keptTree(head, this.#back),
+      updates: this.#updates,
+      isAhead: this.isAhead,
+    };
+  }
+}
+
+/** False if it concerns a node that has gone with an undone checkpoint. */
+function fits(tree: Tree, operation: Placed): boolean {
+  if ((recordIn(tree, operation.id) === undefined) !== (operation.do === 'insert')) return false;
+  if (operation.do === 'set' || operation.do === 'remove') return true;
+  return recordIn(tree, operation.at.parent) !== undefined && !isWithin(tree, operation.at.parent, operation.id);
+}

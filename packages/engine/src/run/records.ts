@@ -1,0 +1,102 @@
+/** What the owner of a run records. */
+import type { DocumentEvent } from '../document/owner.ts';
+import type { Completed } from '../plan/changes.ts';
+import type { RunStatus } from '../plan/execution.ts';
+import type { LogLine } from './lines.ts';
+
+/** Something outside of the document that a run changes: a directory, a dataset, a database. */
+export interface ResourceOptions {
+  /** A checkpoint that keeps the present state, and returns what `restore` needs. It gets `args`. */
+  readonly snapshot: string;
+  /** A checkpoint that brings the state back. It gets `args` and `token`, which `snapshot` has returned. */
+  readonly restore: string;
+  /** A checkpoint that deletes a snapshot when the run is removed. It gets the same, and must tolerate one that is gone. */
+  readonly discard?: string | undefined;
+  readonly args?: Readonly<Record<string, unknown>> | undefined;
+}
+
+export type Resources = readonly (readonly [name: string, ResourceOptions])[];
+
+/** The results of `snapshot` by resource, which `restore` needs. */
+export type Tokens = Readonly<Record<string, unknown>>;
+
+export interface Snapshot {
+  readonly resource: string;
+  readonly token: unknown;
+}
+
+export interface CompletedStep extends Completed {
+  /** The revision of the document that has its changes. */
+  readonly revision: number;
+  /** Snapshots that earlier releases took after a checkpoint, of all resources; in events, of those that it has changed. */
+  readonly tokens: Tokens;
+  /** The facts that undoing it requires. `undefined`: it has changed the document only. */
+  readonly undo: Begun | undefined;
+}
+
+/** A checkpoint that may have left something outside of the document: it began, and did not complete, or is being undone. */
+export interface Begun {
+  readonly name: string;
+  readonly job: string;
+  readonly args: unknown;
+  readonly compensate: string | undefined;
+  readonly resources: readonly string[];
+  /** Its resources as they were when it began. Earlier releases did not record that. */
+  readonly before?: Tokens;
+  /** Its compensation has run. */
+  readonly isMadeUp?: boolean;
+}
+
+/** Nodes of earlier releases ignore optional properties, and refuse a log with an event that they do not know. */
+export type RunEvent =
+  | { readonly is: 'document'; readonly event: DocumentEvent }
+  | { readonly is: 'owned'; readonly by: string }
+  | { readonly is: 'begun'; readonly step: Begun }
+  | { readonly is: 'cleaned'; readonly name: string }
+  /** Follows the event of its commit, unless it `isBare`. */
+  | { readonly is: 'completed'; readonly step: Omit<CompletedStep, 'revision'>; readonly isBare?: boolean }
+  /** The last completed checkpoint is not completed any more. */
+  | { readonly is: 'undone'; readonly name: string }
+  /** The document goes back to where the remaining completed checkpoints have left it. */
+  | { readonly is: 'returned' }
+  /** The same where somebody has updated it since: it goes back to how it was before the undone ones. */
+  | { readonly is: 'rewound' }
+  | { readonly is: 'tokens'; readonly tokens: Tokens }
+  /** A resource is as its token says. */
+  | { readonly is: 'restored'; readonly resource: string }
+  /** `batch`: counted by the owner of the run, whose message may come twice. */
+  | { readonly is: 'lines'; readonly lines: readonly LogLine[]; readonly batch?: number }
+  | {
+      readonly is: 'status';
+      readonly status: RunStatus;
+      /** An attempt may still run on a node that does not answer. */
+      readonly mayRun?: boolean;
+      /** New fingerprints of completed checkpoints. */
+      readonly renewed?: readonly Completed[];
+      readonly resources?: Resources;
+    }
+  /** Its snapshots are being deleted, so it can never go back again. */
+  | { readonly is: 'removing' }
+  /** For the run that lists the others. */
+  | { readonly is: 'listed'; readonly run: ListedRun; readonly isRemoved?: boolean };
+
+export interface ListedRun {
+  readonly name: string;
+  readonly status: RunStatus;
+  /** The process that executes it or has done so, and its machine. */
+  readonly by: string;
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  /** Words with which `muster runs resume` continues it. */
+  readonly command?: readonly string[] | undefined;
+}
+
+/** Work that has to be done before the run can continue. */
+export interface Leftovers {
+  /** Checkpoints that began and did not complete, and then those that are being undone, the earliest last. */
+  readonly begun: readonly Begun[];
+  /** Resources that have to be restored. */
+  readonly resources: readonly string[];
+  /** The document has changes of checkpoints that were undone. */
+  readonly isAhead: boolean;
+}

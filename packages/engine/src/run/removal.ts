@@ -1,0 +1,71 @@
+/** Removes a run with its snapshots. */
+import type { Clock } from '@muster/base';
+import { EngineError } from '../errors.ts';
+import type { RunOrder } from './attempt.ts';
+import type { EngineCluster } from './job-calls.ts';
+import { JobCalls } from './job-calls.ts';
+import { OwnerClient } from './owner-client.ts';
+import { Ownership } from './ownership.ts';
+import type { Resources, Snapshot } from './records.ts';
+import { describe } from './describe.ts';
+
+export interface Removal {
+  readonly cluster: EngineCluster;
+  readonly run: string;
+  readonly clock: Clock;
+  readonly secrets: RunOrder['secrets'];
+}
+
+/** Can be repeated after any failure. @throws EngineError `busy`, `bad_options`, `failed` */
+export async function remove({ cluster, run, clock, secrets }: Removal): Promise<void> {
+  const client = new OwnerClient(cluster, run, clock);
+  const { owner, taken } = await Ownership.take({ cluster, run, clock });
+  try {
+    if (taken.node === undefined)
+      throw new EngineError('unavailable', {
+        detail: 'its node has an earlier version of Muster, which cannot remove runs',
+      });
+    const kept = (await client.value('snapshots')) as {
+      readonly snapshots: readonly Snapshot[];
+      readonly resources: Resources;
+    };
+    const resources = new Map(kept.resources);
+    const discards = kept.snapshots.flatMap(({ resource, token }) => {
+      const { discard, args } = resources.get(resource) ?? {};
+      return discard === undefined ? [] : [{ resource, discard, args: { ...args, token } }];
+    });
+    const needed = discards.map(
+      ({ resource, discard }) => [resource, { snapshot: discard, restore: discard }] as const,
+    );
+    await describe({
+      cluster,
+      checkpoints: [],
+      resources: new Map(needed),
+      facts: { completed: [], node: taken.node },
+    });
+    if (discards.length > 0) await owner.note([{ is: 'removing' }]);
+    const jobs = new JobCalls(cluster, () => undefined);
+    for (const [at, { resource, discard, args }] of discards.entries()) {
+      const attempt = { run, checkpoint: `${resource}:discard`, fence: owner.fence, attempt: at + 1 };
+      const ended = await jobs.run({
+        job: discard,
+        order: {
+          do: 'run',
+          attempt,
+          args,
+          scope: {},
+          isDryRun: false,
+          before: [],
+          dropsValue: true,
+          ...(secrets && { secrets }),
+        },
+        signal: new AbortController().signal,
+        onNotice: () => undefined,
+      });
+      if (ended.is === 'failed') throw new EngineError('failed', { detail: `${attempt.checkpoint}: ${ended.message}` });
+    }
+    await client.value('remove', { fence: owner.fence });
+  } finally {
+    await owner.close();
+  }
+}

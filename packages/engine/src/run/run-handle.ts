@@ -1,0 +1,78 @@
+import { EventEmitter } from 'node:events';
+import { EngineError } from '../errors.ts';
+import type { RunResult } from './conductor.ts';
+import type { Level, LogLine } from './lines.ts';
+import type { Order, RunView, StepView } from './live-run.ts';
+
+interface RunEvents {
+  /** Percent of the whole run; never goes back. */
+  progress: [number];
+  step: [StepView];
+  line: [LogLine];
+}
+
+/** One execution of a run. */
+export class RunHandle extends EventEmitter<RunEvents> {
+  /**
+   * How it ended. Failed checkpoints are no error of it.
+   * @throws EngineError `busy`, `taken_over`, `bad_options`, `changed`, or `failed` if it cannot go back; ClusterError
+   */
+  readonly done: Promise<RunResult>;
+  readonly #order: (order: Order) => void;
+  #percent: number = 0;
+  readonly #steps: Map<string, StepView> = new Map();
+
+  readonly #begun: Promise<void>;
+
+  constructor(start: (handle: RunHandle, accept: () => void) => Promise<RunResult>, order: (order: Order) => void) {
+    super();
+    this.#order = order;
+    let accept = (): void => undefined;
+    this.#begun = new Promise((resolve) => (accept = resolve));
+    this.done = start(this, accept);
+  }
+
+  /**
+   * Resolves when this process has the run, the plan is made, and others can find the run.
+   * @throws what `done` throws before that; EngineError `cancelled`
+   */
+  get accepted(): Promise<void> {
+    return Promise.race([this.#begun, this.done.then(() => Promise.reject(new EngineError('cancelled')))]);
+  }
+
+  /** 0 to 100; never goes back. */
+  get percent(): number {
+    return this.#percent;
+  }
+
+  /** All checkpoints as they are now. */
+  get view(): RunView {
+    return { percent: this.#percent, steps: [...this.#steps.values()] };
+  }
+
+  /** Kills what runs, and resolves when it has ended. Nothing of what it did to the document is kept. */
+  async cancel(): Promise<RunResult> {
+    this.#order({ is: 'cancel' });
+    return this.done;
+  }
+
+  /** Starts nothing more, and resolves when everything that runs has completed. */
+  async pause(): Promise<RunResult> {
+    this.#order({ is: 'pause' });
+    return this.done;
+  }
+
+  /** Sets the level of the lines that are kept, of one checkpoint or of all. Default `info`. */
+  level(level: Level, checkpoint?: string): void {
+    this.#order({ is: 'level', checkpoint, level });
+  }
+
+  /** For the engine: a checkpoint has changed. */
+  tell(step: StepView, percent: number): void {
+    this.#steps.set(step.name, step);
+    this.emit('step', step);
+    if (percent === this.#percent) return;
+    this.#percent = percent;
+    this.emit('progress', percent);
+  }
+}
