@@ -11,7 +11,7 @@ import { Execution } from '../plan/execution.ts';
 import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
-import type { Notice, Outcome, RunOrder } from './attempt.ts';
+import type { Outcome, RunOrder } from './attempt.ts';
 import type { Ended, EngineCluster } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
@@ -212,16 +212,15 @@ export class Conductor {
         ...(secrets && { secrets }),
       },
       signal,
-      onNotice: (notice, node) => this.#notice(checkpoint, notice, node),
+      onNotice: ({ percent, text }, node) =>
+        this.#show(checkpoint, {
+          node,
+          ...(percent !== undefined && { percent }),
+          ...(text !== undefined && { text }),
+        }),
     });
     if (ended.is === 'failed' && ended.mayRun === true) this.#mayRunUntil = clock.now() + surelyDeadAfter(defaults);
     return ended;
-  }
-
-  #notice(name: string, { percent, text }: Notice, node: string): void {
-    // Nodes of earlier releases pass on whatever the checkpoint reports.
-    const shown = Number.isFinite(percent) && { percent: Math.min(100, Math.max(0, Number(percent))) };
-    this.#show(name, { node, ...shown, ...(typeof text === 'string' && { text }) });
   }
 
   #take(event: ExecutionEvent): void {

@@ -6,10 +6,9 @@ import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
 import type { FailureText } from './failure.ts';
 import { textOf } from './failure.ts';
 import type { JobLine, LogLine } from './lines.ts';
-import { mostLines } from './lines.ts';
 import { formsOf, masked } from './mask.ts';
 import type { WithActors } from './owner-client.ts';
-import { Run } from './run.ts';
+import { OwnerClient } from './owner-client.ts';
 import type { Attempt, Cursor, SpooledLine } from './spool.ts';
 
 /** The part of a cluster handle that the engine uses. */
@@ -267,8 +266,8 @@ class LineReader {
   async #loggedOf(checkpoint: string): Promise<ReadonlySet<string>> {
     let keys = this.#logged.get(checkpoint);
     if (keys === undefined) {
-      const run = new Run(this.#cluster, { run: this.#attempt.run });
-      keys = new Set((await run.log({ checkpoint, count: 2 * mostLines }).catch(() => [])).map(keyOf));
+      const run = new OwnerClient(this.#cluster, this.#attempt.run);
+      keys = new Set((await run.log({ checkpoint }).catch(() => [])).map(keyOf));
       this.#logged.set(checkpoint, keys);
     }
     return keys;

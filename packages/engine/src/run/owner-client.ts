@@ -2,6 +2,8 @@ import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
+import { readPage } from '../pages.ts';
+import type { LineFilter, RunLine } from './lines.ts';
 import { explained, valueOf } from './reply.ts';
 
 interface Bounds {
@@ -26,6 +28,9 @@ export const runsKind = 'runs';
 /** Milliseconds between two attempts, and how many: as long as a node may take to start a lost owner again. */
 const pauseMs = 50;
 const attempts = 200;
+
+/** Lines that one message asks for. */
+const pageLines = 5_000;
 
 /** The questions whose answer is a list. */
 const lists: ReadonlySet<Question['is']> = new Set(['get', 'children', 'descendants', 'find', 'values']);
@@ -67,6 +72,22 @@ export class OwnerClient implements DocumentPort {
   async value(handler: string, args?: unknown): Promise<unknown> {
     const answer = await this.call(handler, args);
     return 'again' in answer ? undefined : answer.value;
+  }
+
+  /** All lines that the filter lets through, in as many messages as they need. */
+  async log(filter: LineFilter): Promise<RunLine[]> {
+    const { count: wanted = Infinity } = filter;
+    const lines: RunLine[] = [];
+    for (let most = pageLines; lines.length < wanted;) {
+      const after = lines.at(-1)?.position ?? filter.after;
+      const read = (count: number): Promise<RunLine[]> =>
+        this.value('lines', { ...filter, after, count }) as Promise<RunLine[]>;
+      const page = await readPage(Math.min(most, wanted - lines.length), read);
+      if (page.items.length === 0) break;
+      for (const line of page.items) lines.push(line);
+      most = page.count;
+    }
+    return lines;
   }
 
   stream(handler: string, args: unknown, signal: AbortSignal): AsyncIterable<unknown> {

@@ -6,7 +6,6 @@ import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Facts, Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
-import { readPage } from '../pages.ts';
 import { OwnerClient } from './owner-client.ts';
 import { remove } from './removal.ts';
 import { valueOf } from './reply.ts';
@@ -22,9 +21,6 @@ export interface RunOptions {
 
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
-
-/** Lines that one message asks for. */
-const pageLines = 5_000;
 
 /** All runs of a cluster, the latest last. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
@@ -122,17 +118,7 @@ export class Run {
 
   /** Lines of all checkpoints, from all nodes: all, or the first `count`. @throws EngineError `unknown_run` */
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
-    const { count: wanted = Infinity } = filter;
-    const lines: RunLine[] = [];
-    for (let most = pageLines; lines.length < wanted;) {
-      const after = lines.at(-1)?.position ?? filter.after;
-      const read = (count: number): Promise<RunLine[]> =>
-        this.client.value('lines', { ...filter, after, count }) as Promise<RunLine[]>;
-      const page = await readPage(Math.min(most, wanted - lines.length), read);
-      if (page.items.length === 0) break;
-      for (const line of page.items) lines.push(line);
-      most = page.count;
-    }
+    const lines = await this.client.log(filter);
     const isDoubtful = lines.length === 0 && (filter.after ?? 0) === 0 && !this.isDefined;
     if (isDoubtful && (await this.facts()).fence === 0) throw new EngineError('unknown_run', { detail: this.run });
     return lines;
