@@ -246,10 +246,8 @@ export class StreamProducer implements AsyncDisposable {
   /** The codec passes bytes on as they are, and the sender may fill them again before they have left. */
   #encoded(value: unknown): Uint8Array {
     const encoded = this.#codec.encode(value);
-    if (encoded !== value && !(ArrayBuffer.isView(value) && encoded.buffer === value.buffer)) return encoded;
-    const copy = Buffer.allocUnsafe(encoded.length);
-    copy.set(encoded);
-    return copy;
+    const isShared = encoded === value || (ArrayBuffer.isView(value) && encoded.buffer === value.buffer);
+    return isShared ? Buffer.from(encoded) : encoded;
   }
 
   /** 0 for a value that cannot travel, of which `aggregate` may still make one that can. */
