@@ -1,4 +1,5 @@
 import { virtualClock } from '@muster/rexi/testing';
+import { StoreError } from '@muster/store';
 import { expect, it, vi } from 'vitest';
 import { BatchClient, BatchMeta, memoryCatalog, SpreadBlocks } from './index.ts';
 import type { BlockStore, CatalogHandle } from './index.ts';
@@ -7,8 +8,10 @@ import type { BlockStore, CatalogHandle } from './index.ts';
 function place() {
   const objects = new Map<string, Uint8Array>();
   const before: { put?: () => Promise<unknown> } = {};
+  const state = { isAway: false };
+  const away = { ok: false, error: new StoreError('lost') } as const;
   const each = <T, R>(items: readonly T[], work: (item: T) => R) =>
-    Promise.resolve(items.map((item) => ({ ok: true, value: work(item) }) as const));
+    Promise.resolve(items.map((item) => (state.isAway ? away : ({ ok: true, value: work(item) } as const))));
   const storage: BlockStore = {
     async putMany(items) {
       const { put } = before;
@@ -21,7 +24,7 @@ function place() {
     deleteMany: (items) => each(items, ({ name }) => void objects.delete(name)),
     close: () => Promise.resolve(),
   };
-  return { objects, before, storage };
+  return { objects, before, state, storage };
 }
 
 const numbers = Array.from({ length: 60 }, (_, n) => n);
@@ -317,3 +320,51 @@ it('settle adds no unit on which another catalog has a checkpoint of the same na
   await (await client()).checkpoint(units.c.storage, 'last');
   await expect(batches.settle(['a', 'b', 'c'])).rejects.toThrow('the unit c has another checkpoint "last"');
 });
+
+it.each([
+  ['a', 'b'],
+  ['b', 'a'],
+] as const)(
+  'A reader that still names the unit %s, which was left out, gets the newest checkpoints',
+  async (old, other) => {
+    const { units, spread } = lab();
+    const batches = await client();
+    await batches.checkpoint(units[old].storage, 'last');
+    for (const [name, bytes] of units[old].objects) units[other].objects.set(name, bytes);
+    await fill(batches);
+    for (const name of ['last', 'more']) await batches.checkpoint(units[other].storage, name);
+    expect(await restored(spread())).toEqual(numbers);
+    expect((await batches.checkpoints(spread())).map(({ name }) => name).sort()).toEqual(['last', 'more']);
+  },
+);
+
+it('A checkpoint is later than the one that it replaces, although that one had a clock that was ahead', async () => {
+  const [{ objects, storage }, batches] = [place(), await client()];
+  const at = 4e12;
+  objects.set('last', Buffer.from(JSON.stringify({ version: 2, at, segments: [] })));
+  await batches.checkpoint(storage, 'last');
+  expect(await batches.checkpoints(storage)).toMatchObject([{ at: at + 1 }]);
+});
+
+it.each(['a', 'b'] as const)(
+  'Checkpoints and removals that fail while the unit %s is away leave nothing behind',
+  async (away) => {
+    const { units } = lab();
+    const batches = await client();
+    await fill(batches);
+    const stores = { a: units.a.storage, b: units.b.storage, c: units.c.storage };
+    for (const copies of [1, 2]) {
+      const storage = new SpreadBlocks({ units: stores, copies });
+      for (const name of ['first', 'second', 'third']) {
+        await batches.checkpoint(storage, name);
+        const isKeeper = units[away].objects.has(name);
+        units[away].state.isAway = true;
+        if (isKeeper) await batches.checkpoint(storage, name).catch(() => undefined);
+        await expect(batches.removeCheckpoint(storage, name)).rejects.toMatchObject({ code: 'storage' });
+        units[away].state.isAway = false;
+        expect(await batches.removeCheckpoint(storage, name)).toBe(true);
+        expect(Object.values(units).flatMap(({ objects }) => [...objects.keys()])).toEqual([]);
+      }
+    }
+  },
+);

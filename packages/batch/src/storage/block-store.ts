@@ -28,6 +28,13 @@ export interface Settling {
   readonly lacks?: (at: number) => void;
 }
 
+/** What one unit has under a name. */
+export interface UnitCopy {
+  readonly reply: Reply<Uint8Array | undefined>;
+  /** A write that replaces the object needs this unit. */
+  readonly isKeeper: boolean;
+}
+
 /**
  * What a storage has to do: keep bytes by their name. Everything else is the same for all storages. Each call has a
  * reply for each item, in order, and a failed item harms no other one.
@@ -47,6 +54,8 @@ export interface BlockStore {
    * Brings blocks to where they belong after the storage has changed. Returns how many were moved, and fails if some could not be. Absent: none ever is.
    */
   settle?(blocks: readonly BlockName[], settling?: Settling): Promise<number>;
+  /** Asks each unit, since one that was away or left out may have bytes that were replaced. Absent: there is only one place. */
+  copiesOf?(name: string): Promise<UnitCopy[]>;
   /** Deletes nothing. May be called twice. */
   close(): Promise<void>;
 }

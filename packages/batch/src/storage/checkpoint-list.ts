@@ -1,6 +1,7 @@
 import { pause, systemClock, type Clock } from '@muster/base';
-import type { BlockStore } from './block-store.ts';
+import { newPrefix, type BlockStore } from './block-store.ts';
 import {
+  copiesIn,
   hashOf,
   isDamage,
   manifestOf,
@@ -30,9 +31,19 @@ export interface ListedCheckpoint {
   readonly isDamaged?: true;
 }
 
+const linesOf = (list: Uint8Array | undefined): string[] =>
+  Buffer.from(list ?? [])
+    .toString()
+    .split('\n')
+    .filter((name) => name !== '');
+
 export async function namesIn(storage: BlockStore): Promise<string[]> {
-  const text = Buffer.from((await readObject(storage, index)) ?? []).toString();
-  return text.split('\n').filter((name) => name !== '');
+  return linesOf(await readObject(storage, index));
+}
+
+/** With those in the lists of all units, since the first may be an old one. */
+async function allNamesIn(storage: BlockStore): Promise<Set<string>> {
+  return new Set([...(await namesIn(storage)), ...(await copiesIn(storage, index)).flatMap(linesOf)]);
 }
 
 /** Runs a change after the earlier ones of this process, since two storages may be one place. One that takes long is not waited for. */
@@ -68,7 +79,7 @@ export async function replaceable(storage: BlockStore, name: string): Promise<Ma
   try {
     return await manifestOf(storage, name);
   } catch (error) {
-    if (isDamage(error) && (await namesIn(storage)).includes(name)) return damaged;
+    if (isDamage(error) && (await allNamesIn(storage)).has(name)) return damaged;
     throw error;
   }
 }
@@ -76,7 +87,7 @@ export async function replaceable(storage: BlockStore, name: string): Promise<Ma
 /** The complete checkpoints of a storage, the oldest first. */
 export async function listCheckpoints(storage: BlockStore): Promise<ListedCheckpoint[]> {
   const listed: ListedCheckpoint[] = [];
-  for (const name of await namesIn(storage)) {
+  for (const name of await allNamesIn(storage)) {
     const manifest = await replaceable(storage, name);
     if (manifest === damaged) listed.push({ name, at: 0, bytes: 0, isDamaged: true });
     else if (manifest !== undefined) listed.push({ name, at: manifest.at ?? 0, bytes: manifest.bytes ?? 0 });
@@ -92,6 +103,8 @@ export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock
 async function remove(storage: BlockStore, name: string): Promise<boolean> {
   const manifest = await replaceable(storage, name);
   if (manifest !== undefined) {
+    // Fails while a unit is away. Without the manifest, no later call would find the segments.
+    valueOf((await storage.deleteMany([{ name: newPrefix() }]))[0]);
     valueOf((await storage.deleteMany([{ name }]))[0]);
     await removeSegments(storage, manifest);
     for (const [at, { hash }] of manifest.prefix === undefined ? manifest.segments.entries() : []) {

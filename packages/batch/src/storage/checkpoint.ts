@@ -78,12 +78,15 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
     }
     await flush();
     const stamp = now + nextId;
-    const manifest: Manifest = { version: 2, prefix, at: wallClock(), bytes: written, born, stamp, segments };
     const replaced = await inTurn(link.clock, async () => {
       await setListed(to, name, true);
       const earlier = await replaceable(to, name);
       // One that began later has overtaken this one.
       if (earlier?.born === born && (earlier.stamp ?? 0) > stamp) return undefined;
+      // If only some units took the manifest, the segments of both checkpoints would have to stay.
+      for (const { reply, isKeeper } of (await to.copiesOf?.(name)) ?? []) if (isKeeper) valueOf(reply);
+      const at = Math.max(wallClock(), (earlier?.at ?? 0) + 1);
+      const manifest: Manifest = { version: 2, prefix, at, bytes: written, born, stamp, segments };
       mayBeSaved = true;
       await writeObject(to, name, Buffer.from(JSON.stringify(manifest)));
       saved = name;

@@ -15,7 +15,7 @@ export interface Manifest {
   readonly version: number;
   /** What the names of its segments begin with. Version 1 has none, and uses the checkpoint's name. */
   readonly prefix?: string;
-  /** When it was taken, in milliseconds since 1970, and its size. */
+  /** When it was taken, in milliseconds since 1970 and always after the one that it replaces, and its size. */
   readonly at?: number;
   readonly bytes?: number;
   /** The catalog that it is of, and a number that grows with each of its states. */
@@ -49,6 +49,18 @@ export async function manifestOf(storage: BlockStore, name: string): Promise<Man
     );
   const found = await readObject(storage, name);
   if (found === undefined) return undefined;
+  let newest = parsed(found, name);
+  for (const bytes of await copiesIn(storage, name))
+    try {
+      const other = parsed(bytes, name);
+      if ((other.at ?? 0) > (newest.at ?? Infinity)) newest = other;
+    } catch {
+      // A copy that is damaged replaces no good one.
+    }
+  return newest;
+}
+
+function parsed(found: Uint8Array, name: string): Manifest {
   try {
     const manifest = JSON.parse(Buffer.from(found).toString()) as Manifest;
     if (manifest.version > 2 || (typeof manifest.version === 'number' && Array.isArray(manifest.segments)))
@@ -79,6 +91,12 @@ export function valueOf<T>(reply: Reply<T> | undefined): T | undefined {
 
 export async function readObject(storage: BlockStore, name: string): Promise<Uint8Array | undefined> {
   return valueOf((await storage.getMany([{ name }]))[0]);
+}
+
+/** What the units that answer have under this name. None if the storage has no units. */
+export async function copiesIn(storage: BlockStore, name: string): Promise<Uint8Array[]> {
+  const copies = (await storage.copiesOf?.(name)) ?? [];
+  return copies.flatMap(({ reply }) => (reply.ok && reply.value !== undefined ? [reply.value] : []));
 }
 
 /** @throws BatchError `bad_request` if the object could not be found by its name */

@@ -30,6 +30,7 @@ export function withOwnUnits(store: BlockStore): BlockStore {
     getMany: (...args) => mine().getMany(...args),
     deleteMany: (...args) => mine().deleteMany(...args),
     settle: async (...args) => (await mine().settle?.(...args)) ?? 0,
+    copiesOf: async (name) => (await mine().copiesOf?.(name)) ?? [],
     close: () => store.close(),
   };
 }
@@ -65,7 +66,7 @@ export async function mustHaveNoCheckpoint(
 }
 
 /**
- * Readers may ask a new unit first, so it must not bring back a checkpoint that was replaced while it was left out.
+ * Removes the checkpoints from new units that were replaced while these were left out.
  * @throws BatchError `bad_request` if one of these units has one of another catalog under a listed name, `storage`
  */
 export async function removeReplaced(

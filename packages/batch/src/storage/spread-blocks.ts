@@ -2,7 +2,7 @@ import { anObject, anything, checkOptions, ClusterError, isInteger, systemClock 
 import { rendezvous } from '@muster/rexi';
 import { StoreError, type CallOptions, type Reply } from '@muster/store';
 import { reasonOf } from '../errors.ts';
-import type { BlockName, BlockStore, NamedBlock, Settling } from './block-store.ts';
+import type { BlockName, BlockStore, NamedBlock, Settling, UnitCopy } from './block-store.ts';
 
 export interface SpreadOptions {
   /** The places between which blocks are spread, by name. A unit must keep its name. */
@@ -134,6 +134,19 @@ export class SpreadBlocks implements BlockStore {
     }
     return found.map((value, at) =>
       value === undefined && errors[at]?.length ? lost(errors[at].join('; ')) : { ok: true, value },
+    );
+  }
+
+  copiesOf(name: string): Promise<UnitCopy[]> {
+    const [order = []] = this.#ordersOf([{ name }]);
+    return Promise.all(
+      order.map(async (unit, rank) => {
+        const [reply] = await this.#ask(unit, 1, undefined, (store) => store.getMany([{ name }]));
+        return {
+          reply: reply?.ok === true ? reply : lost(`unit ${unit}: ${reasonOf(reply?.error)}`),
+          isKeeper: rank < this.#copies,
+        };
+      }),
     );
   }
 
