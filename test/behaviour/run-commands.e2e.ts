@@ -7,6 +7,7 @@ import { Engine } from '@muster/engine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
@@ -20,7 +21,7 @@ describe('An attempt on a node with one executor', () => {
     const { address } = await lab.node('a', { jobs, args: ['--executors', '1'] });
     cluster = await lab.cluster([address]);
   });
-  const messages = async (engine: Engine) => (await engine.log({ count: 1e5 })).map(({ message }) => message);
+  const messages = async (engine: Engine) => (await engine.log()).map(({ message }) => message);
 
   it('fails once if it exits its process, and keeps its last words', async () => {
     const engine = new Engine(cluster, { run: 'exits' }).register('exits');
@@ -36,17 +37,22 @@ describe('An attempt on a node with one executor', () => {
     expect(isAlive(Number(readFileSync(file, 'utf8')))).toBe(false);
   });
 
-  it('keeps each line of a command that prints many, and leaves no file', async () => {
+  it('keeps each line of a command that prints many, leaves no file, and may return anything', async () => {
     const engine = new Engine(cluster, { run: 'floods' }).register('floods');
-    await engine.execute().done;
-    const lines = (await messages(engine)).slice(0, 6_000);
+    expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
+    const lines = await messages(engine);
     expect(lines.join()).toBe(Array.from({ length: 6_000 }, (_, n) => n + 1).join());
     expect(readdirSync(join(lab.dir, 'data-a', 'runs'))).toEqual([]);
   });
 });
 
-function start(cwd: string, words: readonly string[]) {
-  const child = spawn(process.execPath, [withoutSpares, muster, ...words], { cwd, env: lab.env });
+function start(cwd: string, words: readonly string[], { env = {}, hasTerminal = false } = {}) {
+  const all = [withoutSpares, muster, ...words];
+  const line = [process.execPath, ...all].map((word) => `'${word}'`).join(' ');
+  const options = { cwd, env: { ...lab.env, ...env } };
+  const child = hasTerminal
+    ? spawn('script', ['-qec', line, '/dev/null'], options)
+    : spawn(process.execPath, all, options);
   const ended = new Promise<string>(
     (resolve) => void child.once('close', (code) => resolve(`${code} ${command.said}`)),
   );
@@ -76,12 +82,52 @@ describe('muster run', () => {
     const second = start(lab.dir, ['runs', 'resume', 'blocking', '--data', 'killed/.muster']);
     await second.says('waiting');
     const watcher = start(dir, ['runs', 'watch', 'blocking']);
+    const follower = start(dir, ['runs', 'log', 'blocking', '--follow']);
     expect(await start(dir, ['run', jobs, '--define', 'blocking']).ended).toMatch(/^2 .*another command/);
     await watcher.says('running');
+    await follower.says('waiting');
     writeFileSync(join(dir, 'finish'), '');
     expect(await second.ended).toMatch(/^0 [^]*blocking: completed\n$/);
     expect(await watcher.ended).toMatch(/^0 [^]*100 % {2}completed/);
-    const log = await start(dir, ['runs', 'log', 'blocking']).ended;
+    const log = await follower.ended;
     expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
   }, 180_000);
+
+  it('logs what a checkpoint and its commands print, in order, and neither prints nor stores a secret', async () => {
+    const dir = project('secrets');
+    const words = ['run', jobs, '--define', 'printing', '--secrets', 'TOKEN'];
+    const said = await start(dir, words, { env: { TOKEN: 'open sesame' } }).ended;
+    expect(said.match(/(?<=on local: ).*/g)).toEqual([
+      ...['console ***', 'sync ***', 'again', 'between TOKEN=***', 'async ***'],
+      expect.stringContaining('refused cause=wrong ***'),
+    ]);
+    const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    expect(files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes('sesame'))).toEqual([]);
+    expect(await start(dir, words).ended).toMatch(/^2 .*set TOKEN/);
+  }, 180_000);
+
+  it.skipIf(lacks('script', 'apt-get install bsdutils'))(
+    'asks on a terminal before it undoes a checkpoint, and removes a run with its snapshots',
+    async () => {
+      const dir = project('asks');
+      for (const name of ['data', 'finish']) writeFileSync(join(dir, name), '');
+      const words = (text: string) => ['run', jobs, '--define', 'appending', '--args', JSON.stringify({ text })];
+      const answer = async (text: string): Promise<string[]> => {
+        const command = start(dir, words('b'), { hasTerminal: true });
+        await command.says('Go on?');
+        command.child.stdin.write(`${text}\n`);
+        return [(await command.ended).slice(0, 1), readFileSync(join(dir, 'data'), 'utf8')];
+      };
+      expect(await start(dir, words('a')).ended).toMatch(/^0 /);
+      expect([await answer(''), await answer('y')]).toEqual([
+        ['1', 'a'],
+        ['0', 'b'],
+      ]);
+      expect(await start(lab.dir, ['runs', 'remove', '--older-than', '0s', '--data', 'asks/.muster']).ended).toBe(
+        '0 appending: removed\n',
+      );
+      expect(readdirSync(dir).toSorted()).toEqual(['.muster', 'data', 'finish']);
+    },
+    180_000,
+  );
 });

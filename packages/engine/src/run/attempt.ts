@@ -14,7 +14,7 @@ import { Output } from './output.ts';
 import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
 import type { Attempt, Cursor, SpooledLine } from './spool.ts';
-import { readSpool, Spool } from './spool.ts';
+import { readRestAtOnce, readSpool, Spool } from './spool.ts';
 
 export { textOf };
 
@@ -55,6 +55,8 @@ export interface LinesOrder extends Cursor {
   readonly do: 'lines';
   readonly attempt: Attempt;
   readonly isLast: boolean;
+  /** The engine asks again until it gets no lines. */
+  readonly asksAgain?: boolean;
 }
 
 export interface Outcome {
@@ -88,6 +90,7 @@ const quietLooks = 5;
 const mostText = 1_000;
 
 export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<readonly SpooledLine[]> {
+  if (order.isLast && order.asksAgain !== true) return await readRestAtOnce(ctx.dataDir, order.attempt, order.after);
   return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
 }
 

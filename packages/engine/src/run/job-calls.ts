@@ -236,7 +236,7 @@ class LineReader {
 
   /** Resolves with whether there were lines. */
   async #read(isLast: boolean, options: Pick<CallOptions, 'signal' | 'timeout'>): Promise<boolean> {
-    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, ...this.#cursor, isLast };
+    const order: LinesOrder = { do: 'lines', attempt: this.#attempt, ...this.#cursor, isLast, asksAgain: true };
     const lines = (await this.#cluster.call(this.#job, order, { ...options, node: this.node })) as SpooledLine[];
     if (options.signal?.aborted !== true) this.#take(lines);
     return lines.length > 0;

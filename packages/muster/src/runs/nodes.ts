@@ -87,7 +87,7 @@ export async function withNodes<T>(
     const { EngineError } = await import('@muster/engine');
     // Commands print errors of the cluster as a sentence.
     if (!(error instanceof EngineError)) throw error;
-    const code = error.code === 'bad_options' ? 'bad_options' : 'unavailable';
+    const code = error.code === 'bad_options' || error.code === 'unknown_run' ? 'bad_options' : 'unavailable';
     throw new ClusterError(code, error.message, { cause: error });
   }
 }

@@ -1,12 +1,20 @@
 import { badUsage, badValue } from '@muster/base/cli';
-import type { ExecuteOptions, LogLine, RunDefinition, RunHandle } from '@muster/engine';
+import { printable } from '@muster/base/text';
+import type { Engine, ExecuteOptions, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
-import type { Arguments } from '../commands/arguments.ts';
+import type { Arguments, Options } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
+
+export const runOptions: Options = {
+  ...nodesOptions,
+  ...{ run: 'text', define: 'text', args: 'text', secrets: 'text', directory: 'text', changed: 'text' },
+  ...{ from: 'text', 'pause-before': 'text', 'back-to': 'text', accept: 'text', 'mark-done': 'text' },
+  ...{ plan: 'switch', 'dry-run': 'switch', 'keep-going': 'switch', 'take-over': 'switch', yes: 'switch' },
+};
 
 export const run: Command = {
   says: 'executes a run that a module defines, or continues it',
@@ -16,67 +24,101 @@ export const run: Command = {
 
   --run NAME           the name of the run (default: that of the export that defines it)
   --define NAME        the export that defines the run, if there are several
-  --args JSON          what the definition gets, such as '{"version":42}'
+  --args JSON          what the definition gets, such as '{"version":42}'. It is stored and printed
+  --secrets A,B        environment variables that checkpoints get as ctx.secrets; only their names are stored
   --directory DIR      where the relative paths of the module and its checkpoints begin (default: here; not on --nodes)
   --from CHECKPOINT    start here; what was completed from here on is undone
   --pause-before CHECKPOINT
                        do not start this checkpoint, nor what waits for it
   --back-to CHECKPOINT only undo this checkpoint and all that was completed later
+  --changed WHAT       what happens to completed checkpoints that have changed: again (default), keep or refuse
+  --accept CHECKPOINT  only let this completed checkpoint stay completed, as it is now
+  --mark-done CHECKPOINT
+                       only note this checkpoint as completed, without running it
+  --yes                do not ask before something is undone; without a terminal, nothing is asked
   --plan               only print what would run, and why
   --dry-run            run the checkpoints without keeping their changes
   --keep-going         after a failure, run what does not wait for the failed checkpoint
   --take-over          take the run from a process that still has it
 ${nodesUsage}`,
   async run(argv, terminal) {
-    const args = withPlaces(
-      read(
-        argv,
-        {
-          ...nodesOptions,
-          ...{
-            directory: 'text',
-            run: 'text',
-            define: 'text',
-            args: 'text',
-            from: 'text',
-            'pause-before': 'text',
-            'back-to': 'text',
-          },
-          ...{ plan: 'switch', 'dry-run': 'switch', 'keep-going': 'switch', 'take-over': 'switch' },
-        },
-        'words',
-      ),
-    );
+    const args = withPlaces(read(argv, runOptions, 'words'));
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0)
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
     const path = resolve(file);
+    const amendment = amendmentOf(args);
+    const options = optionsOf(args);
+    const secrets = secretsOf(args, amendment === undefined && !args.is('plan'));
     const directory = enter(args.text('directory') ?? '.');
     const { name, definition } = await definitionIn(path, args.text('define'));
-    const { Engine } = await import('@muster/engine');
+    const engines = await import('@muster/engine');
     return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
-      const engine = new Engine(cluster, {
-        run: args.text('run') ?? name,
-        command: wordsToContinue(path, directory, args),
-      });
+      const command = wordsToContinue(path, directory, args);
+      const engine = new engines.Engine(cluster, { run: args.text('run') ?? name, command, secrets });
       await definition.define(engine, jsonOf(args) as never);
-      const options = optionsOf(args);
+      if (amendment !== undefined) {
+        await engine[amendment.does](amendment.name);
+        terminal.out(`${amendment.name}: ${amendment.does === 'accept' ? 'accepted' : 'marked as done'}\n`);
+        return 0;
+      }
       if (args.is('plan')) {
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
-      const handle = engine.execute(options);
-      const cancel = (): void => void handle.cancel().catch(() => undefined);
-      terminal.end.addEventListener('abort', cancel, { once: true });
-      if (terminal.end.aborted) cancel();
-      show(engine.run, handle, terminal);
-      const { status, failed } = await handle.done;
-      terminal.out(`${engine.run}: ${[status, ...failed].join(' ')}\n`);
-      if (status !== 'completed') terminal.out(`To continue: muster runs resume ${engine.run}\n`);
-      return status === 'completed' || status === 'paused' ? 0 : 1;
+      return execute(engine, options, args, terminal);
     });
   },
 };
+
+/** Resolves with the exit code. */
+async function execute(engine: Engine, options: ExecuteOptions, args: Arguments, terminal: Terminal): Promise<number> {
+  const { ask } = terminal;
+  const drawing = new Drawing((text) => terminal.out(text));
+  let isDeclined = false;
+  const confirm = async (plan: Plan): Promise<boolean> => {
+    drawing.draw([], String(plan).split('\n').map(printable));
+    isDeclined = true; // Ctrl-C ends the run without an answer.
+    const answer = await ask?.('This undoes earlier work. Go on? [y/N] ');
+    isDeclined = !/^y(?:es)?$/i.test(answer?.trim() ?? '');
+    return !isDeclined;
+  };
+  const handle = engine.execute({ ...options, ...(ask !== undefined && !args.is('yes') && { confirm }) });
+  const cancel = (): void => void handle.cancel().catch(() => undefined);
+  terminal.end.addEventListener('abort', cancel, { once: true });
+  if (terminal.end.aborted) cancel();
+  show(engine.run, handle, terminal, drawing);
+  const { status, failed } = await handle.done;
+  terminal.out(`${engine.run}: ${[status, ...failed].join(' ')}\n`);
+  if (isDeclined) terminal.out('Nothing was changed.\n');
+  else if (status !== 'completed' && options.dryRun !== true)
+    terminal.out(`To continue: muster runs resume ${engine.run}\n`);
+  return status === 'completed' || status === 'paused' ? 0 : 1;
+}
+
+function amendmentOf(args: Arguments): { readonly does: 'accept' | 'markDone'; readonly name: string } | undefined {
+  const texts = ['accept', 'mark-done', 'from', 'pause-before', 'back-to'].filter((name) => args.text(name));
+  const [first, second] = [...texts, ...['plan', 'dry-run', 'take-over'].filter((name) => args.is(name))];
+  if (first !== 'accept' && first !== 'mark-done') return undefined;
+  if (second !== undefined) throw badUsage(`--${first} does nothing else; give --${second} in a command of its own.`);
+  return { does: first === 'accept' ? 'accept' : 'markDone', name: args.need(first) };
+}
+
+/** The variables that `--secrets` names. Unless they are `needed`, those that are not set are left out. */
+export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, string> {
+  const names = (args.text('secrets') ?? '').split(',').map((name) => name.trim());
+  // What was given instead of a name may be the secret itself.
+  if (names.some((name) => !/^(?:[a-z_]\w*)?$/i.test(name)))
+    throw badUsage(
+      '--secrets takes the names of environment variables, as in --secrets DB_PASSWORD, not their values.',
+    );
+  // oxlint-disable-next-line no-restricted-globals -- a command line is seen by everybody, so secrets come from the environment
+  const set = new Map(Object.entries(process.env));
+  const missing = names.filter((name) => name !== '' && !set.has(name));
+  if (areNeeded && missing.length > 0)
+    throw badUsage(`The run needs secrets that the environment lacks; set ${missing.join(', ')}.`);
+  return Object.fromEntries(names.filter((name) => set.has(name)).map((name) => [name, set.get(name) ?? '']));
+}
 
 /** Returns its absolute path. */
 function enter(directory: string): string {
@@ -122,7 +164,11 @@ function jsonOf(args: Arguments): unknown {
 
 function optionsOf(args: Arguments): ExecuteOptions {
   const [from, pauseBefore, backTo] = ['from', 'pause-before', 'back-to'].map((name) => args.text(name));
+  const changed = args.text('changed');
+  if (changed !== undefined && changed !== 'again' && changed !== 'keep' && changed !== 'refuse')
+    throw badValue('changed', changed, 'it must be again, keep or refuse');
   return {
+    ...(changed !== undefined && { changed }),
     ...(backTo !== undefined && { backTo }),
     ...(from !== undefined && { from }),
     ...(pauseBefore !== undefined && { pauseBefore }),
@@ -136,11 +182,11 @@ function optionsOf(args: Arguments): ExecuteOptions {
 function wordsToContinue(path: string, directory: string, args: Arguments): string[] {
   // With nodes, the run may be continued from another machine.
   const here = args.text('nodes') === undefined ? ['--directory', directory] : [];
-  return [path, ...here, ...wordsOf(args, ['run', 'define', 'args', ...placeOptions])];
+  return [path, ...here, ...wordsOf(args, ['run', 'define', 'args', 'secrets', 'changed', ...placeOptions])];
 }
 
 /** On a screen, a tree that moves; elsewhere, a line for each thing that happens. */
-function show(name: string, handle: RunHandle, terminal: Terminal): void {
+function show(name: string, handle: RunHandle, terminal: Terminal, drawing: Drawing): void {
   if (!terminal.isScreen) {
     const states = new Map<string, string>();
     handle.on('step', (step) => {
@@ -151,7 +197,6 @@ function show(name: string, handle: RunHandle, terminal: Terminal): void {
     handle.on('line', (line) => terminal.out(`${lineOf(line)}\n`));
     return;
   }
-  const drawing = new Drawing((text) => terminal.out(text));
   const draw = (above: readonly LogLine[] = []): void =>
     drawing.draw(
       treeLines({ name, status: 'running', isHeld: true, by: '', completed: [], view: handle.view }),

@@ -1,35 +1,35 @@
 import { badUsage } from '@muster/base/cli';
 import { table } from '@muster/base/text';
-import type { Level, Run } from '@muster/engine';
+import type { Level, Run, RunLine } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
+import type { Arguments } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
+import { remove } from './remove.ts';
 import { run as runCommand } from './run.ts';
 import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';
 
+/** What a verb gets beside its run. */
+interface Asked {
+  readonly words: readonly string[];
+  readonly args: Arguments;
+  readonly terminal: Terminal;
+  /** The position of the last line that was printed. A verb starts again if its node ends. */
+  printed: number;
+}
+
 /** An action on one run. Resolves with the exit code. */
-type Verb = (run: Run, words: readonly string[], terminal: Terminal) => Promise<number>;
+type Verb = (run: Run, asked: Asked) => Promise<number>;
 
 const verbs: Readonly<Record<string, Verb>> = {
   watch,
-  log: async (run, _words, terminal) => {
-    let after = 0;
-    for (;;) {
-      const lines = await run.log({ after });
-      for (const line of lines) terminal.out(`${lineOf(line)}\n`);
-      if (lines.length === 0) return 0;
-      after = lines.at(-1)?.position ?? after;
-    }
-  },
-  errors: async (run, _words, terminal) => {
-    for (const line of await run.errors()) terminal.out(`${lineOf(line)}\n`);
-    return 0;
-  },
+  log: (run, asked) => print(run, undefined, asked),
+  errors: (run, asked) => print(run, 'error', asked),
   pause: (run) => run.pause().then(() => 0),
   cancel: (run) => run.cancel().then(() => 0),
-  level: async (run, [level = '', checkpoint]) => {
+  level: async (run, { words: [level = '', checkpoint] }) => {
     const { levels } = await import('@muster/engine');
     if (!isLevel(level, levels))
       throw badUsage(`The level must be one of ${levels.join(', ')}; got ${JSON.stringify(level)}.`);
@@ -37,6 +37,31 @@ const verbs: Readonly<Record<string, Verb>> = {
     return 0;
   },
 };
+
+/** Lines that are read at a time. */
+const count = 5_000;
+
+async function print(run: Run, level: Level | undefined, asked: Asked): Promise<number> {
+  const { args, terminal } = asked;
+  const say = (lines: readonly RunLine[]): void => {
+    terminal.out(lines.map((line) => `${lineOf(line)}\n`).join(''));
+    asked.printed = lines.at(-1)?.position ?? asked.printed;
+  };
+  if (level !== undefined && asked.printed === 0) {
+    // Errors may be among the lines that were dropped.
+    const [first] = await run.log({ count: 1 });
+    if (first !== undefined && first.checkpoint === '' && first.level === 'warn' && first.position > 1) say([first]);
+  }
+  for (let lines; !terminal.end.aborted && (lines = await run.log({ level, count, after: asked.printed })).length > 0;)
+    say(lines);
+  try {
+    if (args.is('follow'))
+      for await (const line of run.tail({ level, after: asked.printed }, terminal.end)) say([line]);
+  } catch (error) {
+    if (!terminal.end.aborted) throw error;
+  }
+  return 0;
+}
 
 function isLevel(text: string, levels: readonly string[]): text is Level {
   return levels.includes(text);
@@ -55,24 +80,32 @@ export const runs: Command = {
   muster runs log NAME                      what its checkpoints have written
   muster runs errors NAME                   who failed, where, and what to do
   muster runs level NAME LEVEL [CHECKPOINT] which lines are kept from now on: debug, info, warn or error
+  muster runs remove NAME                   its document, its log and its snapshots; nothing is undone
+  muster runs remove --older-than AGE       the same for all runs that nobody has executed for so long: 30d, 12h, 5m
 
+  --follow             log and errors go on, until no process executes the run
+  --yes, --changed WHAT
+                       for resume, as for muster run
   --json               the list as one JSON document
 ${nodesUsage}`,
   async run(argv, terminal) {
     if (argv[0] === 'start') return runCommand.run(argv.slice(1), terminal);
-    const args = withPlaces(read(argv, { ...nodesOptions, json: 'switch' }, 'words'));
+    const own = { json: 'switch', follow: 'switch', yes: 'switch', changed: 'text', 'older-than': 'text' } as const;
+    const args = withPlaces(read(argv, { ...nodesOptions, ...own }, 'words'));
     const [verb, name, ...words] = args.words;
     if (verb === undefined)
       return withNodes(args, undefined, terminal, (cluster) => list(cluster, args.is('json'), terminal));
+    if (verb === 'remove') return remove(args, terminal);
     const known = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
     if (known === undefined && verb !== 'resume')
       throw badUsage(
-        `Unknown verb ${JSON.stringify(verb)}; there are start, resume, ${Object.keys(verbs).join(', ')}.`,
+        `Unknown verb ${JSON.stringify(verb)}; there are start, resume, remove, ${Object.keys(verbs).join(', ')}.`,
       );
     if (name === undefined) throw badUsage(`Name the run, as in muster runs ${verb} release.`);
     const { listRuns, Run } = await import('@muster/engine');
+    const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
-      return withNodes(args, undefined, terminal, (cluster) => known(new Run(cluster, { run: name }), words, terminal));
+      return withNodes(args, undefined, terminal, (cluster) => known(new Run(cluster, { run: name }), asked));
     const found = await withNodes(args, undefined, terminal, listRuns);
     const entry = found.find((run) => run.name === name);
     if (entry === undefined)
@@ -80,7 +113,8 @@ ${nodesUsage}`,
     if (entry.command === undefined)
       throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
     // Of two equal options the last one counts, and the run is where it was found now.
-    return runCommand.run([...entry.command, ...wordsOf(args, placeOptions)], terminal);
+    const more = [...wordsOf(args, ['changed', ...placeOptions]), ...(args.is('yes') ? ['--yes'] : [])];
+    return runCommand.run([...entry.command, ...more], terminal);
   },
 };
 
@@ -107,10 +141,12 @@ async function list(cluster: Cluster, asJson: boolean, terminal: Terminal): Prom
   return 0;
 }
 
-async function watch(run: Run, _words: readonly string[], terminal: Terminal): Promise<number> {
+async function watch(run: Run, { terminal }: Asked): Promise<number> {
   const drawing = new Drawing((text) => terminal.out(text));
   try {
     for await (const overview of run.follow(terminal.end)) {
+      if (overview.status === 'unknown' && !overview.isHeld)
+        throw badUsage(`There is no run "${run.run}"; muster runs lists all.`);
       const lines = treeLines(overview);
       if (terminal.isScreen) drawing.draw(lines);
       else terminal.out(`${lines.join('\n')}\n\n`);

@@ -1,0 +1,88 @@
+/** `muster runs remove`: one run by its name, or all old ones. */
+import { MusterError, wallClock } from '@muster/base';
+import { badUsage, badValue } from '@muster/base/cli';
+import { printable } from '@muster/base/text';
+import type { ListedRun } from '@muster/engine';
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Arguments } from '../commands/arguments.ts';
+import { read } from '../commands/arguments.ts';
+import type { Terminal } from '../commands/command.ts';
+import type { Checkpoints } from './nodes.ts';
+import { withNodes } from './nodes.ts';
+import { runOptions, secretsOf } from './run.ts';
+
+type Entry = Pick<ListedRun, 'name' | 'command'>;
+
+const units: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Resolves with the exit code. */
+export async function remove(args: Arguments, terminal: Terminal): Promise<number> {
+  const [, name, ...more] = args.words;
+  const age = args.text('older-than');
+  if ((name === undefined) === (age === undefined) || more.length > 0)
+    throw badUsage('Name one run or an age, as in muster runs remove release, or muster runs remove --older-than 30d.');
+  const before = age === undefined ? Infinity : wallClock() - millisecondsOf(age);
+  const { EngineError, listRuns, Run } = await import('@muster/engine');
+  const listed = await withNodes(args, undefined, terminal, listRuns);
+  const chosen =
+    name === undefined
+      ? listed.filter(({ time }) => time <= before)
+      : [listed.find((run) => run.name === name) ?? { name }];
+  let code = 0;
+  const complain = (names: string, error: unknown): void => {
+    if (name !== undefined || !(error instanceof MusterError)) throw error;
+    terminal.err(`muster runs: ${printable(`${names}: not removed. ${error.message}`)}\n`);
+    code = 1;
+  };
+  for (const { jobs, entries } of byModule(chosen, args.text('nodes') === undefined)) {
+    if (terminal.end.aborted) return 1;
+    await withNodes(args, jobs, terminal, async (cluster) => {
+      for (const entry of entries) {
+        if (terminal.end.aborted) return void (code = 1);
+        // It may have been executed while others were removed.
+        if ((await listRuns(cluster)).some((run) => run.name === entry.name && run.time > before)) continue;
+        try {
+          await new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) }).remove();
+          terminal.out(`${entry.name}: removed\n`);
+        } catch (error) {
+          if (name !== undefined || !(error instanceof EngineError && error.code === 'busy'))
+            complain(entry.name, error);
+        }
+      }
+    }).catch((error: unknown) => complain(entries.map((entry) => entry.name).join(', '), error));
+  }
+  return code;
+}
+
+function millisecondsOf(age: string): number {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(age) ?? [];
+  const ms = units[unit];
+  if (ms === undefined) throw badValue('older-than', age, 'it must be a whole number with d, h, m or s, such as 30d');
+  return Number(count) * ms;
+}
+
+/** A node on this machine needs the module of a run, whose checkpoints discard its snapshots. */
+function byModule(chosen: readonly Entry[], isHere: boolean): { jobs: Checkpoints | undefined; entries: Entry[] }[] {
+  const groups = new Map<string, { jobs: Checkpoints | undefined; entries: Entry[] }>();
+  for (const entry of chosen) {
+    const command = commandOf(entry);
+    const [module = ''] = command.words;
+    const directory = resolve(command.text('directory') ?? '.');
+    const jobs = isHere && existsSync(module) && existsSync(directory) ? { module, directory } : undefined;
+    const key = JSON.stringify(jobs ?? '');
+    const group = groups.get(key) ?? { jobs, entries: [] };
+    group.entries.push(entry);
+    groups.set(key, group);
+  }
+  return [...groups.values()];
+}
+
+/** A program may have given its run any words. */
+function commandOf({ command = [] }: Entry): Arguments {
+  try {
+    return read(command, runOptions, 'words');
+  } catch {
+    return read([], runOptions);
+  }
+}
