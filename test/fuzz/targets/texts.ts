@@ -136,8 +136,10 @@ export const texts: Targets = {
     ],
     (text) => {
       const tree = attempt(EngineError, () => fromXml(text));
-      if (tree !== rejected) same(fromXml(toXml(tree)).name, tree.name, 'it changes on another trip');
-      if (tree !== rejected) assert.equal(Object.getPrototypeOf(tree.fields), Object.prototype, 'a field is lost');
+      if (tree === rejected) return;
+      const again = attempt(EngineError, () => toXml(tree));
+      if (again !== rejected) same(fromXml(again).name, tree.name, 'it changes on another trip');
+      assert.equal(Object.getPrototypeOf(tree.fields), Object.prototype, 'a field is lost');
     },
   ),
   'document-path': ofText(

@@ -53,7 +53,8 @@ export function checkName(name: string): void {
 export function levelOf(node: unknown, isAnyName: boolean = false): Level {
   if (Array.isArray(node)) return isNested(node) ? imported('', node) : imported('', { value: node });
   if (!isRecord(node)) throw new EngineError('bad_options', { detail: `a node must be an object; got ${shown(node)}` });
-  const { type = '', name = '', fields = {}, children = [], ...rest } = node;
+  const { type = '', name: given = '', fields = {}, children = [], ...rest } = node;
+  const name = typeof given === 'number' ? String(given) : given;
   // A node that was read is copied without its place.
   const isRead = isRecord(node['fields']) && 'id' in rest && 'parent' in rest && 'revision' in rest;
   const others = Object.entries(rest).filter(([key]) => !(isRead && ['id', 'parent', 'revision'].includes(key)));

@@ -134,8 +134,8 @@ describe('A transaction', () => {
     const part = { fields: { bytes: new Uint8Array(9_000_000) } };
     change.insert(change.root, { name: 'first', ...part });
     expect(() => change.insert(change.root, { name: 'second', children: [part] })).toThrow('16711680 bytes');
-    const deep = Array.from({ length: 30 }).reduce((inner) => [inner], 1);
-    expect(() => change.set(change.root, { deep })).toThrow('27 levels');
+    const deep = Array.from({ length: 27 }).reduce((inner) => [inner], 1);
+    expect(() => change.set(change.root, { deep })).toThrow('26 levels');
     expect(change.draft(true).operations).toHaveLength(1);
   });
 

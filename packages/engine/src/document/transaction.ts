@@ -34,8 +34,8 @@ export interface TransactionSeams {
   readonly isReadOnly?: boolean | undefined;
 }
 
-/** Levels of the value of a field: the message around it needs the others. */
-const fieldLevels = valueLimits.depth - 5;
+/** Levels of the value of a field: the event around it needs the others. */
+const fieldLevels = valueLimits.depth - 6;
 
 /** The least that an operation needs in a message, without its id, name, type and fields. */
 const sizes = {

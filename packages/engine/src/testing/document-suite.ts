@@ -265,7 +265,8 @@ export function documentSuite(where: string, start: () => Promise<Documents> | D
 
       it('import ordinary JSON with its values', async () => {
         const shop = { name: 'shop', tags: ['a'], database: { name: 'prod' }, machines: [{ name: 'web', port: 80 }] };
-        const [one] = await two(shop);
+        const [one] = await two(shop, { name: 2024 as never });
+        expect(await one.find('/2024')).toHaveLength(1);
         expect(await one.substitute('%{/shop.tags} %{/shop/database.name} %{/shop/machines/web.port}')).toBe(
           'a prod 80',
         );
