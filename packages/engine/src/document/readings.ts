@@ -22,8 +22,8 @@ interface Look {
 /** `at`: the number of operations that the transaction had made by then. */
 export type Reading = readonly [at: number, asked: Question | Look, digest: string];
 
-/** Readings as they travel. `all`: they are too many, so any change counts. */
-export type PackedReadings = Uint8Array | 'all';
+/** Readings as they travel: JSON, deflated if it is long. `all`: they are too many, so any change counts. */
+export type PackedReadings = Uint8Array | `[${string}]` | 'all';
 
 const notFound = 'not found';
 
@@ -60,7 +60,8 @@ export class Readings {
   /** `room`: the bytes that they may take. */
   pack(room: number): PackedReadings | undefined {
     if (this.#digests.size === 0) return undefined;
-    const json = `[${Array.from(this.#digests, ([key, digest]) => `[${key},"${digest}"]`).join(',')}]`;
+    const json = `[${Array.from(this.#digests, ([key, digest]) => `[${key},"${digest}"]`).join(',')}]` as const;
+    if (json.length < 1_000) return json;
     const packed = deflateRawSync(json, { level: 1 });
     return packed.length > room ? 'all' : packed;
   }
@@ -72,9 +73,10 @@ export class Readings {
 }
 
 /** The readings by the number of operations before them. */
-export function unpacked(packed: Uint8Array): Map<number, Reading[]> {
+export function unpacked(packed: Exclude<PackedReadings, 'all'>): Map<number, Reading[]> {
   const readings = new Map<number, Reading[]>();
-  for (const reading of JSON.parse(inflateRawSync(packed).toString()) as Reading[]) {
+  const json = typeof packed === 'string' ? packed : inflateRawSync(packed).toString();
+  for (const reading of JSON.parse(json) as Reading[]) {
     const others = readings.get(reading[0]);
     if (others === undefined) readings.set(reading[0], [reading]);
     else others.push(reading);
