@@ -34,7 +34,7 @@ export const keepDatabase = checkpoint(async ({ database }: { database: string }
 });
 
 export const restoreDatabase = checkpoint(async ({ database, token }: { database: string; token: string }) => {
-  await rm(database, { recursive: true });
+  await rm(database, { recursive: true, force: true });
   await cp(token, database, { recursive: true });
 });
 
