@@ -108,6 +108,6 @@ async function bundle(folder: string): Promise<void> {
     writeFileSync(declaration, '');
   }
   const { scripts } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { scripts: { build: string } };
-  const [, words = ''] = scripts.build.split('&& node ');
-  await promisify(execFile)(process.execPath, words.split(' '), { cwd: folder });
+  for (const words of scripts.build.split(' && node ').slice(1))
+    await promisify(execFile)(process.execPath, words.split(' '), { cwd: folder });
 }

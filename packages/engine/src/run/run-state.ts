@@ -118,8 +118,7 @@ export class RunState {
 
   /** Whether an earlier release would restore the wrong snapshots. */
   get hasFreshSnapshots(): boolean {
-    const steps = [...this.#begun.values(), ...this.completed.flatMap(({ undo }) => undo ?? [])];
-    return steps.some(({ before, resources }) => before !== undefined && resources.length > 0);
+    return [...this.#begun.values(), ...this.completed.map(({ undo }) => undo)].some(isFresh);
   }
 
   /** @throws EngineError `taken_over` */
@@ -219,7 +218,9 @@ export class RunState {
     this.#begun.delete(step.name);
     for (const resource of Object.keys(step.tokens)) this.#dirty.delete(resource);
     this.#remember(step.tokens);
-    this.#history.add({ ...step, tokens: { ...this.tokens, ...step.tokens }, revision }, before ?? tree, tree);
+    // Tokens may be large, and all steps share a message.
+    const tokens = isFresh(step.undo) ? {} : { ...this.tokens, ...step.tokens };
+    this.#history.add({ ...step, tokens, revision }, before ?? tree, tree);
   }
 
   #undone(name: string): void {
@@ -265,6 +266,11 @@ export class RunState {
       runs: [...this.runs.values()],
     };
   }
+}
+
+/** Whether the step has snapshots from when it began. */
+function isFresh(step: Begun | undefined): boolean {
+  return step?.before !== undefined && step.resources.length > 0;
 }
 
 function restore(document: DocumentOwner, tree: Tree, startsOver: boolean): void {

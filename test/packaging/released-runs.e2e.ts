@@ -1,0 +1,75 @@
+import { appendFileSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Coordinator from '@muster/coordinator';
+import type * as Engines from '@muster/engine';
+import { afterAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { lacksRelease, releasedPackages } from '../harness/released-build.ts';
+import { root } from '../harness/root.ts';
+
+const release = 'b9d60ac';
+
+const source = `
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { checkpoint } from '@muster/engine/jobs';
+export { runs } from '@muster/engine/jobs';
+export const keep = checkpoint(({ file }) => readFileSync(file, 'utf8'));
+export const restore = checkpoint(({ file, token }) => writeFileSync(file, token));
+export const migrate = checkpoint(async ({ file, name }, ctx) => {
+  appendFileSync(file, name);
+  ctx.document.set(await ctx.document.ensure('/steps/' + name), { name });
+});
+`;
+
+describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} has begun`, () => {
+  const lab = new Lab({ spares: 0 });
+  afterAll(() => lab.close());
+  const [jobs, file, link] = ['jobs.mjs', 'database', 'node_modules/@muster'].map((name) => join(lab.dir, name)) as [
+    string,
+    string,
+    string,
+  ];
+
+  async function startNode(packages: string) {
+    mkdirSync(join(lab.dir, 'node_modules'), { recursive: true });
+    rmSync(link, { force: true });
+    symlinkSync(packages, link);
+    const command = join(packages, 'worker/dist/bin/muster-worker.js');
+    return lab.node('a', { jobs, command, dataDir: join(lab.dir, 'data') });
+  }
+
+  /** A service of a build executes the run, and tells what document and resource have then. */
+  async function execute(packages: string, address: string, options: Engines.ExecuteOptions) {
+    const load = (name: string): Promise<unknown> => import(pathToFileURL(join(packages, name, 'dist/index.js')).href);
+    const { connect } = (await load('coordinator')) as typeof Coordinator;
+    const { Engine } = (await load('engine')) as typeof Engines;
+    await using cluster = await connect(lab.options([address]));
+    const engine = new Engine(cluster, { run: 'schema' });
+    engine.resource('database', { snapshot: 'keep', restore: 'restore', args: { file } });
+    for (const name of 'abcd') engine.register(name, { job: 'migrate', args: { file, name }, resources: ['database'] });
+    await engine.execute(options).done;
+    return [(await engine.document.values('/steps/*.name')).join(''), readFileSync(file, 'utf8')];
+  }
+
+  it('continues with either service on either node, repeats nothing, and goes back', async () => {
+    const names = ['metrics', 'rexi', 'store', 'log', 'worker', 'coordinator', 'engine'];
+    const [old, own] = [await releasedPackages(release, names), join(root, 'packages')];
+    writeFileSync(jobs, source);
+    writeFileSync(file, '');
+    const first = await startNode(old);
+    expect(await execute(old, first.address, { pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+    expect(await execute(old, first.address, { from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+    appendFileSync(file, '1');
+    expect(await execute(own, first.address, { pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
+    expect(await execute(own, first.address, { backTo: 'c' })).toEqual(['ab', 'ab1']);
+    first.signal('SIGKILL');
+    await first.ended;
+
+    const { address } = await startNode(own);
+    expect(await execute(old, address, { pauseBefore: 'c' })).toEqual(['ab', 'ab1']);
+    expect(await execute(own, address, {})).toEqual(['abcd', 'ab1cd']);
+    await expect(execute(old, address, { backTo: 'd' })).rejects.toThrow('upgrade the process that executes it');
+    expect(await execute(own, address, { backTo: 'b' })).toEqual(['a', 'a']);
+  }, 240_000);
+});
