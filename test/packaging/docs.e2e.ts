@@ -37,7 +37,7 @@ const runBelow = [
   'docs/guides/nodes-that-join-and-leave.md: main.mjs',
   'docs/guides/nodes-that-join-and-leave.md: redis-nodes.mjs',
   'docs/guides/prove-no-orphans.md: orphans.test.ts',
-  'docs/guides/run-in-steps.md: backup.mjs',
+  'docs/guides/run-from-a-terminal.md: backup.mjs',
   'docs/guides/run-in-steps.md: resource-jobs.mjs',
   'docs/guides/streams.md: archive.mjs',
   'docs/guides/streams.md: camera.mjs',
@@ -146,7 +146,7 @@ describe('The program in', () => {
       'write-a-job/limited',
       'write-a-job/prices',
       'nodes-that-join-and-leave/redis-nodes',
-      'run-in-steps/backup',
+      'run-from-a-terminal/backup',
       'run-in-steps/resource-jobs',
     ].map((path) => {
       const [page = '', file = ''] = path.split('/');
