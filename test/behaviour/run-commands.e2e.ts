@@ -37,6 +37,18 @@ describe('An attempt on a node with one executor', () => {
     expect(isAlive(Number(readFileSync(file, 'utf8')))).toBe(false);
   });
 
+  it('has ended with its commands when its resource is restored after a failure', async () => {
+    const args = { file: join(lab.dir, 'writer') };
+    const engine = new Engine(cluster, { run: 'abandons' }).resource('pid', {
+      snapshot: 'nothing',
+      restore: 'look',
+      args,
+    });
+    engine.register('abandons', { args, resources: ['pid'], retry: 3 });
+    expect(await engine.execute().done).toEqual({ status: 'failed', failed: ['abandons'] });
+    expect(await messages(engine)).toEqual(['half done', 'one of two has failed', 'the writer is gone']);
+  });
+
   it('keeps each line of a command that prints many, leaves no file, and may return anything', async () => {
     const engine = new Engine(cluster, { run: 'floods' }).register('floods');
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });

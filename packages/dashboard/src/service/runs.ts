@@ -37,7 +37,7 @@ async function progressOf(
   const { status, isHeld, view, completed } = await run.overview();
   const steps = view?.steps ?? completed.map((step) => ({ name: step.name, state: 'done', percent: 100 }));
   const percent = view?.percent ?? (status === 'completed' ? 100 : 0);
-  const last = status === 'failed' ? (await run.errors()).at(-1) : undefined;
+  const last = status === 'failed' ? (await run.errors()).findLast(({ isDryRun }) => isDryRun !== true) : undefined;
   const error = last && format(last.message);
   return { percent, steps, status: status === 'running' && !isHeld ? 'interrupted' : status, error };
 }

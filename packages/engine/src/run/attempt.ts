@@ -46,6 +46,8 @@ export interface RunOrder {
   /** Nobody needs what the function returns. */
   readonly dropsValue?: boolean;
   readonly secrets?: Readonly<Record<string, string>>;
+  /** If it fails, it says so in a notice and waits to be killed. Work that it has begun must not go on beside what undoes it. */
+  readonly awaitsKill?: boolean;
   /** The engine knows lines that say `of` which attempt they are. */
   readonly takesLeft?: boolean;
 }
@@ -80,6 +82,8 @@ export interface Notice {
   readonly news?: readonly SpooledLine[];
   /** The next notice comes within so many milliseconds, unless the process is blocked. */
   readonly nextMs?: number;
+  /** It has failed, and waits to be killed. */
+  readonly error?: FailureText;
 }
 
 /** Milliseconds between two looks for new lines, and the number of looks after which a notice is sent in any case. */
@@ -97,9 +101,10 @@ export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<reado
 /** Runs the function of a checkpoint once. */
 export async function perform(
   run: (args: unknown, ctx: CheckpointContext) => unknown,
-  { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false }: RunOrder,
+  order: RunOrder,
   ctx: JobContext,
 ): Promise<Outcome> {
+  const { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false } = order;
   const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool);
@@ -134,8 +139,10 @@ export async function perform(
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
-  if (signal.aborted && output !== undefined) {
+  const error = order.awaitsKill === true ? result.error : undefined;
+  if ((signal.aborted || error !== undefined) && output !== undefined) {
     output.flush(true);
+    if (error !== undefined) notices.fail(error);
     // It may have left commands behind. The node kills a job that does not return, and confirms that only when they have ended too.
     await new Promise<never>(() => undefined);
   }
@@ -148,7 +155,7 @@ export async function perform(
 class Notices {
   readonly #spool: Spool;
   readonly #send: (notice: Notice) => void;
-  #progress: Pick<Notice, 'percent' | 'text'> = {};
+  #progress: Pick<Notice, 'percent' | 'text' | 'error'> = {};
   #count: number = 0;
   #timer: Timer | undefined;
   #quiet: number = 0;
@@ -171,6 +178,11 @@ class Notices {
       ...(text !== undefined && { text: shortened(masked(shown(text), this.#spool.forms), mostText) }),
     };
     if (!this.#hasNews) this.#tell();
+  }
+
+  fail(error: FailureText): void {
+    this.#progress = { ...this.#progress, error };
+    this.#tell();
   }
 
   /** Its lines arrive even if the result cannot travel. */

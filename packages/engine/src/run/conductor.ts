@@ -82,10 +82,10 @@ export class Conductor {
 
   /** @throws EngineError `bad_options` if something is missing that going back needs */
   constructor(options: ConductorOptions) {
-    const { plan, checkpoints, clock, cluster, owner, taken, onLines, stopOnError, concurrency } = options;
+    const { plan, checkpoints, clock, cluster, owner, taken, stopOnError, concurrency } = options;
     this.#options = options;
     this.#log = new RunLog(clock, (lines) => owner.write(lines));
-    this.#jobs = new JobCalls(cluster, (lines) => onLines(this.#log.add(lines)));
+    this.#jobs = new JobCalls(cluster, (lines) => this.#write(lines));
     this.#wayBack = new WayBack({ ...options, call: (...call) => this.#must(...call) });
     this.#wayBack.check(taken, plan.kept);
     const retries = new Map([...checkpoints.values()].map(({ name, retry }) => [name, retry]));
@@ -209,6 +209,7 @@ export class Conductor {
         isDryRun,
         before: this.#dry,
         dropsValue,
+        awaitsKill: !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined,
         ...(secrets && { secrets }),
       },
       signal,
@@ -339,7 +340,12 @@ export class Conductor {
     const { attempt = 0, node = '' } = this.#steps.get(checkpoint) ?? {};
     const todo = 'Remove the cause, and execute the run again: it continues here.';
     const whole: LogLine = { checkpoint, attempt, node, number: 0, time: wallClock(), level: 'error', todo, ...line };
-    this.#options.onLines(this.#log.add([whole]));
+    this.#write([whole]);
+  }
+
+  #write(lines: readonly LogLine[]): void {
+    const { onLines, isDryRun } = this.#options;
+    onLines(this.#log.add(isDryRun ? lines.map((line) => ({ ...line, isDryRun })) : lines));
   }
 
   #show(name: string, change: Partial<StepView>): void {

@@ -16,6 +16,8 @@ export interface FailureText {
   readonly output?: string;
   /** A further attempt is pointless. */
   readonly isFinal?: boolean;
+  /** Others have changed what it has read. */
+  readonly isConflict?: boolean;
 }
 
 /** The most causes that are named, and the most characters of each text of an error. */
@@ -55,6 +57,7 @@ export function textOf(error: unknown, forms: readonly string[] = []): FailureTe
     ...(cause !== '' && { cause: safe(cause) }),
     ...(output !== '' && { output: safe(output) }),
     ...(propertyOf(error, 'final') === true && { isFinal: true }),
+    ...(error instanceof EngineError && error.code === 'conflict' && { isConflict: true }),
   };
 }
 

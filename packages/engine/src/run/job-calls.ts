@@ -1,5 +1,5 @@
 /** Runs jobs of checkpoints, and collects their lines, however they end. */
-import { ClusterError, pause, systemClock, wallClock, type Timer } from '@muster/base';
+import { ClusterError, onAbort, pause, systemClock, wallClock, type Timer } from '@muster/base';
 import type { CallOptions, NoticeSource, RequestPlan } from '@muster/coordinator';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
@@ -24,7 +24,7 @@ export interface JobCall {
   readonly onNotice: (notice: Notice, node: string) => void;
 }
 
-/** The end of a job. `isLost`: its node or process was lost. */
+/** The end of a job. `isLost`: its node or process was lost, or what it has read. */
 export type Ended =
   | { readonly is: 'done'; readonly outcome: Outcome; readonly node: string }
   | {
@@ -69,10 +69,18 @@ export class JobCalls {
   async run({ job, order, signal, onNotice }: JobCall): Promise<Ended> {
     const lines = new LineReader(this.#cluster, job, order.attempt, this.#log);
     let told: Notice | undefined;
+    /** Of an attempt that waits to be killed. */
+    let own: FailureText | undefined;
+    const stop = new AbortController();
+    const forget = onAbort(signal, () => stop.abort(signal.reason));
     const onProgress = (value: unknown, _part: unknown, from: NoticeSource): void => {
       const notice = value as Notice;
       lines.node = from.node;
       lines.hear(notice);
+      if (notice.error !== undefined && !stop.signal.aborted) {
+        own = notice.error;
+        stop.abort();
+      }
       const progress = progressOf(notice);
       if (told === undefined || told.percent !== progress.percent || told.text !== progress.text)
         onNotice((told = progress), from.node);
@@ -84,14 +92,12 @@ export class JobCalls {
     };
     const forms = formsOf(order.secrets);
     try {
-      const options = { signal, onProgress, explain, retry, timeout: Infinity };
+      const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity };
       const outcome = (await this.#cluster.call(job, { ...order, takesLeft: !order.isDryRun }, options)) as Outcome;
       await lines.last(outcome.lines);
       const { error } = outcome;
       if (error === undefined) return { is: 'done', outcome, node: lines.node };
-      this.#complain(lines, error);
-      const isFinal = error.isFinal === true;
-      return { is: 'failed', isLost: false, ...(isFinal && { isFinal }), message: error.message, node: lines.node };
+      return this.#failed(lines, error, false);
     } catch (error) {
       lines.stop();
       const known = error instanceof ClusterError ? error : undefined;
@@ -100,6 +106,7 @@ export class JobCalls {
       const mayRun = isDown || (known !== undefined && !(await this.#hasEnded(plan, known)));
       await lines.rest(mayRun ? 1_000 : undefined);
       const { node } = lines;
+      if (own !== undefined) return this.#failed(lines, own, mayRun);
       if (signal.aborted) return { is: 'failed', isLost: false, mayRun, message: 'it was cancelled', node };
       const end = known?.code === 'executor_lost' && ownEnd.test(known.detail ?? '') ? known.detail : undefined;
       const text = end === undefined ? known?.text : `The checkpoint has ended its process: ${end}.`;
@@ -108,7 +115,16 @@ export class JobCalls {
       const todo = end === undefined ? advice[known?.code ?? ''] : undefined;
       this.#complain(lines, { ...failure, message, stack: '', todo });
       return { is: 'failed', isLost: end === undefined && (known?.retryable ?? false), mayRun, message, node };
+    } finally {
+      forget();
     }
+  }
+
+  /** The function of the checkpoint has thrown. */
+  #failed(lines: LineReader, error: FailureText, mayRun: boolean): Ended {
+    this.#complain(lines, error);
+    const { isConflict = false, isFinal = false, message } = error;
+    return { is: 'failed', isLost: isConflict, isFinal, mayRun, message, node: lines.node };
   }
 
   /** Waits for the processes of a job that has not returned. False: nobody knows whether they have ended. */

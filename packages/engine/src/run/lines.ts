@@ -23,6 +23,8 @@ export interface LogLine extends JobLine {
   readonly node: string;
   /** Advice for the reader of an error. */
   readonly todo?: string | undefined;
+  /** A dry run has written it. */
+  readonly isDryRun?: boolean;
 }
 
 export interface RunLine extends LogLine {

@@ -55,11 +55,12 @@ export function lineOf({
   message,
   fields = {},
   todo,
+  isDryRun = false,
 }: Omit<RunLine, 'position'>): string {
   const more = Object.entries(fields)
     .filter(([name]) => name !== 'stack')
     .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`);
-  const text = [message, ...more].join(' ');
+  const text = [...(isDryRun ? ['(dry run)'] : []), message, ...more].join(' ');
   const advice = todo === undefined ? '' : ` -> ${todo}`;
   const at = timeText(time).slice(11, 23);
   const who = checkpoint === '' ? 'the run' : `${checkpoint} on ${node || 'no node'}`;
