@@ -11,6 +11,18 @@ it('A refused address without a scheme hides its token', () => {
   expect(check({ url: 'secret@host:4222' })).toThrow('got "***@host:4222".');
 });
 
+it.each([
+  ['a:secret@one, a:secret@two', '***@two'],
+  [' a:secret@host', '***@host'],
+  [':secret@host', '***@host'],
+  ['se/cret@host:4222', '***@host:4222'],
+  ['redis://host/0?password=se&cret', 'redis://host/0?password=***'],
+  ['host:6379,password=se@cret', 'host:6379,password=***'],
+  ['ann@example.com', 'ann@example.com'],
+])('The refused address %j is shown as %j', (url, text) => {
+  expect(check({ url })).toThrow(`got "${text}".`);
+});
+
 it.each(['secret', 'se@cret', 'se/cret', 'a secret/', 'se\ncret'])(
   'A refused address hides the password %j',
   (word) => {

@@ -90,9 +90,15 @@ export function shown(value: unknown): string {
   return typeof value === 'object' && value !== null ? 'an object' : String(value);
 }
 
-/** A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host` and `token@host:port` at its start. A password may hold any sign, and a user name may be a token. */
+/** Without a scheme, a login is told from a mail address by its colon, or by the port behind it. */
+const login = /^(?![^@]*:\/\/)(?:.*@(?=\S+:\d)|\s*[^\s:/]*:\S*@(?:.*@)?)|(:\/\/).*@/s;
+
+/**
+ * A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host`, `token@host:port` and what follows
+ * `password=`. A password may hold any sign, and a user name may be a token.
+ */
 export function withoutSecrets(text: string): string {
-  return text.replace(/(:\/\/).*@|^[^\s:/]+:(?!\/\/)\S*@|^[^\s:/]+@(?=\S+:\d)/s, '$1***@');
+  return text.replace(/([?&,;]password=).*/is, '$1***').replace(login, '$1***@');
 }
 
 function shownText(text: string): string {
