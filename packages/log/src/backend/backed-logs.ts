@@ -38,7 +38,7 @@ export class BackedLogs implements LogStore {
   readonly name: string;
   readonly reach: LogStore['reach'];
   readonly maxBytes: number;
-  readonly list?: (prefix: string) => Promise<string[]>;
+  readonly list?: (prefix?: string) => Promise<string[]>;
   readonly #backend: LogBackend;
   readonly #clock: Clock;
   readonly #entropy: Entropy;
@@ -65,7 +65,7 @@ export class BackedLogs implements LogStore {
     this.#entropy = entropy ?? systemEntropy;
     this.#timeout = timeout;
     const pages = backend.list?.bind(backend);
-    if (pages) this.list = (prefix) => this.#list(pages, prefix);
+    if (pages) this.list = (prefix = '') => this.#list(pages, prefix);
   }
 
   open(name: string): Log {

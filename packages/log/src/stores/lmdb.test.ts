@@ -344,6 +344,13 @@ it.each([
   await later.close();
 });
 
+it('lists all logs for a program without types that gives no prefix', async () => {
+  const store = await lmdbLogs({ directory: place(), fsync: false });
+  await store.open('a').append([Buffer.from('1')]);
+  expect(await store.list?.(undefined as never)).toEqual(['a']);
+  await store.close();
+});
+
 it('leaves the newest entries of its successor alone when it closes after its database was removed', async () => {
   const [directory, crashed] = [place(), place()];
   // The database must not get the entry by itself.
