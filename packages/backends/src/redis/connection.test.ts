@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '@muster/base';
-import { addressOf, command, RedisLab, untilSays } from '../testing/redis-servers.ts';
+import { addressOf, command, RedisLab, untilSays, userFor } from '../testing/redis-servers.ts';
 import { lacks } from '../../../store/src/testing/servers.ts';
 import { RedisConnection } from './connection.ts';
 
@@ -16,6 +16,21 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
       onTestFinished(() => redis.close());
       expect(String(await redis.send('', ['ACL', 'WHOAMI']))).toBe('ann');
     }
+  });
+
+  it('warns once that its sentinel has begun to refuse it, and goes on at the primary', async () => {
+    const lab = new RedisLab('redis-server');
+    const sentinel = await lab.sentinel(await lab.server(), 0);
+    const options = { sentinel: { name: 'main', addresses: [await userFor(sentinel, ['sentinel'])] } };
+    const said: string[] = [];
+    let skipped = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + skipped };
+    const redis = await RedisConnection.open(options, { kind: 'test', clock, report: (text) => said.push(text) });
+    onTestFinished(() => redis.close());
+    await command(sentinel, 'ACL', 'SETUSER', 'sentinel', '-@all');
+    for (skipped = 1_000; skipped < 4_000; skipped += 1_000) expect(await redis.call('EXISTS', 'a')).toBe(0);
+    await expect.poll(() => said, { timeout: 10_000 }).toEqual([expect.stringMatching(/miss a failover.*NOPERM/)]);
+    expect(said[0]).not.toContain('s3cret');
   });
 
   it('uses no answer of a primary that has become a replica, and leaves it on all lanes', async () => {

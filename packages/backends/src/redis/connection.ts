@@ -88,7 +88,8 @@ export class RedisConnection {
     const [timeout, replicas] = [timeoutOf(options), options.replicas ?? 0];
     const { kind, report = warn, clock = systemClock, linger = 0 } = user;
     const library = await importPeer(kind, '@redis/client', () => import('@redis/client'));
-    const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger }), new Lane()];
+    const blind = (why: string): void => report(`The ${kind} can miss a failover, because ${why}.`);
+    const [servers, lane] = [new RedisServers({ ...options, library, clock, timeout, linger, blind }), new Lane()];
     await servers.open(lane).catch((error: unknown) => {
       servers.close();
       throw error;
@@ -265,8 +266,12 @@ export class RedisConnection {
     // A primary without replicas may have been replaced by one of them.
     if (error.code === 'unconfirmed') this.#lane.sockets.get(address)?.retire(error);
     if (error.retryable && error.code !== 'full') servers.topology.doubt(address);
-    if (error.code !== 'refused') outage?.failed(error);
-    return error;
+    const blindness = error.retryable && error.code !== 'full' ? servers.blindness : undefined;
+    const told = blindness
+      ? new BackendError(error.code, `${error.detail}; ${blindness}`, { cause: error.cause })
+      : error;
+    if (error.code !== 'refused') outage?.failed(told);
+    return told;
   }
 
   async #follow(channel: string, listener: Listener, signal: AbortSignal): Promise<void> {

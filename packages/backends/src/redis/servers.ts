@@ -24,6 +24,8 @@ interface ServersOptions extends RedisOptions {
   readonly clock: Clock;
   readonly timeout: number;
   readonly linger: number;
+  /** Gets the reason when a server begins to refuse the questions about the topology. */
+  readonly blind: (why: string) => void;
 }
 
 export const closed: BackendError = new BackendError('refused', 'the connection to Redis was closed');
@@ -41,6 +43,9 @@ export class RedisServers {
   readonly #newSocket: (...given: ConstructorParameters<typeof RedisSocket>) => RedisSocket = AsyncResource.bind(
     (...given: ConstructorParameters<typeof RedisSocket>) => new RedisSocket(...given),
   );
+  /** The refusals of the last questions about the topology, by server and question. */
+  readonly #refusals = new Map<string, string>();
+  #isOpen = false;
   #isHeld = true;
   #isClosed = false;
   /** An address that led to a replica at first may be meant for reading, whatever role its server has later. */
@@ -51,7 +56,8 @@ export class RedisServers {
     this.#options = options;
     this.topology = topologyOf(options, {
       clock: options.clock,
-      ask: async (address, ...args) => this.socket(this.#questions, address).send(args),
+      ask: (address, ...args) => this.#ask(address, args),
+      send: async (address, ...args) => this.socket(this.#questions, address).send(args),
       leave: (address, reason) => this.leave(address, reason),
     });
   }
@@ -60,10 +66,17 @@ export class RedisServers {
     return this.#isHeld;
   }
 
+  /** Why the successor of a server may stay unknown. */
+  get blindness(): string | undefined {
+    const [first] = this.#refusals.values();
+    return first;
+  }
+
   /** @throws BackendError */
   async open(lane: Lane): Promise<void> {
     const { cluster } = this.#options;
     await this.topology.open();
+    this.#isOpen = true;
     if (cluster) return;
     const socket = this.socket(lane, this.topology.addressOf(''));
     await socket.send(['HELLO', '3']);
@@ -102,6 +115,23 @@ export class RedisServers {
   close(): void {
     this.#isClosed = true;
     for (const socket of this.#sockets.keys()) socket.end(closed);
+  }
+
+  async #ask<T>(address: string, args: readonly string[]): Promise<T> {
+    const key = `${address} ${args.join(' ')}`;
+    try {
+      const answer = await this.socket(this.#questions, address).send<T>(args);
+      this.#refusals.delete(key);
+      return answer;
+    } catch (error) {
+      const { retryable, detail } = error as BackendError;
+      if (retryable || !this.#isOpen || this.#isClosed) throw error;
+      const why = `${withoutSecrets(address)} refuses to name the primary: ${detail}`;
+      const isNew = this.#refusals.size === 0;
+      this.#refusals.set(key, why);
+      if (isNew) this.#options.blind(why);
+      throw error;
+    }
   }
 
   #dial(lane: Lane, address: string, follows: BackendError | undefined): RedisSocket {

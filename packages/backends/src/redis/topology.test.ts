@@ -135,7 +135,7 @@ it.each([
     what === 'SLOTS'
       ? [[0, 16_383, ['host', 1]]]
       : `b host:2@3 master - 0 0 2 connected\na host:1@4 myself,master - 0 0 1 connected ${slots}\n`;
-  const topology = topologyOf({ cluster: [old] }, { ask, clock: systemClock } as never);
+  const topology = topologyOf({ cluster: [old] }, { ask, send: ask, clock: systemClock } as never);
   await topology.open();
   expect(new Set(await topology.owners?.())).toEqual(new Set([old]));
   slots = moving;

@@ -28,7 +28,10 @@ export interface Topology {
 
 export interface Asking {
   readonly clock: Clock;
+  /** Asks where the keys are. Often nobody waits for the answer, so this also makes a refusal known. */
   readonly ask: <T>(address: string, ...args: readonly string[]) => Promise<T>;
+  /** Asks anything else. */
+  readonly send: <T>(address: string, ...args: readonly string[]) => Promise<T>;
   /** No request must go to this server any more. */
   readonly leave: (address: string, reason: BackendError) => void;
 }
@@ -195,7 +198,7 @@ class Cluster implements Topology {
 
   /** Keys leave a member before their slot does, and only that member says so. */
   async #checkSettled(member: string, expected: number): Promise<void> {
-    const lines = String(await this.#asking.ask(member, 'CLUSTER', 'NODES')).split('\n');
+    const lines = String(await this.#asking.send(member, 'CLUSTER', 'NODES')).split('\n');
     const own = lines.map((line) => line.split(' ')).find(([, , flags]) => flags?.includes('myself')) ?? [];
     let count = 0;
     for (const range of own.slice(8)) {

@@ -133,6 +133,16 @@ export function slowRedisFaults(lab: RedisLab, subjects: RedisSubjects): void {
     await primary.kill();
   });
 
+  it('name the refusal of a sentinel that keeps them from finding the next primary', async () => {
+    const primary = await lab.server();
+    const sentinel = await lab.sentinel(primary, 0);
+    const addresses = [await userFor(sentinel, ['sentinel'])];
+    const suite = await working(subjects({ sentinel: { name: 'main', addresses }, timeout: 2_000 }));
+    await command(sentinel, 'ACL', 'SETUSER', 'sentinel', '-@all');
+    await primary.kill();
+    await suite.expectLastingRefusal(/NOPERM/);
+  });
+
   it('lose nothing in a failover on command, in which the other replica goes on confirming', async () => {
     const [primary] = await lab.replicated(2);
     const sentinel = await lab.sentinel(primary, 2);

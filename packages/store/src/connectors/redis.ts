@@ -40,6 +40,7 @@ export async function redisConnector(options: RedisConnectorOptions = {}): Promi
   const connection = await RedisConnection.open(options, {
     kind: 'redis connector',
     clock,
+    report,
     linger,
     reportsOutages: true,
   }).catch((cause: unknown) => {
