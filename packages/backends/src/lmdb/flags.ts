@@ -62,7 +62,7 @@ export async function openFlags(library: typeof Lmdb, path: string): Promise<{ w
 async function openFlag(library: typeof Lmdb, path: string): Promise<Flag> {
   const isNew = !statSync(path, { throwIfNoEntry: false })?.size;
   await checkFile(path);
-  const open = async (): Promise<Flag> => new ReaderFlag(await openFile(library, { path, fsync: false }));
+  const open = async (): Promise<Flag> => new ReaderFlag((await openFile(library, { path, fsync: false })).database);
   const flag = await open();
   // oxlint-disable-next-line no-restricted-globals -- LMDB knows its readers by this id
   if (flag.holders().includes(process.pid)) {

@@ -21,13 +21,19 @@ export interface DatabaseOptions {
   readonly useVersions?: boolean;
 }
 
+export interface OpenFile {
+  readonly database: Database;
+  /** Whether the library flushes what it commits, which can differ from what was asked for. */
+  readonly fsync: boolean;
+}
+
 /** Opens a file that `checkFile` has accepted, and becomes its reader. @throws BackendError `refused`; the system's error */
-export async function openFile(library: typeof Lmdb, options: DatabaseOptions): Promise<Database> {
+export async function openFile(library: typeof Lmdb, options: DatabaseOptions): Promise<OpenFile> {
   const { path } = options;
   makeRoom(path);
   // The last process that closes a file destroys its locks, and one that opens it at that moment gets these. The next
   // one that finds the file unused makes new ones.
-  const database = await retry(() => openLikeOtherThreads(library, options), {
+  const { database, fsync } = await retry(() => openLikeOtherThreads(library, options), {
     clock: systemClock,
     entropy: systemEntropy,
     holdsProcess: true,
@@ -37,20 +43,15 @@ export async function openFile(library: typeof Lmdb, options: DatabaseOptions): 
   try {
     checkRoomForReader(path, database.readerList().split('\n').length);
     becomeReader(database, path);
-    return database;
+    return { database, fsync };
   } catch (error) {
     await database.close();
     throw error;
   }
 }
 
-/** Whether the library flushes what it commits, which can differ from what `openFile` was asked for. */
-export function flushesCommits(database: Database): boolean {
-  return Reflect.get(database, 'noSync') !== true;
-}
-
 /** The threads of a process share an open file, with the settings of the first. The library refuses others if they are stated. */
-async function openLikeOtherThreads(library: typeof Lmdb, options: DatabaseOptions): Promise<Database> {
+async function openLikeOtherThreads(library: typeof Lmdb, options: DatabaseOptions): Promise<OpenFile> {
   try {
     return await openOnce(library, options);
   } catch (error) {
@@ -60,13 +61,13 @@ async function openLikeOtherThreads(library: typeof Lmdb, options: DatabaseOptio
 }
 
 /** In two steps, because the library's `open` keeps the file open for good if the second one fails. */
-async function openOnce(library: typeof Lmdb, options: DatabaseOptions): Promise<Database> {
+async function openOnce(library: typeof Lmdb, options: DatabaseOptions): Promise<OpenFile> {
   const { path, fsync, useVersions = false } = options;
   const flushes = { noSync: !fsync, overlappingSync: fsync && platform() !== 'win32' };
   const settings = { ...flushes, path, encoding: 'binary', maxReaders, useVersions, isRoot: true } as const;
   const Store = library.openAsClass({ ...settings }) as unknown as StoreClass;
   try {
-    return new Store(null, settings);
+    return { database: new Store(null, settings), fsync };
   } catch (error) {
     await Store.prototype.close.call({ ...settings });
     throw error;

@@ -6,7 +6,7 @@ import { BackendError } from '../backend-error.ts';
 import { checkFile } from './check-file.ts';
 import { openFlags } from './flags.ts';
 import { Gate } from './gate.ts';
-import { flushesCommits, openFile, type Database, type DatabaseOptions } from './open-file.ts';
+import { openFile, type Database, type DatabaseOptions } from './open-file.ts';
 import { Reserve } from './reserve.ts';
 
 /** LMDB's locks belong to the process, so it opens each file only once, under whichever path. */
@@ -65,10 +65,10 @@ async function openAnew(library: typeof Lmdb, options: DatabaseOptions): Promise
   const gate = new Gate({ path, clock: systemClock, ...(await openFlags(library, path)) });
   let database: Database | undefined;
   try {
-    database = await gate.open(() => openFile(library, options));
+    const opened = await gate.open(() => openFile(library, options));
+    ({ database } = opened);
     handleLostPromises(database);
-    const fsync = flushesCommits(database);
-    const shared = { ...filesAt(path), database, reserve: new Reserve(path, database), gate, fsync, users: 1 };
+    const shared = { ...filesAt(path), ...opened, reserve: new Reserve(path, database), gate, users: 1 };
     open.add(shared);
     return shared;
   } catch (error) {
