@@ -190,7 +190,7 @@ export class NatsConnection {
 
   /**
    * Resolves with the sequence of the message when its stream has stored it. Speaks to JetStream itself, because the function
-   * of its client takes longer than the server.
+   * of its client takes twice the processor time.
    */
   async store(
     subject: string,

@@ -116,8 +116,8 @@ function logIn(
 }
 
 /**
- * The client would wait for one silent server after the other, and leave its socket to each of them open. It would also miss what a
- * full server says behind its greeting. The server closes first, so that this socket does not take the last place from the client.
+ * The client would wait for one silent server after the other. It would also miss what a full server says behind its greeting.
+ * The server closes first, so that this socket does not take the last place from the client.
  */
 async function firstToGreet(hosts: readonly string[], options: DialOptions): Promise<string> {
   const { clock, timeout } = options;

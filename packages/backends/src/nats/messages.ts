@@ -203,7 +203,7 @@ export class Messages {
     return found ? { data: asBuffer(found.data), sequence: found.seq, headers: found.header } : undefined;
   }
 
-  /** Speaks to JetStream itself, because the function of its client takes longer than the server. */
+  /** Speaks to JetStream itself, because the function of its client takes twice the processor time. */
   async #direct(query: Query, signal: AbortSignal | undefined): Promise<StoredMessage | undefined> {
     const [api, patience] = [`$JS.API.DIRECT.GET.${this.#stream}`, { signal, check: this.#check }];
     const answer = await ('seq' in query
