@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { join, relative } from 'node:path';
 import { pipeline } from 'node:stream';
@@ -10,7 +10,14 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { NatsOptions } from '../../packages/backends/src/index.ts';
 import { commonFaults } from '../../packages/backends/src/testing/common-faults.ts';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import { manage, natsOperator, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import {
+  documentedUser,
+  manage,
+  natsOperator,
+  natsServer,
+  withUsers,
+  type NatsServer,
+} from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks, newFolder, openSockets, poll } from '../../packages/store/src/testing/servers.ts';
 import { systemClock, type Clock } from '../../packages/base/src/index.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
@@ -20,7 +27,6 @@ import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.
 import { jetStream, natsCore } from '../../packages/stream/src/nats/index.ts';
 import { acknowledge, bytesOf, messages, take } from '../../packages/stream/src/testing/messages.ts';
 import { natsSubjects } from '../harness/nats-subjects.ts';
-import { root } from '../harness/root.ts';
 
 const producer = 'one';
 const features = { natsConnector, natsLogs, jetStream, natsCore };
@@ -75,17 +81,8 @@ function fileWith(text: string): string {
 
 /** A server with a user for each feature, who has what the reference lists, but for subjects that contain `without`. */
 async function restricted(without = ' '): Promise<(feature: keyof typeof features) => NatsOptions> {
-  const page = readFileSync(join(root, 'docs/reference/nats.md'), 'utf8');
-  const allowed = (feature: string, may: string): string => {
-    const row = page.split('\n').find((line) => line.startsWith(`| \`${feature}\` | ${may} |`)) ?? '';
-    const subjects = [...row.matchAll(/`([^`]+)`/g)].slice(1).map(([, subject = '']) => subject);
-    return JSON.stringify(['nothing', ...subjects.filter((subject) => !subject.includes(without))]);
-  };
-  const users = Object.keys(features).map(
-    (user) =>
-      `{ user: ${user}, password: p, permissions: { publish: ${allowed(user, 'publish')}, subscribe: ${allowed(user, 'subscribe')} } }`,
-  );
-  const { url } = await natsServer(`authorization { users: [${users.join(',')}] }`);
+  const users = Object.keys(features).map((user) => documentedUser(user, [user], without));
+  const { url } = await natsServer(withUsers(...users));
   return (user) => ({ servers: [url], user, password: 'p', timeout: 5_000 });
 }
 

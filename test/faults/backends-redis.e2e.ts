@@ -8,7 +8,7 @@ import { quickRedisFaults } from '../../packages/backends/src/testing/redis-faul
 import { RedisLab } from '../../packages/backends/src/testing/redis-servers.ts';
 import { redisConnector } from '../../packages/store/src/connectors/redis.ts';
 import { freePort, lacks, newFolder } from '../../packages/store/src/testing/servers.ts';
-import { redisSubjects } from '../harness/redis-subjects.ts';
+import { broadcasting, redisSubjects } from '../harness/redis-subjects.ts';
 
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
 
@@ -28,6 +28,8 @@ describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an even
     const url = `rediss://127.0.0.1:${port}`;
     const suite = await FaultSuite.open(redisSubjects({ url, tls }));
     await suite.expectRecovery();
+    const expectBroadcast = await broadcasting({ url, tls });
+    await expectBroadcast();
     for (const [options, cause] of [
       [{ url }, /certificate.* as tls.ca/],
       [{ url, tls: { ...tls, servername: 'other.test' } }, /tls.servername/],
@@ -36,7 +38,8 @@ describe.skipIf(lacks('redis-server'))('On Redis, a connector, a log and an even
       [{ url: url.replace('rediss', 'redis') }, /demands TLS/],
       [{ url: plain.url, tls, timeout: 500 }, /has no TLS/],
     ] as const)
-      for (const open of Object.values(redisSubjects(options))) await expect(open()).rejects.toThrow(cause);
+      for (const open of [...Object.values(redisSubjects(options)), () => broadcasting(options)])
+        await expect(open()).rejects.toThrow(cause);
   });
 
   it.for(['proto-max-bulk-len', 'client-query-buffer-limit'])('name %s for a value above it', async (limit) => {

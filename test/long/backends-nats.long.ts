@@ -1,7 +1,14 @@
 import { connect } from '@nats-io/transport-node';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FaultSuite } from '../../packages/backends/src/testing/fault-suite.ts';
-import { manage, natsCluster, natsServer, type NatsServer } from '../../packages/backends/src/testing/nats-servers.ts';
+import {
+  documentedUser,
+  manage,
+  natsCluster,
+  natsServer,
+  withUsers,
+  type NatsServer,
+} from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks, poll } from '../../packages/store/src/testing/servers.ts';
 import { natsLogs } from '../../packages/log/src/stores/nats.ts';
 import { natsConnector } from '../../packages/store/src/connectors/nats.ts';
@@ -203,6 +210,34 @@ describe.skipIf(lacks('nats-server'))('Connector, log and events on NATS', { tim
     for (const topic of ['first', 'second']) await producer.send(topic, 1);
     await producer.close();
     expect(said.filter((text) => text.includes('after it was frozen'))).toHaveLength(replicas === 3 ? 2 : 0);
+  });
+
+  it('write, read and delete with three replicas and exactly the documented permissions', async () => {
+    const replicated = 'connector and logs on 2.9 with replicas';
+    const users = [
+      documentedUser('connector', ['natsConnector', replicated]),
+      documentedUser('log', ['natsLogs', replicated]),
+      documentedUser('events', ['jetStream']),
+    ];
+    const servers = (await natsCluster(withUsers(...users))).map(({ url }) => url);
+    const said: string[] = [];
+    const report = (text: string): void => void said.push(text);
+    const as = (user: string) => ({ servers, user, password: 'p', replicas: 3, timeout: 20_000, report });
+    const subjects = ['connector', 'log', 'events'].map((user) => [user, natsSubjects(as(user))[user]!] as const);
+    const suite = await FaultSuite.open(Object.fromEntries(subjects));
+    await suite.expectWrites(40);
+    await suite.expectNothingLost();
+    const [connector, store] = [await natsConnector(as('connector')), await natsLogs(as('log'))];
+    onTestFinished(async () => void (await Promise.all([store.close(), connector.close()])));
+    for (const size of [1, 1_100_000]) {
+      const key = await connector.put(Buffer.alloc(size));
+      await connector.evict(key);
+      expect(await connector.exists(key)).toBe(false);
+    }
+    await store.open('faults').trim(10);
+    await store.remove('faults');
+    expect(await store.list?.('')).toEqual([]);
+    expect(said.join()).not.toContain('permission');
   });
 
   it('refuse streams of a cluster that have fewer replicas than asked', async () => {

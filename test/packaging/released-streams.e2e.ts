@@ -75,7 +75,7 @@ async function servicesOn(program: Program) {
 describe.skipIf(lacksRelease(release))(`With streams of ${release},`, { timeout: 120_000 }, () => {
   let old: Build;
   beforeAll(async () => {
-    const folder = await releasedPackages(release, ['metrics', 'rexi', 'store', 'stream']);
+    const folder = await releasedPackages(release, ['metrics', 'rexi', 'store', 'log', 'stream']);
     const load = <Module>(path: string): Promise<Module> => import(pathToFileURL(join(folder, path)).href);
     old = {
       store: await load('store/dist/index.js'),

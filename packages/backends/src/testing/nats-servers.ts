@@ -1,4 +1,4 @@
-import { rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, nkeys } from '@nats-io/transport-node';
@@ -33,13 +33,33 @@ export async function natsServer(config = '', jetstream: string | false = ''): P
   return { ...server, restartWith, wipe: () => rmSync(data, { recursive: true }) };
 }
 
+/** A user with the password `p`, who has what these rows of the reference list, but for subjects that contain `without`. */
+export function documentedUser(name: string, rows: readonly string[], without = ' '): string {
+  const page = readFileSync(new URL('../../../../docs/reference/nats.md', import.meta.url), 'utf8');
+  const table = page
+    .slice(page.indexOf('## Permissions'))
+    .split('\n')
+    .map((line) => line.split(' | '));
+  const allowed = (may: string): string => {
+    const cells = table.filter(([row, verb]) => verb === may && rows.includes(row?.slice(2).replaceAll('`', '') ?? ''));
+    const subjects = cells.flatMap(([, , cell = '']) => cell.match(/(?<=`)[^`\s]+\.[^`\s]+(?=`)/g) ?? []);
+    return JSON.stringify(['nothing', ...subjects.filter((subject) => !subject.includes(without))]);
+  };
+  return `{ user: ${name}, password: p, permissions: { publish: ${allowed('publish')}, subscribe: ${allowed('subscribe')} } }`;
+}
+
+/** Lines of configuration for these users, and for an operator who needs no login. */
+export function withUsers(...users: readonly string[]): string {
+  return `no_auth_user: operator\nauthorization { users: [{ user: operator }, ${users.join(', ')}] }`;
+}
+
 /** Three servers, named by their index, that have chosen a leader. */
-export async function natsCluster(): Promise<readonly NatsServer[]> {
+export async function natsCluster(config = ''): Promise<readonly NatsServer[]> {
   const routes = (await Promise.all([0, 1, 2].map(freePort))).map((port) => `127.0.0.1:${port}`);
   const others = JSON.stringify(routes.map((route) => `nats://${route}`));
   const members = await Promise.all(
     routes.map((route, n) =>
-      natsServer(`server_name: "${n}"\ncluster { name: c, listen: "${route}", routes: ${others} }`),
+      natsServer(`server_name: "${n}"\ncluster { name: c, listen: "${route}", routes: ${others} }\n${config}`),
     ),
   );
   const probe = { name: 'PROBE', num_replicas: 3 };
