@@ -10,6 +10,8 @@ export class OwedRetries<T> {
   readonly #isBroadcast: boolean;
   /** By message and place in it. */
   readonly #all = new Map<Arrival | string, Map<number, Retry<T>>>();
+  /** By the events that have come again. */
+  readonly #earlier = new WeakMap<StreamEvent<T>, Pick<Retry<T>, 'error'>>();
 
   constructor(isBroadcast: boolean) {
     this.#isBroadcast = isBroadcast;
@@ -25,7 +27,13 @@ export class OwedRetries<T> {
     if (this.#all.size === 0) return;
     const message = this.#messageOf(event);
     const retries = this.#all.get(message);
+    const retry = retries?.get(event.at);
+    if (retry) this.#earlier.set(event, { error: retry.error });
     if (retries?.delete(event.at) && retries.size === 0) this.#all.delete(message);
+  }
+
+  before(event: StreamEvent<T>): Pick<Retry<T>, 'error'> | undefined {
+    return this.#earlier.get(event);
   }
 
   takeAll(): Retry<T>[] {

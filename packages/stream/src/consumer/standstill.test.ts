@@ -80,6 +80,17 @@ describe('At the end of a broadcast topic,', () => {
     expect(await lab.letters()).toMatchObject([{ value: 1, attempts: 1, error: expect.stringContaining('was left') }]);
   });
 
+  it('close makes a dead letter of an event for which the filter has thrown', async () => {
+    await lab.fill(1);
+    const filter = () => {
+      throw new Error('bad');
+    };
+    const consumer = await lab.consumer({ filter }, broadcast);
+    await expect(lab.within(0, consumer.receive())).rejects.toThrow('bad');
+    await lab.within(1_000, consumer.close());
+    expect(await lab.letters()).toMatchObject([{ value: 1, error: expect.stringMatching(/^bad /) as unknown }]);
+  });
+
   it('the loop goes on until a dead letter that has failed is made', async () => {
     await lab.fill(1);
     const consumer = await lab.consumer({}, broadcast);

@@ -142,6 +142,8 @@ export interface Controls<T> {
   expect(work: Promise<unknown>): void;
   /** The event has failed, and a stop has cut off its next attempt. */
   owe(event: StreamEvent<T>, error: unknown): void;
+  /** Why the event was owed before it came again. Undefined: it was not. */
+  wasOwed(event: StreamEvent<T>): { readonly error: unknown } | undefined;
   /** Gives back these events and all that were fetched, without counting an attempt. Never rejects. */
   handBack(events: readonly StreamEvent<T>[]): Promise<void>;
 }
@@ -280,6 +282,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
       },
       expect: (work) => this.#decisions.expect(work),
       owe: (event, error) => this.#owe(event, error),
+      wasOwed: (event) => this.#owed.before(event),
       handBack: (events) => this.#intake.handBack(events),
     } satisfies Controls<T>);
     subscription.onAbandoned?.((over) => this.#remove(over));
@@ -524,7 +527,7 @@ export class StreamConsumer<T = unknown> implements AsyncIterable<StreamEvent<T>
     if (event) this.#owed.delete(event);
     if (this.#options.filter === undefined || event === undefined || !this.#thrown.has(event)) return event;
     const error = this.#thrown.get(event);
-    this.#watch(this.#retry(event, { error }));
+    this.#watch(this.#retry(event, { error }, true));
     throw error;
   }
 

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { Duplex, Readable } from 'node:stream';
 import { isDeepStrictEqual, types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import {
@@ -17,6 +18,7 @@ import {
   type Rules,
   type Timer,
 } from '@muster/base';
+import { RowReader } from '@muster/rexi';
 import { StoreError } from '@muster/store';
 import PQueue from 'p-queue';
 import { aClock, amountOf, anAmount, aSignal, mustBe, snapshotOf } from '../arguments.ts';
@@ -130,7 +132,7 @@ class Dispatch<T, Args, Result> {
   /** Events that are not done with, in their order. */
   readonly #events = new Set<StreamEvent<T>>();
   /** Those of them that have failed or were retried, with the last error if it is known. */
-  readonly #repeated = new Map<StreamEvent<T>, Error | undefined>();
+  readonly #repeated = new Map<StreamEvent<T>, unknown>();
   /** The last event of each key. */
   readonly #lastOf = new Map<string, Promise<void>>();
   readonly #lookAhead = new LookAhead();
@@ -247,7 +249,8 @@ class Dispatch<T, Args, Result> {
   #begin(event: StreamEvent<T>): void {
     const key = this.#keyOf(event);
     this.#events.add(event);
-    if (event.cameWith > 1) this.#repeated.set(event, undefined);
+    const owed = this.#controls.wasOwed(event);
+    if (owed || event.cameWith > 1) this.#repeated.set(event, owed?.error);
     const before = key === undefined ? undefined : this.#lastOf.get(key);
     const handled = this.#handle(event, before)
       // A consumer that closes has handed the event back, and says what it could not store.
@@ -353,7 +356,7 @@ class Dispatch<T, Args, Result> {
       if (signal.aborted || (state.is === 'settled' && state.as !== 'acknowledged')) return 'stopped';
       const result = await this.#job(given, { signal });
       // A job may answer its signal by returning, with its work half done. So may anything that still works in its result.
-      if (signal.aborted) return 'stopped';
+      if (signal.aborted) return (discard(result), 'stopped');
       await (onResult ? onResult(result, event) : readToEnd(result, signal));
       return signal.aborted && !isPlainData(result) ? 'stopped' : 'done';
     } catch (error) {
@@ -388,6 +391,13 @@ function isPlainData(result: unknown): boolean {
   }
 }
 
+/** Nobody will read this result, or hear its error. A stream that can be written may be one that the jobs share. */
+function discard(result: unknown): void {
+  if (types.isProxy(result) || !(result instanceof Readable)) return;
+  result.on('error', () => {});
+  if (!(result instanceof Duplex)) result.destroy();
+}
+
 /** A generator or a stream has only begun when its job returns it. */
 async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
   // A look at a lazy value would fetch it.
@@ -397,8 +407,10 @@ async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
   try {
     const iterator = rows[Symbol.asyncIterator]?.();
     if (iterator) rows = { [Symbol.asyncIterator]: () => iterator };
-  } catch {
-    return; // The job has read it.
+  } catch (error) {
+    const wasRead = result instanceof RowReader || ('locked' in result && result.locked === true);
+    if (wasRead) return;
+    throw error;
   }
   for await (const _ of rows) signal.throwIfAborted();
 }

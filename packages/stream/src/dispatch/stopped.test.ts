@@ -43,6 +43,29 @@ describe('A dispatch that is stopped', () => {
     expect(await own.within(0, dispatch(await own.consumer(), job, options))).toMatchObject({ done: 1, behind: 0 });
   });
 
+  it('ends a stream that a job returns too late, so that its error cannot end the process', async () => {
+    const [own, stop, rows] = [new Lab(), new AbortController(), Readable.from([1])];
+    await own.fill(1);
+    const job = async () => (stop.abort(), rows);
+    await own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, signal: stop.signal }));
+    expect(rows.destroyed).toBe(true);
+    expect(() => rows.emit('error', new Error('aborted'))).not.toThrow();
+  });
+
+  it('makes a letter of a failed job without a group whose next dispatch is aborted too', async () => {
+    const own = new Lab();
+    const [{ clock }, stream] = [own, await own.consumer({ group: undefined })];
+    await own.fill(1);
+    const [first, second] = [new AbortController(), new AbortController()];
+    clock.after(10, () => first.abort());
+    const failing = () => Promise.reject(new Error('bad'));
+    await own.within(20, dispatch(stream, failing, { clock, signal: first.signal }));
+    const stopping = async () => second.abort();
+    await own.within(0, dispatch(stream, stopping, { clock, signal: second.signal }));
+    await own.within(1_000, stream.close());
+    expect(await own.letters()).toMatchObject([{ value: 1, error: expect.stringMatching(/^bad /) as unknown }]);
+  });
+
   it.each([100, 60_000])('makes a letter of a retry without a group that waits behind a job of %i ms', async (ms) => {
     const own = new Lab();
     const { clock } = own;
@@ -75,5 +98,29 @@ describe('A dispatch that is stopped', () => {
     await clock.pass(10);
     await own.within(1_000, Promise.all([stream.close(), over]));
     expect(warning).toHaveBeenCalledWith(expect.stringContaining('are dropped'), 'MusterStreamWarning');
+  });
+});
+
+describe('A dispatch without onResult', () => {
+  async function outcomeOf(result: unknown) {
+    const own = new Lab();
+    await own.fill(1);
+    const job = async () => result;
+    return own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, attempts: 1 }));
+  }
+
+  it('counts a result that refuses to be read as a failure', async () => {
+    const cursor = {
+      [Symbol.asyncIterator]() {
+        throw new Error('not connected');
+      },
+    };
+    expect(await outcomeOf(cursor)).toMatchObject({ done: 0, failed: 1 });
+  });
+
+  it('leaves a web stream alone that the job has read', async () => {
+    const rows = ReadableStream.from([]);
+    await rows.getReader().read();
+    expect(await outcomeOf(rows)).toMatchObject({ done: 1, failed: 0 });
   });
 });
