@@ -1,4 +1,4 @@
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { pause } from '@muster/base';
 import { ClusterError, RowReader } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
@@ -66,6 +66,14 @@ describe('dispatch', () => {
     }
     const over = dispatch(stream, async (n: number) => wrap(rows(n)), { attempts: 1 });
     expect(await over).toMatchObject({ done: 1, failed: 1 });
+  });
+
+  it('leaves a stream alone that its jobs share and return', async () => {
+    const { stream, producer } = await lab();
+    await Promise.all([producer.send('frames', 1), producer.send('frames', 2), producer.close()]);
+    const shared = new PassThrough();
+    expect(await dispatch(stream, async (n: number) => (shared.write(String(n)), shared))).toMatchObject({ done: 2 });
+    expect(String(shared.read())).toBe('12');
   });
 
   it('waits for the end of a streamed job whose rows nobody takes, and sees its failure', async () => {

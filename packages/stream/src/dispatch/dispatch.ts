@@ -8,7 +8,6 @@ import {
   backoffDelay,
   checkOptions,
   ClusterError,
-  isObject,
   JobError,
   MusterError,
   pause,
@@ -401,18 +400,24 @@ function discard(result: unknown): void {
 /** A generator or a stream has only begun when its job returns it. */
 async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
   // A look at a lazy value would fetch it.
-  if (types.isProxy(result) || !isObject(result)) return;
-  if (!types.isGeneratorObject(result) && !(Symbol.asyncIterator in result)) return;
+  if (types.isProxy(result) || !isUnread(result)) return;
   let rows = result as AsyncIterable<unknown>;
   try {
     const iterator = rows[Symbol.asyncIterator]?.();
     if (iterator) rows = { [Symbol.asyncIterator]: () => iterator };
   } catch (error) {
-    const wasRead = result instanceof RowReader || ('locked' in result && result.locked === true);
-    if (wasRead) return;
+    if (result instanceof RowReader) return; // The job has read it.
     throw error;
   }
   for await (const _ of rows) signal.throwIfAborted();
+}
+
+/** Sockets, queues and streams that have a reader may belong to others, and may never end. */
+function isUnread(result: unknown): boolean {
+  if (result instanceof Readable)
+    return !(result instanceof Duplex) && !result.readableDidRead && result.readableFlowing === null;
+  if (result instanceof ReadableStream) return !result.locked;
+  return types.isGeneratorObject(result) || result instanceof RowReader;
 }
 
 function errorOf(thrown: unknown): Error {

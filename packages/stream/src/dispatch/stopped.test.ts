@@ -109,13 +109,9 @@ describe('A dispatch without onResult', () => {
     return own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, attempts: 1 }));
   }
 
-  it('counts a result that refuses to be read as a failure', async () => {
-    const cursor = {
-      [Symbol.asyncIterator]() {
-        throw new Error('not connected');
-      },
-    };
-    expect(await outcomeOf(cursor)).toMatchObject({ done: 0, failed: 1 });
+  it('leaves a queue alone that the job returns', async () => {
+    const queue = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => {}) }) };
+    expect(await outcomeOf(queue)).toMatchObject({ done: 1, failed: 0 });
   });
 
   it('leaves a web stream alone that the job has read', async () => {
