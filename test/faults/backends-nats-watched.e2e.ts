@@ -22,3 +22,16 @@ describe.skipIf(lacks('nats-server'))('While another client subscribes to all of
     expect([await connector.exists(key), position]).toEqual([true, 1]);
   });
 });
+
+it.skipIf(lacks('nats-server'))(
+  'An event system refuses a stream for its producers that would keep nothing',
+  async () => {
+    const options = { servers: [(await natsServer()).url] };
+    const operator = await connect(options);
+    onTestFinished(() => operator.close());
+    const config = { name: 'muster-producers', subjects: ['muster.producers.>'], retention: 'interest' };
+    await operator.request('$JS.API.STREAM.CREATE.muster-producers', JSON.stringify(config), { timeout: 10_000 });
+    await expect(jetStream(options)).rejects.toThrow('the retention "interest"');
+  },
+  60_000,
+);

@@ -185,11 +185,14 @@ export class Places {
   }
 
   haveProducers(): Promise<StreamInfo> {
-    return this.#haveStream({
-      name: this.#registry,
-      subjects: [`${this.#nats.prefix}.producers.>`],
-      max_msgs_per_subject: 1,
-    });
+    return this.#haveStream(
+      { name: this.#registry, subjects: [`${this.#nats.prefix}.producers.>`], max_msgs_per_subject: 1 },
+      // It has no consumers, so with `interest` it would keep no record, and no topic would end.
+      {
+        fits: ({ retention }) => retention !== 'interest',
+        otherwise: 'has other subjects or the retention "interest": choose another "prefix"',
+      },
+    );
   }
 
   async haveTopic(topic: string): Promise<StreamInfo> {
@@ -548,11 +551,11 @@ export class Places {
     );
   }
 
-  #haveStream(config: WantedStream['config']): Promise<StreamInfo> {
+  #haveStream(config: WantedStream['config'], check?: Pick<WantedStream, 'fits' | 'otherwise'>): Promise<StreamInfo> {
     const { replicas, budget, storage = 'file' } = this.#kept;
     const otherwise = 'has other subjects: choose another "prefix"';
     return this.#nats.call((connection) =>
-      haveStream(connection, { config: { ...config, storage }, replicas, budget, otherwise }),
+      haveStream(connection, { config: { ...config, storage }, replicas, budget, otherwise, ...check }),
     );
   }
 
