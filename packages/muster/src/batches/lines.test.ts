@@ -1,6 +1,6 @@
 import { BatchClient, memoryCatalog } from '@muster/batch';
 import { expect, it } from 'vitest';
-import { batchLines } from './lines.ts';
+import { asideLines, batchLines } from './lines.ts';
 
 it('A catalog without rows is no error, but its name may be wrong', () => {
   expect(batchLines({ partitions: {}, puts: 0, garbage: 0 })).toEqual([expect.stringContaining('check its name')]);
@@ -26,4 +26,9 @@ it('A pipeline is shown with a line for each task, and with rows that nobody rem
     '0 unfinished puts, 0 objects to delete',
     expect.stringMatching(/^last checkpoint: monday, \d+ms ago$/) as string,
   ]);
+});
+
+it('More rows that are set aside than a call has arguments are all listed', () => {
+  const rows = Array.from({ length: 150_000 }, (_, row) => ({ row, attempts: 5, reason: 'bad' }));
+  expect(asideLines(rows).length).toBe(150_001);
 });
