@@ -1,6 +1,6 @@
 import { shown, type Clock, type Timer } from '@muster/base';
 import { shortened } from '@muster/base/text';
-import type { Claimed } from './catalog/ops.ts';
+import type { Change, Claimed } from './catalog/ops.ts';
 import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
 import { BatchError, reasonOf } from './errors.ts';
@@ -62,8 +62,8 @@ export class Claim {
   /** Its number in the catalog. */
   readonly id: number;
   readonly #parts: ClaimParts;
-  /** Rows that it has given back, and that others may have now. */
-  readonly #returned: Set<number> = new Set();
+  /** How many calls have given each row back. Others may have it now. */
+  readonly #returned: Map<number, number> = new Map();
 
   constructor(parts: ClaimParts) {
     const { claim, rows, columns, notes } = parts.claimed;
@@ -109,7 +109,8 @@ export class Claim {
       if (own === undefined && this.#returned.size === 0) return;
       for (const row of eachOf(rows)) {
         if (own?.has(row) === false) throw new BatchError('bad_request', `claim ${this.id} does not have row ${row}`);
-        if (this.#returned.has(row)) throw new BatchError('expired', `claim ${this.id} has given row ${row} back`);
+        if ((this.#returned.get(row) ?? 0) > 0)
+          throw new BatchError('expired', `claim ${this.id} has given row ${row} back`);
       }
     };
     check();
@@ -125,13 +126,11 @@ export class Claim {
 
   /** The rows have failed. Another consumer gets them, until they have failed too often. Default: all. @throws BatchError */
   async nack(reason?: string, rows?: SomeRows): Promise<void> {
-    const { link, partition, task } = this.#parts;
+    const { partition, task } = this.#parts;
     if (areRows(reason))
       throw new BatchError('bad_request', `nack takes a reason first, and then rows; got ${shown(reason)}`);
-    const failed = this.#giveBack(rows);
-    await link.ask({
-      op: 'nack',
-      claim: this.id,
+    const failed = this.#runsOf(rows);
+    await this.#giveBack({
       rows: failed,
       ...(rows instanceof Suspects && { spares: true }),
       reason: reason === undefined || reason === null ? undefined : shortened(reasonOf(reason), longestReason),
@@ -141,7 +140,7 @@ export class Claim {
 
   /** Gives rows back that were not tried: another consumer gets them, and no attempt is counted. Default: all. */
   async release(rows?: SomeRows): Promise<void> {
-    await this.#parts.link.ask({ op: 'nack', claim: this.id, rows: this.#giveBack(rows), isUntried: true });
+    await this.#giveBack({ rows: this.#runsOf(rows), isUntried: true });
   }
 
   #runsOf(some: SomeRows | undefined): Runs | undefined {
@@ -156,10 +155,19 @@ export class Claim {
       throw new BatchError('bad_request', `claim ${this.id} has rows of "${partition}", not of ${shown(named)}`);
   }
 
-  #giveBack(some: SomeRows | undefined): Runs | undefined {
-    const rows = this.#runsOf(some);
-    for (const row of eachOf(rows ?? this.meta.rows)) this.#returned.add(row);
-    return rows;
+  /** The rows count as given back from the call on, also if its answer is lost, unless the catalog refuses it. */
+  async #giveBack(call: Omit<Extract<Change, { op: 'nack' }>, 'op' | 'claim'>): Promise<void> {
+    const rows = [...(call.rows ?? this.meta.rows)];
+    const count = (by: number): void => {
+      for (const row of eachOf(rows)) this.#returned.set(row, (this.#returned.get(row) ?? 0) + by);
+    };
+    count(1);
+    try {
+      await this.#parts.link.ask({ op: 'nack', claim: this.id, ...call });
+    } catch (error) {
+      if (error instanceof BatchError && error.code === 'bad_request') count(-1);
+      throw error;
+    }
   }
 
   /** The lease lasts `ms` from now on. @throws BatchError `expired` if it is over */

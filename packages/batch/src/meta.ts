@@ -1,9 +1,9 @@
 import { isInteger, shown } from '@muster/base';
 import type { ColumnPlaces, Located } from './catalog/ops.ts';
 import { countOf, eachOf, runsOf, sliceRuns, type Runs } from './catalog/runs.ts';
-import { BatchError } from './errors.ts';
+import { BatchError, unclearRows } from './errors.ts';
 import { namesFrom } from './options.ts';
-import { counted, handedOut, numbersFor, originOf, runsFrom } from './some-rows.ts';
+import { counted, handedOut, isUncounted, numbersFor, originOf, runsFrom } from './some-rows.ts';
 
 /**
  * Rows of a partition, and where their cells are, without the cells themselves. It is plain data, so it can travel to a
@@ -83,7 +83,12 @@ export const BatchMeta = {
     numbersFor([...eachOf(checked(meta, ['rows']).rows)], meta.partition, originOf(meta)?.task),
 
   /** Row numbers as a meta has them: `[first, count, …]`. */
-  runs: (rows: Iterable<number>): Runs => handedOut({ rows: runsFrom(rows) }).rows,
+  runs(rows: Iterable<number>): Runs {
+    const runs = runsFrom(rows);
+    // No earlier build took a meta here.
+    if (isUncounted(runs)) throw unclearRows('an object with rows and an empty list of columns');
+    return handedOut({ rows: runs }).rows;
+  },
 
   /** The rows from `start` to before `end`, counted as `slice` of a list does. */
   slice(meta: BatchMeta, start: number = 0, end: number = Infinity): BatchMeta {

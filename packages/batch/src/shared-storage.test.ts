@@ -368,3 +368,33 @@ it.each(['a', 'b'] as const)(
     }
   },
 );
+
+it.each([1, 2, 3])('A removal whose deletion %i fails says so, and the next one removes all', async (failing) => {
+  const [{ objects, storage }, batches] = [place(), await client()];
+  await fill(batches);
+  await batches.checkpoint(storage, 'last');
+  let calls = 0;
+  const deleteMany: BlockStore['deleteMany'] = (items) =>
+    (calls += 1) === failing ? Promise.reject(new Error('busy')) : storage.deleteMany(items);
+  await expect(batches.removeCheckpoint({ ...storage, deleteMany }, 'last')).rejects.toMatchObject({ code: 'storage' });
+  expect(await batches.removeCheckpoint(storage, 'last')).toBe(true);
+  expect(objects.size).toBe(0);
+});
+
+it.each(['a', 'b', 'c'] as const)(
+  'With two copies, checkpoints are listed while a unit is away, also after the unit %s was added and one removed',
+  async (added) => {
+    const { units } = lab();
+    const over = (names: readonly (keyof typeof units)[]) =>
+      new SpreadBlocks({ units: Object.fromEntries(names.map((name) => [name, units[name].storage])), copies: 2 });
+    const [batches, names] = [await client(), ['a', 'b', 'c'] as const];
+    await batches.checkpoint(over(names.filter((name) => name !== added)), 'old');
+    await batches.checkpoint(over(names), 'new');
+    await batches.removeCheckpoint(over(names), 'old');
+    for (const away of names) {
+      units[away].state.isAway = true;
+      expect(await batches.checkpoints(over(names))).toMatchObject([{ name: 'new' }]);
+      units[away].state.isAway = false;
+    }
+  },
+);

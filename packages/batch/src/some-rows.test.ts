@@ -90,3 +90,16 @@ it.each(names)('%s tells a meta without columns that has travelled from row numb
     expect(await fresh.call(name, JSON.parse(JSON.stringify(form(fresh.meta))))).toEqual([4, 7]);
   }
 });
+
+it('A claim keeps the rows of a nack that was refused, but not those that it has given back', async () => {
+  const { claim } = await lab();
+  await claim.release([5]);
+  const unclear = { partition: 'main', rows: [4, 7], columns: [] };
+  await expect(claim.nack('bad', unclear)).rejects.toMatchObject({ code: 'bad_request' });
+  expect(BatchMeta.rows(await claim.put({ m: [1] }, [4]))).toEqual([4]);
+  await expect(claim.put({ m: [1] }, [5])).rejects.toMatchObject({ code: 'expired' });
+});
+
+it('BatchMeta.runs refuses row numbers in the shape of a meta', () => {
+  expect(() => BatchMeta.runs({ partition: 'main', rows: [4, 7], columns: [] } as never)).toThrow(/row numbers/);
+});

@@ -1,16 +1,7 @@
 import { pause, systemClock, type Clock } from '@muster/base';
+import { BatchError, reasonOf } from '../errors.ts';
 import { newPrefix, type BlockStore } from './block-store.ts';
-import {
-  copiesIn,
-  hashOf,
-  isDamage,
-  manifestOf,
-  readObject,
-  removeSegments,
-  valueOf,
-  writeObject,
-  type Manifest,
-} from './manifest.ts';
+import { copiesIn, hashOf, isDamage, manifestOf, readObject, valueOf, writeObject, type Manifest } from './manifest.ts';
 
 /** Storages cannot list, so one object has the names of all checkpoints. Its own is too long to be one of them. */
 const index = 'checkpoints'.padEnd(84, '-');
@@ -84,10 +75,19 @@ export async function replaceable(storage: BlockStore, name: string): Promise<Ma
   }
 }
 
+/** For a name that only an old list may have: no unit has its manifest, and too few are away to have all copies. */
+async function isRemoved(storage: BlockStore, name: string): Promise<boolean> {
+  const copies = (await storage.copiesOf?.(name)) ?? [];
+  if (copies.some(({ reply }) => reply.ok && reply.value !== undefined)) return false;
+  return copies.filter(({ reply }) => !reply.ok).length < copies.filter(({ isKeeper }) => isKeeper).length;
+}
+
 /** The complete checkpoints of a storage, the oldest first. */
 export async function listCheckpoints(storage: BlockStore): Promise<ListedCheckpoint[]> {
   const listed: ListedCheckpoint[] = [];
+  const first = await namesIn(storage);
   for (const name of await allNamesIn(storage)) {
+    if (!first.includes(name) && (await isRemoved(storage, name))) continue;
     const manifest = await replaceable(storage, name);
     if (manifest === damaged) listed.push({ name, at: 0, bytes: 0, isDamaged: true });
     else if (manifest !== undefined) listed.push({ name, at: manifest.at ?? 0, bytes: manifest.bytes ?? 0 });
@@ -100,17 +100,27 @@ export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock
   return inTurn(clock, () => remove(storage, name));
 }
 
+/** @throws BatchError `storage` */
+async function erase(storage: BlockStore, names: readonly string[]): Promise<void> {
+  const replies = await storage.deleteMany(names.map((name) => ({ name }))).catch((cause: unknown) => {
+    throw new BatchError('storage', reasonOf(cause), { cause });
+  });
+  for (const reply of replies) valueOf(reply);
+}
+
 async function remove(storage: BlockStore, name: string): Promise<boolean> {
   const manifest = await replaceable(storage, name);
   if (manifest !== undefined) {
-    // Fails while a unit is away. Without the manifest, no later call would find the segments.
-    valueOf((await storage.deleteMany([{ name: newPrefix() }]))[0]);
-    valueOf((await storage.deleteMany([{ name }]))[0]);
-    await removeSegments(storage, manifest);
-    for (const [at, { hash }] of manifest.prefix === undefined ? manifest.segments.entries() : []) {
-      const bytes = await readObject(storage, `${name}.${at}`);
-      if (bytes !== undefined && hashOf(bytes) === hash) await storage.deleteMany([{ name: `${name}.${at}` }]);
+    await erase(storage, [newPrefix()]); // Fails while a unit is away, and then the checkpoint stays whole.
+    const parts: string[] = [];
+    for (const [at, { hash }] of manifest.segments.entries()) {
+      const part = `${manifest.prefix ?? name}.${at}`;
+      // The names of version 1 may belong to another checkpoint by now.
+      const bytes = manifest.prefix === undefined ? await readObject(storage, part) : undefined;
+      if (manifest.prefix !== undefined || (bytes !== undefined && hashOf(bytes) === hash)) parts.push(part);
     }
+    await erase(storage, parts);
+    await erase(storage, [name]); // Last, since no later call would find the parts without it.
   }
   await setListed(storage, name, false);
   return manifest !== undefined;
