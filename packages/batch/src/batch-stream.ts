@@ -2,7 +2,7 @@ import { onAbort, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
 import { beginRetry, isRetry, renew, Suspects, taskOf, turns, withoutGone, type Claim } from './claim.ts';
 import { fitted, type Column } from './columns/column.ts';
-import { typeOf, withType } from './columns/source-type.ts';
+import { typeOf, withForm, withType } from './columns/source-type.ts';
 import { BatchError } from './errors.ts';
 import type { CallBounds } from './link.ts';
 import { BatchMeta } from './meta.ts';
@@ -175,7 +175,7 @@ function mustGoOn(signal: AbortSignal | undefined): void {
 /** Numbers are a list only in the parts that have a null. */
 function sliceOf(form: ColumnForm, all: Column, at: number, size: number): Column {
   const cells = withType(all.slice(at, at + size), typeOf(all));
-  return (form.type.endsWith('Array') ? fitted(form, cells)?.column : undefined) ?? cells;
+  return withForm((form.type.endsWith('Array') ? fitted(form, cells)?.column : undefined) ?? cells, form);
 }
 
 async function release(read: Pick<Read, 'claim' | 'end'> | undefined): Promise<void> {

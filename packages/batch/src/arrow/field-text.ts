@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type * as ArrowModule from 'apache-arrow';
 import type { Data, DataType, Dictionary, Field } from 'apache-arrow';
 import { values } from '../columns/column.ts';
@@ -52,6 +53,8 @@ export function fieldText(field: Field, data: Data | undefined): string {
 }
 
 export function readField(arrow: Arrow, name: string, text: string): Field {
+  // Arrow's writer ends without an error at a part whose dictionaries have other numbers, so the name decides on these.
+  let id = createHash('sha256').update(name).digest().readUIntLE(0, 6);
   const fieldOf = (plain: PlainField): Field => {
     const type = typeOf(plain.type);
     if (plain.categories !== undefined)
@@ -60,7 +63,7 @@ export function readField(arrow: Arrow, name: string, text: string): Field {
   };
   const typeOf = ({ children, dictionary, indices, ...rest }: PlainType): DataType => {
     if (dictionary && indices)
-      return new arrow.Dictionary(typeOf(dictionary), typeOf(indices) as never, null, rest.isOrdered);
+      return new arrow.Dictionary(typeOf(dictionary), typeOf(indices) as never, id++, rest.isOrdered);
     const classes = arrow as unknown as Record<string, { prototype: object }>;
     const kind = arrow.Type[rest.typeId] as string;
     const { prototype } = classes[`${kind}_`] ?? classes[kind] ?? arrow.DataType;

@@ -1,7 +1,16 @@
 import { types } from 'node:util';
 import type { Data, DataType, Field } from 'apache-arrow';
-import { copyOf, isArray, isWhole, lengthOf, type Column, type Columns } from '../columns/column.ts';
-import { typeOf, withType } from '../columns/source-type.ts';
+import {
+  copyOf,
+  fitted,
+  isArray,
+  isWhole,
+  lengthOf,
+  type ArrayName,
+  type Column,
+  type Columns,
+} from '../columns/column.ts';
+import { catalogFormOf, typeOf, withType } from '../columns/source-type.ts';
 import { BatchError } from '../errors.ts';
 import { isOptions } from '../some-rows.ts';
 import { readField, type Arrow } from './field-text.ts';
@@ -10,7 +19,8 @@ import { columnOf } from './read-vector.ts';
 import { fieldOf, itemsOf, typedData } from './typed-data.ts';
 
 /**
- * An Arrow table of columns, as `get` returns them. Columns that came from Arrow get their types back. For others, the cells decide.
+ * An Arrow table of columns, as `get` returns them. Columns that came from Arrow get their types back. Numbers and vectors
+ * get the type of their column, and for others the cells decide.
  * @example
  * const table = (await toArrow(await batches.get(meta))) as Table;
  * @throws BatchError `bad_request` if `apache-arrow` is not installed, the columns differ in length, or no Arrow type fits all cells of a column
@@ -18,15 +28,17 @@ import { fieldOf, itemsOf, typedData } from './typed-data.ts';
 export async function toArrow(columns: Columns): Promise<ArrowTable> {
   const length = isOptions(columns) && Object.keys(columns).length === 0 ? 0 : lengthOf(columns);
   // The caller may change its columns while the package loads.
-  const own = Object.entries(columns).map(([name, column]) => [name, ownColumn(column)] as const);
+  const own = Object.entries(columns).map(
+    ([name, column]) => [name, ownColumn(column), catalogFormOf(column)] as const,
+  );
   const arrow = await import('apache-arrow').catch((cause: unknown) => {
     const why = 'Arrow tables need the package apache-arrow: npm install apache-arrow';
     throw new BatchError('bad_request', why, { cause });
   });
-  const made = own.map(([name, column]) => {
+  const made = own.map(([name, column, form]) => {
     const known = asBefore(arrow, name, column);
     if (known !== undefined) return known;
-    const type = guessedType(arrow, column, name);
+    const type = (form && columnType(arrow, form, column)) ?? guessedType(arrow, column, name);
     return { field: new arrow.Field(name, type, true), data: typedData(arrow, column, type) };
   });
   const [fields, children] = [made.map(({ field }) => field), made.map(({ data }) => data)];
@@ -50,6 +62,17 @@ function asBefore(arrow: Arrow, name: string, column: Column): { field: Field; d
   } catch {
     return undefined;
   }
+}
+
+/** The type of all rows of a column, since Arrow joins parts without comparing theirs. Undefined: it has none, or the cells no longer fit. */
+function columnType(arrow: Arrow, form: Parameters<typeof fitted>[0], column: Column): DataType | undefined {
+  const { type, width } = form;
+  if (type === 'string' || type === 'value' || fitted(form, column) === undefined) return undefined;
+  const numbers = guessedType(arrow, new globalThis[type.replace('[]', '') as ArrayName](0), form.name);
+  if (!type.endsWith('[]')) return numbers;
+  return width > 0 && (column as unknown[]).every((cell) => isArray(cell) && cell.length === width)
+    ? new arrow.FixedSizeList(width, new arrow.Field('item', numbers, false))
+    : new arrow.List(new arrow.Field('item', numbers, true));
 }
 
 const isList = (cell: unknown): cell is Column => Array.isArray(cell) || isArray(cell);

@@ -99,6 +99,8 @@ export const formFor = (name: string, type: string): ColumnForm => ({
 
 const isNull = (cell: unknown): boolean => cell === null || cell === undefined;
 
+const unfit = Symbol('unfit');
+
 /** How cells are stored in a column of a type that is not their own, as with nulls. Undefined: they would change. */
 export function fitted(
   { name, type }: ColumnForm,
@@ -110,15 +112,19 @@ export function fitted(
   });
   if (type === 'value') return as('value');
   if (isArray(given)) return undefined;
-  // A typed array has no room for a null, so such a cell is a list.
-  const hasNullItems = (cell: unknown): boolean =>
-    type.endsWith('[]') &&
-    Array.isArray(cell) &&
-    fitted({ name, type: type.slice(0, -2), width: 0 }, cell)?.type === withNulls;
-  const present = given.filter((cell) => !isNull(cell) && !hasNullItems(cell));
-  // Their readers get a list, which holds any cell.
-  if (type === 'string' || type.endsWith('[]'))
-    return present.length === 0 || formOf(name, present).type === type ? as('value') : undefined;
+  // Readers of the next two get a list, which holds any cell.
+  if (type.endsWith('[]')) {
+    const item = { name, type: type.slice(0, -2), width: 0 };
+    // A typed array has no room for a null, so a cell with one stays a list.
+    const cellOf = (cell: unknown): unknown => {
+      if (Array.isArray(cell)) return fitted(item, cell)?.column ?? unfit;
+      return isNull(cell) || (isArray(cell) && nameOf(cell) === item.type) ? cell : unfit;
+    };
+    const cells = Array.from<unknown, unknown>(given, cellOf);
+    return cells.includes(unfit) ? undefined : as('value', cells);
+  }
+  const present = given.filter((cell) => !isNull(cell));
+  if (type === 'string') return present.every((cell) => typeof cell === 'string') ? as('value') : undefined;
   if (!present.every((cell) => typeof cell === (type.startsWith('Big') ? 'bigint' : 'number'))) return undefined;
   const numbers = constructorOf(type).from(present as number[]);
   if (!present.every((cell, at) => cell === numbers[at] || Object.is(cell, numbers[at]))) return undefined;

@@ -2,7 +2,7 @@ import type { ColumnPlaces } from '../catalog/ops.ts';
 import { BatchError } from '../errors.ts';
 import type { ReadBlock } from './block.ts';
 import { builderFor, fitted, withNulls, type Column } from './column.ts';
-import { sharedType, withType } from './source-type.ts';
+import { sharedType, withForm, withType } from './source-type.ts';
 
 /** Copies the cells of rows from their blocks into a column of the caller's own. */
 export function gathered(places: ColumnPlaces, rows: readonly number[], found: ReadonlyMap<number, ReadBlock>): Column {
@@ -38,5 +38,5 @@ export function gathered(places: ColumnPlaces, rows: readonly number[], found: R
   // The nulls of a block may be in other rows.
   const column = (hasNulls ? fitted(places, builder.column)?.column : undefined) ?? builder.column;
   const texts = new Set((rows.length === 0 ? [places] : forms).flatMap((form) => form.arrow ?? []));
-  return withType(column, sharedType([...texts]));
+  return withType(withForm(column, places), sharedType([...texts]));
 }

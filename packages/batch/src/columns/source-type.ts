@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { ColumnForm } from '../catalog/ops.ts';
 
 /** The Arrow types of columns that came from Arrow, as JSON. Blocks keep them, so that `toArrow` can give them back. */
 const types = new WeakMap<object, string>();
@@ -10,6 +11,23 @@ export function withType<Cells extends object>(column: Cells, type: string | und
   return column;
 }
 
+/** The forms that columns which were read have in their catalog. Some rows alone do not show them, as with nulls. */
+const forms = new WeakMap<object, ColumnForm>();
+
+export const catalogFormOf = (column: object): ColumnForm | undefined => forms.get(column);
+
+export function withForm<Cells extends object>(column: Cells, { name, type, width }: ColumnForm): Cells {
+  // A typed array says its type by itself.
+  if (Array.isArray(column)) forms.set(column, { name, type, width });
+  return column;
+}
+
+/** Arrow's type `Null`, which a table gives a column that has nothing else. */
+const nullTypeId = 1;
+
+const isTyped = (text: string): boolean =>
+  (JSON.parse(text) as { type: { typeId: number } }).type.typeId !== nullTypeId;
+
 /** A type without what differs between tables that have it: what may be null, metadata, and how its JSON is written. */
 function plainOf(text: string): unknown {
   return JSON.parse(text, (key, value: unknown) =>
@@ -18,8 +36,9 @@ function plainOf(text: string): unknown {
 }
 
 /** The type of cells from several puts. Undefined: they had different ones. */
-export function sharedType(texts: readonly string[]): string | undefined {
-  if (texts.length < 2) return texts[0];
+export function sharedType(all: readonly string[]): string | undefined {
+  if (all.length < 2) return all[0];
+  const texts = all.some(isTyped) ? all.filter(isTyped) : all;
   const [first, ...others] = texts.map(plainOf);
   if (!others.every((other) => isDeepStrictEqual(other, first))) return undefined;
   const strictness = (text: string): number => text.split('"nullable":false').length;
