@@ -225,7 +225,7 @@ class JetStream implements Topics {
       // A full stream may refuse one message and take the next, which would then be ahead of it. So may one that is getting a leader.
       const fitting = left.slice(0, isBounded(known.stream) || known.hasFailed ? 1 : known.room);
       known.room -= fitting.length;
-      const places = await this.#places.publish(topic, fitting, producer).catch((error: unknown) => {
+      const places = await this.#places.publish(topic, fitting, producer, known.stream).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
         known.hasFailed = true;
         throw error;

@@ -21,6 +21,7 @@ import { KeyOwners } from '../key-owners.ts';
 import { isRetryable } from '../pause.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
+import { padding } from './padding.ts';
 import { startOf, type StartFacts } from './start.ts';
 
 /** JetStream says times in nanoseconds. */
@@ -295,15 +296,26 @@ export class Places {
    * first of them and misses the rest, so that the same batch can be sent again and keeps its order. But a leader that
    * comes in that moment stores only the rest.
    */
-  publish(topic: string, messages: readonly Message[], producer: string): Promise<readonly number[]> {
+  publish(
+    topic: string,
+    messages: readonly Message[],
+    producer: string,
+    { config }: StreamInfo,
+  ): Promise<readonly number[]> {
     const [value, object] = [this.subject(topic, false), this.subject(topic, true)];
     return this.#nats.call((connection) =>
       Promise.all(
-        messages.map(({ hasObject, bytes, number }) =>
-          connection.store(hasObject ? object : value, bytes, {
-            headers: new MessageId(`${producer}.${number}`) as never,
-          }),
-        ),
+        messages.map(({ hasObject, bytes, number }) => {
+          const [subject, lines] = [hasObject ? object : value, `NATS/1.0\r\nNats-Msg-Id: ${producer}.${number}\r\n`];
+          const sizes = {
+            bytes: lines.length + 2 + bytes.length,
+            subject: subject.length,
+            longestSubject: object.length,
+          };
+          return connection.store(subject, bytes, {
+            headers: new WrittenHeaders(`${lines}${padding(config, sizes)}\r\n`) as never,
+          });
+        }),
       ),
     );
   }
@@ -573,16 +585,16 @@ export class Places {
   }
 }
 
-/** The one header that an event needs, by which the server recognises what it has stored. Written as it travels: the client's own take longer. */
-class MessageId {
-  readonly #id: string;
+/** Headers as they travel: the client's own take longer. */
+class WrittenHeaders {
+  readonly #text: string;
 
-  constructor(id: string) {
-    this.#id = id;
+  constructor(text: string) {
+    this.#text = text;
   }
 
   encode(): Uint8Array {
-    return Buffer.from(`NATS/1.0\r\nNats-Msg-Id: ${this.#id}\r\n\r\n`, 'latin1');
+    return Buffer.from(this.#text, 'latin1');
   }
 }
 

@@ -44,6 +44,23 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     return { connector, store: new Store({ name: 'values', connector }) };
   }
 
+  it.each(['file', 'memory'] as const)(
+    'refuses an event that is a few bytes above its budget (%s)',
+    async (storage) => {
+      const options = { servers: [server.url], prefix: `budget-${storage}`, budget: 2_000, storage };
+      const events = await jetStream(options);
+      onTestFinished(() => events.close());
+      // In steps below the bytes that the server adds to a message, so that the second event of some topic just does not fit.
+      for (let size = 780; size < 1_000; size += 20) {
+        const topic = `t${size}`;
+        await events.open(topic, { groups: ['a'] });
+        const three = [1, 2, 3].map((number) => ({ bytes: new Uint8Array(size), number, hasObject: false }));
+        await expect(events.publish(topic, three, { producer })).rejects.toMatchObject({ code: 'overloaded' });
+        expect((await manager.streams.info(`${options.prefix}-events-${topic}`)).state.first_seq).toBe(1);
+      }
+    },
+  );
+
   it('loses no event of two groups in orderly restarts of its server', async () => {
     const own = await startNats();
     onTestFinished(() => own.stop());

@@ -4,6 +4,7 @@ import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
+import { padHeader, padLine } from './padding.ts';
 import { positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
@@ -213,7 +214,8 @@ export class Trimmer {
       for (const message of messages) {
         // Another process may have deleted a missing one, whose bytes are in the excess.
         if (message === undefined || (excess <= 0 && !isOld(message.time.getTime()))) break;
-        excess -= message.data.length + message.subject.length + overhead;
+        const pad = message.header.get(padHeader).length;
+        excess -= message.data.length + message.subject.length + overhead + (pad && padLine + pad);
         expired.push(message.seq);
       }
       await this.#delete(expired, remove);
