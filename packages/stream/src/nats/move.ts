@@ -70,15 +70,18 @@ export class Move {
     return (await this.#ask(({ streams }) => streams.getMessage(this.#copy, ask)))?.json<Plan>();
   }
 
-  async #save({ config }: StreamInfo): Promise<Plan> {
+  async #save({ config, state }: StreamInfo): Promise<Plan> {
     const running = (await this.#places.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
     if (running)
       throw refusal(
         `A consumer of "${running.name}" reads the topic "${this.#topic}": stop its consumers and producers first.`,
       );
     await this.#ask(({ streams }) => streams.delete(this.#copy));
+    // The copy also holds the plan, and must last until the move is run again. An account may demand a limit in bytes.
+    const bytes = config.max_bytes > 0 ? Math.max(config.max_bytes, state.bytes + this.#nats.largest) : -1;
+    const limits = { max_bytes: bytes, max_msgs: -1, max_msg_size: -1, max_age: 0 };
     await this.#ask(({ streams }) =>
-      streams.add({ ...config, name: this.#copy, subjects: [`${this.#moving}.*`], retention: 'limits' }),
+      streams.add({ ...config, ...limits, name: this.#copy, subjects: [`${this.#moving}.*`], retention: 'limits' }),
     );
     await this.#ask(({ streams }) => streams.update(this.#stream, { subjects: [`${this.#moving}.closed.*`] }));
     const consumers = (await this.#places.consumers(this.#topic)) ?? [];

@@ -2,7 +2,7 @@ import { encodeName, isObject, onAbort, systemClock, systemEntropy, type Clock }
 import { findStore, IdSource, ObjectRef, refHook, storeCodec, StoreError, storeNameOf } from '@muster/store';
 import { decodeName, type Topics } from '../brokers.ts';
 import { deadLetterGroup, deadLetterTopic, type DeadLetter } from '../consumer/dead-letters.ts';
-import type { Delivery, Subscription } from '../events.ts';
+import type { Delivery, Message, Subscription } from '../events.ts';
 import { decodeFrame, encodeFrame, keysIn, type PackedEvent } from '../frame.ts';
 import { holding } from '../pause.ts';
 import { unbound } from '../unbound.ts';
@@ -57,7 +57,14 @@ export async function resend(events: Topics, topic: string, tally: Resent, optio
       }
       const number = tally.sent + 1;
       const bytes = encodeFrame({ producer, first: number, isEnd: false, events: [event] });
-      const unread = await events.publish(topic, [{ bytes, number, hasObject: event.isKey }], { producer, signal });
+      let unsent: readonly Message[] = [];
+      const unread = await events
+        .publish(topic, [{ bytes, number, hasObject: event.isKey }], {
+          producer,
+          signal,
+          onUnsent: (rest) => (unsent = rest),
+        })
+        .finally(() => drop(unsent));
       await drop(unread);
       if (unread.length > 0) return stay('the topic has no group', left);
       tally.sent += 1;

@@ -118,6 +118,19 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(bytesOf(left)).toEqual([1]);
     });
 
+    it('a resend that is cancelled while the topic is full leaves no copy of a value', async () => {
+      const [events, stop] = [await open(), new AbortController()];
+      const store = await bury(events, [Buffer.alloc(50_000)]);
+      await events.open('t', { behind: 1 });
+      await events.publish('t', messages(1, 1), { producer });
+      const publish = events.publish.bind(events);
+      vi.spyOn(events, 'publish').mockImplementation((topic, all, options) =>
+        publish(topic, all, { ...options, onFull: () => stop.abort() }),
+      );
+      await expect(resent(events, 't', { signal: stop.signal })).rejects.toMatchObject({ code: 'cancelled' });
+      expect(store.connector).toMatchObject({ count: 1 });
+    });
+
     it('dead letters come again in order with their ids, metadata and values, and the topic still ends', async () => {
       const events = await open();
       const values = [1n, undefined, Buffer.alloc(50_000, 7), new Date(5)];
@@ -241,6 +254,19 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(await rests(await connect())).toEqual(expected);
     await events.open('t', { keep: { ms: 1 } });
   });
+
+  it.each(['new', 'old'] as const)(
+    'a topic that is full by its own limit is moved whole (discard %s)',
+    async (discard) => {
+      const events = await oldTopic();
+      const limit = (count: number): Promise<unknown> =>
+        manage([server], ({ streams }) => streams.update(`p${tests}-events-t`, { max_msgs: count, discard }));
+      await limit(4);
+      expect(await events.move?.('t')).toBe(4);
+      await limit(-1);
+      expect(await rests(await connect())).toEqual(expected);
+    },
+  );
 
   it('a move that is cut off at any step loses nothing when it is run again', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
