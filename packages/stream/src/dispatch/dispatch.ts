@@ -390,11 +390,13 @@ function isPlainData(result: unknown): boolean {
   }
 }
 
-/** Nobody will read this result, or hear its error. A stream that can be written may be one that the jobs share. */
+/** Neither `onResult` nor `readToEnd` will get this result, so its error may have no listener. */
 function discard(result: unknown): void {
-  if (types.isProxy(result) || !(result instanceof Readable)) return;
-  result.on('error', () => {});
-  if (!(result instanceof Duplex)) result.destroy();
+  if (types.isProxy(result)) return;
+  if (result instanceof Readable && result.listenerCount('error') === 0) result.on('error', () => {});
+  if (!isUnread(result)) return;
+  if (result instanceof Readable) result.destroy();
+  else if (result instanceof ReadableStream) result.cancel().catch(() => {});
 }
 
 /** A generator or a stream has only begun when its job returns it. */
@@ -414,10 +416,18 @@ async function readToEnd(result: unknown, signal: AbortSignal): Promise<void> {
 
 /** Sockets, queues and streams that have a reader may belong to others, and may never end. */
 function isUnread(result: unknown): boolean {
-  if (result instanceof Readable)
-    return !(result instanceof Duplex) && !result.readableDidRead && result.readableFlowing === null;
+  if (result instanceof Readable) {
+    const isGivenUp = result.destroyed && !result.errored;
+    return isReadOnly(result) && !isGivenUp && !result.readableDidRead && result.readableFlowing === null;
+  }
   if (result instanceof ReadableStream) return !result.locked;
   return types.isGeneratorObject(result) || result instanceof RowReader;
+}
+
+/** `compose` and `Duplex.from` make a `Duplex` of a source. Nothing public tells that from a socket whose writing has ended. */
+function isReadOnly(stream: Readable & { readonly _writableState?: { readonly writable?: boolean } }): boolean {
+  const { _writableState: state } = stream;
+  return !(stream instanceof Duplex) || state?.writable === false;
 }
 
 function errorOf(thrown: unknown): Error {

@@ -1,4 +1,4 @@
-import { Readable } from 'node:stream';
+import { Duplex, Readable } from 'node:stream';
 import { Lab } from '../testing/lab.ts';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { deadLetterGroup, deadLetterTopic } from '../consumer/dead-letters.ts';
@@ -50,6 +50,22 @@ describe('A dispatch that is stopped', () => {
     await own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, signal: stop.signal }));
     expect(rows.destroyed).toBe(true);
     expect(() => rows.emit('error', new Error('aborted'))).not.toThrow();
+  });
+
+  it('leaves a stream open that a job returns too late, if it has a reader', async () => {
+    const [own, stop, feed] = [new Lab(), new AbortController(), new Readable({ read() {} }).resume()];
+    await own.fill(1);
+    const job = async () => (stop.abort(), feed);
+    await own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, signal: stop.signal }));
+    expect(feed.destroyed).toBe(false);
+  });
+
+  it('cancels a web stream that a job returns too late', async () => {
+    const [own, stop, cancel] = [new Lab(), new AbortController(), vi.fn<() => void>()];
+    await own.fill(1);
+    const job = async () => (stop.abort(), new ReadableStream({ cancel }));
+    await own.within(0, dispatch(await own.consumer(), job, { clock: own.clock, signal: stop.signal }));
+    expect(cancel).toHaveBeenCalled();
   });
 
   it('makes a letter of a failed job without a group whose next dispatch is aborted too', async () => {
@@ -112,6 +128,18 @@ describe('A dispatch without onResult', () => {
   it('leaves a queue alone that the job returns', async () => {
     const queue = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => {}) }) };
     expect(await outcomeOf(queue)).toMatchObject({ done: 1, failed: 0 });
+  });
+
+  it('reads a Duplex that is only a source', async () => {
+    const own = new Lab();
+    await own.fill(1);
+    const rows = Duplex.from(['a']);
+    await dispatch(await own.consumer(), async () => rows, { clock: own.clock });
+    expect(rows.readableEnded).toBe(true);
+  });
+
+  it('leaves a stream alone that the job has destroyed', async () => {
+    expect(await outcomeOf(Readable.from([1]).destroy())).toMatchObject({ done: 1, failed: 0 });
   });
 
   it('leaves a web stream alone that the job has read', async () => {
