@@ -36,6 +36,24 @@ it.each(['onFull', 'onProgress'] as const)('A send has its whole patience in an 
   expect(failed).toHaveBeenCalledWith(away);
 });
 
+it('A batch that enters a full topic in parts waits no longer for its last part than for its first', async () => {
+  const publish = vi.spyOn(lab.events, 'publish');
+  for (let part = 0; part < 20; part += 1)
+    publish.mockImplementationOnce(async (_topic, _messages, { onProgress }) => {
+      onProgress?.();
+      throw new ClusterError('overloaded', 'The topic is full.');
+    });
+  await expect(lab.within(2_000, lab.producer().send('t', 1))).resolves.toBeUndefined();
+});
+
+it('A topic that a producer has ended stays ended, and is not opened again', async () => {
+  const [producer, open] = [lab.producer(), vi.spyOn(lab.events, 'open')];
+  await lab.within(0, producer.closeTopic('t'));
+  await expect(producer.send('t', 1)).rejects.toMatchObject({ code: 'closed' });
+  await lab.within(0, Promise.all([producer.open('t'), producer.close(), producer.closeTopic('t')]));
+  expect(open).toHaveBeenCalledTimes(1);
+});
+
 it('The events of a producer have different ids in different topics', async () => {
   const producer = lab.producer();
   await lab.within(0, Promise.all([producer.send('t', 1), producer.send('t', 2), producer.send('u', 3)]));

@@ -1,4 +1,4 @@
-import { anything, ClusterError, retry, shown, systemClock, systemEntropy } from '@muster/base';
+import { anything, backoffDelay, ClusterError, pause, shown, systemClock, systemEntropy } from '@muster/base';
 import type { Clock, Rules, Timer } from '@muster/base';
 import { IdSource, refHook, storeCodec, UnresolvedRefs, type Store, type StoreCodec } from '@muster/store';
 import { aFlag, aSignal, checkKnown, checkTopic } from '../arguments.ts';
@@ -86,6 +86,8 @@ export class StreamProducer implements AsyncDisposable {
   /** Bytes of the largest event. */
   readonly #largest: number;
   readonly #topics = new Map<string, Sending>();
+  /** Of a topic that this producer has ended, only the name stays. */
+  readonly #ended = new Set<string>();
   readonly #removal: Removal;
   /** Events of all topics so far. Their default ids count on from here. */
   #numbered = 0;
@@ -117,7 +119,7 @@ export class StreamProducer implements AsyncDisposable {
    * Where they are only broadcast, consumers hear nothing of it: give them `producers`.
    */
   async open(topic: string): Promise<void> {
-    await this.#topic(topic).opened;
+    if (!this.#ended.has(topic)) await this.#topic(topic).opened;
   }
 
   /**
@@ -204,9 +206,12 @@ export class StreamProducer implements AsyncDisposable {
   async closeTopic(topic: string, options: ClosingOptions = {}): Promise<void> {
     checkKnown(options, closingRules, 'closeTopic()');
     const { signal } = options;
+    if (this.#ended.has(topic)) return;
     const sending = this.#topic(topic);
     sending.closing ??= this.#end(topic, sending);
     await this.#closed(sending, sending.closing, signal);
+    this.#ended.add(topic);
+    this.#topics.delete(topic);
   }
 
   /**
@@ -276,7 +281,7 @@ export class StreamProducer implements AsyncDisposable {
     const known = this.#topics.get(name);
     if (known) return known;
     checkTopic(name);
-    if (this.#isClosed) throw closed(name);
+    if (this.#isClosed || this.#ended.has(name)) throw closed(name);
     const { publisher, groups, behind, keep, room = 64 * 2 ** 20 } = this.#options;
     const settings = { groups, behind, keep, producer: this.#id, name: this.#options.name };
     const stop = new AbortController();
@@ -476,17 +481,26 @@ export class StreamProducer implements AsyncDisposable {
     return this.#retrying((answered) => sending.underWay.add(publish(answered)), signal);
   }
 
-  /** Retries until the event system is back, or for as long as `patience` says. That begins anew after `answered`. */
+  /** Retries until the event system is back, or for as long as `patience` says. That and the pauses begin anew after `answered`. */
   #retrying<T>(call: (answered: () => void) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { patience = 60_000, entropy = systemEntropy } = this.#options;
     const [clock, backoff] = [this.#clock, { first: 50, max: 2_000 }];
     // From the first failure on: until then the call may have waited for room.
     let deadline: number | undefined;
-    const isTemporary = (error: unknown): boolean =>
-      isRetryable(error) && clock.now() + backoff.first < (deadline ??= clock.now() + patience);
-    const options = { clock, signal, backoff, entropy, isTemporary, holdsProcess: true };
-    const attempt = (): Promise<T> => call(() => (deadline = undefined));
-    return untilAborted(retry(attempt, options), signal);
+    let failures = 0;
+    const answered = (): void => void ([deadline, failures] = [undefined, 0]);
+    const attempts = async (): Promise<T> => {
+      for (; ; failures += 1) {
+        try {
+          return await call(answered);
+        } catch (error) {
+          if (!(isRetryable(error) && clock.now() + backoff.first < (deadline ??= clock.now() + patience))) throw error;
+        }
+        await pause(backoffDelay(backoff, failures, entropy), { clock, signal, holdsProcess: true });
+        signal.throwIfAborted();
+      }
+    };
+    return untilAborted(attempts(), signal);
   }
 
   /** Removes the values of events that no reader will get. */
