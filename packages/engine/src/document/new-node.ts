@@ -1,5 +1,6 @@
 /** What `insert` takes: a tree of nodes, or ordinary JSON. */
 import { isObject, shown } from '@muster/base';
+import { isDeepStrictEqual } from 'node:util';
 import { EngineError } from '../errors.ts';
 import { typeLetters } from './paths.ts';
 import type { Fields } from './tree.ts';
@@ -56,7 +57,11 @@ export function levelOf(node: unknown, isAnyName: boolean = false): Level {
   const { type = '', name: given = '', fields = {}, children = [], ...rest } = node;
   const name = typeof given === 'number' ? String(given) : given;
   // A node that was read is copied without its place.
-  const isRead = isRecord(node['fields']) && 'id' in rest && 'parent' in rest && 'revision' in rest;
+  const isRead =
+    isRecord(node['fields']) &&
+    typeof rest['id'] === 'string' &&
+    typeof rest['parent'] === 'string' &&
+    'revision' in rest;
   const others = Object.entries(rest).filter(([key]) => !(isRead && ['id', 'parent', 'revision'].includes(key)));
   // In ordinary JSON, what can be no name or type is a field.
   const isNode = others.length === 0;
@@ -76,9 +81,21 @@ export function levelOf(node: unknown, isAnyName: boolean = false): Level {
   return {
     type: hasType ? type : '',
     name: hasName ? name : '',
-    fields: { ...more.fields, ...(isRecord(fields) && fields) },
+    fields: isRecord(fields) ? joined(more.fields, fields) : more.fields,
     children: [...(areNodes ? children.map((child) => () => levelOf(child, isAnyName)) : []), ...more.children],
   };
+}
+
+/** A value beside `fields` gets an `@` before its key if `fields` has another value for that. */
+function joined(beside: Fields, fields: Fields): Fields {
+  const all = { ...beside, ...fields };
+  for (const [key, value] of Object.entries(beside)) {
+    if (isDeepStrictEqual(all[key], value)) continue;
+    let free = `@${key}`;
+    while (Object.hasOwn(all, free)) free = `@${free}`;
+    all[free] = value;
+  }
+  return all;
 }
 
 function isNested(value: unknown): value is Fields | Fields[] {

@@ -149,6 +149,24 @@ describe('A transaction', () => {
     expect(() => document.begin().insert(document.root, loop)).toThrow('100000 levels');
   });
 
+  it('keeps all values of JSON that has keys of a node', async () => {
+    const document = new Document();
+    const form = { name: 'form', title: 'Order', fields: { title: 'text' }, id: 5, parent: 3, revision: 9 };
+    await document.update((change) => change.insert(change.root, form));
+    const { fields } = await document.one('/form');
+    expect(fields).toEqual({ title: 'text', '@title': 'Order', id: 5, parent: 3, revision: 9 });
+  });
+
+  it('copies an error when it is set', () => {
+    const change = restartable().document.begin();
+    const error = Object.assign(new TypeError('first'), { tried: ['a'] });
+    change.set(change.root, { error });
+    error.message = 'second';
+    error.tried.push('b');
+    const kept = expect.objectContaining({ name: 'TypeError', message: 'first', tried: ['a'] }) as unknown;
+    expect(change.draft().operations).toMatchObject([{ fields: { error: kept } }]);
+  });
+
   it('makes one operation of a loop that sets fields of one node', () => {
     const change = new Document().begin();
     for (const field of 'abc') change.set(change.root, { [field]: 1 });

@@ -15,7 +15,7 @@ import type { Scope } from './scope.ts';
 import type { ChildPosition, Fields } from './tree.ts';
 import { rootId } from './tree.ts';
 import type { Size } from './values.ts';
-import { givenFields, storedFields } from './values.ts';
+import { copiedError, givenFields, storedFields } from './values.ts';
 
 export type { NewNode } from './new-node.ts';
 
@@ -277,7 +277,8 @@ export class Transaction extends Reader {
   /** The operation with values of its own; adds it to `size`. @throws EngineError `bad_options` if no message can carry that */
   #copied(operation: Operation, size: Size): Operation {
     const { isLocal } = this.#seams.port;
-    const other = (value: object): unknown => (isLocal ? structuredClone(value) : value);
+    const other = (value: object): unknown =>
+      isLocal ? structuredClone(value) : value instanceof Error ? copiedError(value) : value;
     const copy =
       'fields' in operation ? { ...operation, fields: storedFields(operation.fields, size, other) } : operation;
     const texts = operation.do === 'insert' ? operation.name.length + operation.type.length : 0;

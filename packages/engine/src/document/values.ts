@@ -73,6 +73,19 @@ export function storedFields(fields: Fields, size: Size, other: (value: object) 
   return Object.fromEntries(Object.entries(fields).map(([field, value]) => [storedName(field), copy(value)]));
 }
 
+/** Of the same class. Instances inside of it are shared. `name` and `code` may be getters that answer only for the original. */
+export function copiedError(error: Error): Error {
+  const made = new Error(error.message);
+  const size = { bytes: 0, items: 0, levels: 0 };
+  for (const key of new Set(['name', 'code', ...Object.getOwnPropertyNames(error)])) {
+    if (!(key in error)) continue;
+    const { value } = storedFields({ value: Reflect.get(error, key) }, size, (other) => other);
+    const enumerable = Object.prototype.propertyIsEnumerable.call(error, key);
+    Object.defineProperty(made, key, { value, enumerable, writable: true, configurable: true });
+  }
+  return Object.setPrototypeOf(made, Object.getPrototypeOf(error) as object) as Error;
+}
+
 /** An assignment that also works for `__proto__`. */
 export function put(record: object, key: string, value: unknown): void {
   if (key in record)

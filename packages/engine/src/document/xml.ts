@@ -18,7 +18,7 @@ const plainTag = '_node';
 const fieldTag = '_field';
 /** The attribute `text` of an element that also has text inside. */
 const textAttribute = '@text';
-/** The texts before, between and behind the children of an element that has both. */
+/** The texts before, between and behind the children of an element that has both. None: its `text` was an attribute. */
 const textParts = '@texts';
 /** Deeper elements are not indented further, or the size would grow with the square of the depth. */
 const mostIndents = 32;
@@ -46,8 +46,9 @@ function* written({ type, name, fields, children }: Level, depth: number): Gener
   const isTag = nameForm.test(type) && type !== plainTag && type !== fieldTag;
   const tag = isTag ? type : plainTag;
   const text = own(fields, 'text');
-  const hasText = isText(text) && text !== '' && text === text.trim();
   const given = own(fields, textParts);
+  const wasAttribute = isInner(text) && isDeepStrictEqual(given, []);
+  const hasText = isInner(text) && !wasAttribute;
   const hasParts = hasText && areParts(given, children.length) && given.join('').trim() === text;
   const parts = hasParts ? given : hasText ? [text] : [];
   // White space would become a part of the text.
@@ -56,7 +57,7 @@ function* written({ type, name, fields, children }: Level, depth: number): Gener
     tag + (isTag || type === '' ? '' : attribute('_type', type)) + (name === '' ? '' : attribute('name', name));
   let inner = '';
   for (const [field, value] of Object.entries(fields)) {
-    if ((hasText && field === 'text') || (hasParts && field === textParts)) continue;
+    if ((hasText && field === 'text') || ((hasParts || wasAttribute) && field === textParts)) continue;
     const key = hasText && field === textAttribute ? 'text' : field;
     if (isText(value) && nameForm.test(key) && key !== 'name' && (isTag || key !== '_type'))
       head += attribute(key, value);
@@ -72,12 +73,20 @@ function isText(value: unknown): value is string {
   return typeof value === 'string' && value.search(illegal) === -1;
 }
 
+/** Whether it comes back from the inside of an element. */
+function isInner(value: unknown): value is string {
+  return isText(value) && value !== '' && value === value.trim();
+}
+
 function areParts(parts: unknown, children: number): parts is string[] {
   return Array.isArray(parts) && parts.length === children + 1 && parts.every(isText) && isMixed(parts);
 }
 
-function isMixed(parts: readonly string[]): boolean {
-  return parts.slice(1).some((part) => part.trim() !== '');
+/** Whether the text alone would lose something. White space with a line break is only layout; other space parts words. */
+function isMixed([first = '', ...rest]: readonly string[]): boolean {
+  if (rest.length === 0) return false;
+  const between = [first.slice(first.trimEnd().length), ...rest.slice(0, -1)];
+  return rest.some((part) => part.trim() !== '') || between.some((space) => space !== '' && !space.includes('\n'));
 }
 
 function fieldElement(field: string, value: unknown): string {
@@ -154,7 +163,10 @@ export function fromXml(xml: string | Uint8Array): NewNode {
     }
     parts.push(part);
     const text = parts.join('').trim();
-    if (text === '') continue;
+    if (text === '') {
+      if (isInner(fields['text']) && !Object.hasOwn(fields, textParts)) fields[textParts] = [];
+      continue;
+    }
     if (Object.hasOwn(fields, 'text')) fields[textAttribute] = fields['text'];
     fields['text'] = text;
     if (isMixed(parts)) fields[textParts] = parts;
