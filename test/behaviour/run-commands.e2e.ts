@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
@@ -116,6 +116,18 @@ describe('muster run', () => {
     const files = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
     expect(files.filter(({ parentPath, name }) => readFileSync(join(parentPath, name)).includes('sesame'))).toEqual([]);
     expect(await start(dir, words).ended).toMatch(/^2 .*set TOKEN/);
+  }, 180_000);
+
+  it('hides a secret that nobody catches, says how to continue, and names the module that a removal lacks', async () => {
+    const dir = project('rejects');
+    const module = join(dir, 'steps.mjs');
+    writeFileSync(module, `export * from ${JSON.stringify(jobs)};`);
+    const words = ['run', module, '--define', 'rejecting', '--secrets', 'TOKEN', '--data', 'my runs'];
+    const said = await start(dir, words, { env: { TOKEN: 'open sesame' } }).ended;
+    expect(said).not.toContain('sesame');
+    expect(said).toContain(`To continue: muster runs resume rejecting --data '${join(dir, 'my runs')}'\n`);
+    rmSync(module);
+    expect(await start(dir, ['runs', 'remove', 'rejecting', '--data', 'my runs']).ended).toContain(`${module} is gone`);
   }, 180_000);
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(

@@ -1,6 +1,7 @@
 /** Values and errors as the log has them. Nothing here throws, whatever a checkpoint has logged or thrown. */
 import { isObject } from '@muster/base';
 import { inspect } from 'node:util';
+import { isPlain } from '../document/values.ts';
 import { EngineError } from '../errors.ts';
 import { masked } from './mask.ts';
 
@@ -50,7 +51,9 @@ export function textOf(error: unknown, forms: readonly string[] = []): FailureTe
     return typeof value === 'string' ? safe(value) : undefined;
   };
   const causes = causesOf(error);
-  const cause = causes.map(causeText).join('\n');
+  // An object in the place of an error has no stack, and often says more than its message.
+  const whole = isPlain(error) && messageOf(error) !== shown(error) ? [shown(error)] : [];
+  const cause = [...whole, ...causes.map(causeText)].join('\n');
   const output = [error, ...causes].flatMap(outputOf).join('\n');
   return {
     ...{ message: safe(messageOf(error)), code: text('code'), stack: text('stack') ?? '', todo: text('todo') },
@@ -74,7 +77,7 @@ function causeText(error: unknown): string {
 }
 
 /** `error` and `suppressed` are those of a failed `using`. */
-function causesOf(error: unknown): unknown[] {
+export function causesOf(error: unknown): unknown[] {
   const found = new Set([error]);
   for (const one of found) {
     const errors = propertyOf(one, 'errors');

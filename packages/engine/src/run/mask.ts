@@ -3,19 +3,43 @@
 /** Shorter lines of a secret with several lines, such as a brace, say nothing about it. */
 const shortestPart = 4;
 
-/** The texts by which secrets show: as they are, line by line, in a URL, in JSON, and as `inspect` quotes them. The longest first. */
+/** The texts by which secrets show: as they are, line by line, in a URL, and quoted once or twice. The longest first. */
 export function formsOf(secrets: Readonly<Record<string, string>> = {}): readonly string[] {
   const forms = Object.values(secrets).flatMap((value) => {
     const parts = value.split('\n').map((part) => part.trim());
-    const quoted = JSON.stringify(value).slice(1, -1);
-    const inspected = quoted.replaceAll('\\"', '"');
     return [
-      ...[value, value.trim(), quoted, inspected, inspected.replaceAll("'", "\\'")],
-      encodeURIComponent(Buffer.from(value).toString()),
+      ...[value, value.trim(), ...inUrls(Buffer.from(value).toString())],
+      ...quoted(value).flatMap((once) => [once, ...quoted(once)]),
       ...parts.filter(({ length }) => length >= shortestPart),
     ];
   });
   return [...new Set(forms)].filter((form) => form.trim() !== '').toSorted((a, b) => b.length - a.length);
+}
+
+/** Each part of a URL, and each library, leaves other characters as they are. */
+function inUrls(value: string): string[] {
+  const url = Object.assign(new URL('http://host'), { password: value, search: `?${value}` });
+  const usual = encodeURIComponent(value);
+  const strict = usual.replaceAll(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
+  return [
+    ...[
+      usual,
+      encodeURI(value),
+      url.password,
+      url.search.slice(1),
+      String(new URLSearchParams({ '': value })).slice(1),
+    ],
+    ...[strict, strict.replaceAll('%2F', '/'), strict.replaceAll('%20', '+')],
+  ];
+}
+
+/** As `inspect` quotes it, and in the JSON of JavaScript, Python, PHP and Go. */
+function quoted(value: string): string[] {
+  const json = JSON.stringify(value).slice(1, -1);
+  const coded = (chars: RegExp): string =>
+    json.replaceAll(chars, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  const [inspected, ascii] = [json.replaceAll('\\"', '"'), coded(/[^ -~]/g)];
+  return [json, inspected, inspected.replaceAll("'", "\\'"), ascii, ascii.replaceAll('/', '\\/'), coded(/[&<>]/g)];
 }
 
 /** A thread gets the source of this function, so it must use nothing around it. */

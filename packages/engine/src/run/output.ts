@@ -2,6 +2,7 @@
 import { ChildProcess, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { Worker } from 'node:worker_threads';
+import { causesOf, shown } from './failure.ts';
 import { masked } from './mask.ts';
 import type { Spool } from './spool.ts';
 
@@ -161,12 +162,15 @@ export class Output {
     this.#listen('exit', () => this.flush(true));
     if (spool.forms.length === 0) return;
     // The node logs errors that nobody catches.
-    const hide = (error: unknown): void => {
-      if (!(error instanceof Error)) return;
-      for (const name of ['message', 'stack'] as const)
-        Reflect.set(error, name, masked(error[name] ?? '', spool.forms));
-    };
-    for (const event of ['uncaughtException', 'unhandledRejection']) this.#listen(event, hide);
+    const events: NodeJS.EventEmitter = process;
+    for (const event of ['uncaughtException', 'unhandledRejection']) {
+      // The executor has listened before any module of jobs.
+      const [own] = events.listeners(event) as ((...said: unknown[]) => void)[];
+      if (own === undefined) continue;
+      events.off(event, own);
+      this.#listen(event, (error, ...more) => own(withoutSecrets(error, spool.forms), ...more));
+      this.#restores.push(() => events.prependListener(event, own));
+    }
   }
 
   /** Writes what was printed so far, so that the next line follows it. */
@@ -210,7 +214,7 @@ export class Output {
     return this.#pipe?.empty() === true ? this.#pipe.input : undefined;
   }
 
-  #listen(event: string, listener: (error: unknown) => void): void {
+  #listen(event: string, listener: (...said: unknown[]) => void): void {
     const events: NodeJS.EventEmitter = process;
     events.prependListener(event, listener);
     this.#restores.push(() => events.off(event, listener));
@@ -235,6 +239,16 @@ export class Output {
     this.#restores.push(() => (stream.write = write));
     return lines;
   }
+}
+
+/** An error stays the same object. */
+function withoutSecrets(thrown: unknown, forms: readonly string[]): unknown {
+  for (const error of [thrown, ...causesOf(thrown)])
+    if (error instanceof Error)
+      for (const name of ['message', 'stack'] as const)
+        Reflect.set(error, name, masked(shown(error[name] ?? ''), forms));
+  const text = masked(shown(thrown), forms);
+  return thrown instanceof Error || text === shown(thrown) ? thrown : text;
 }
 
 /** An executor runs one checkpoint at a time, and nothing else. The programs of jobs inherit its variable, but not its module. */

@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { textOf } from './failure.ts';
 import { formsOf } from './mask.ts';
@@ -72,6 +73,32 @@ describe('A spool', () => {
     ]);
   });
 
+  it('hides a secret however a URL or JSON escapes it', () => {
+    const secret = 'a$4 b&"é/@!';
+    const json = JSON.stringify(secret).slice(1, -1);
+    const texts = [
+      Object.assign(new URL('postgres://me@db/x'), { password: secret }).password,
+      String(new URLSearchParams({ '': secret })).slice(1),
+      encodeURI(secret),
+      'a%244%20b%26%22%C3%A9/%40%21',
+      JSON.stringify(json).slice(1, -1),
+      inspect(json).slice(1, -1),
+      json.replace('é', '\\u00e9'),
+      json.replace('&', '\\u0026'),
+    ];
+    const spool = new Spool(folder(), attempt, formsOf({ secret }));
+    for (const text of texts) spool.write('info', text);
+    expect(spool.end().map(({ message }) => message)).toEqual(texts.map(() => '***'));
+  });
+
+  it('shows a Map, a Set, a Date or a URL in the place of fields', () => {
+    const spool = new Spool(folder(), attempt);
+    for (const fields of [new Map([['a', 1]]), new Set([2]), new Date(0), new URL('http://db/x')])
+      spool.write('info', '', fields);
+    const values = spool.end().map(({ fields }) => fields?.['value']);
+    expect(values.join()).toMatch(/'a' => 1.*{ 2 }.*1970-01-01[^]*http:..db.x/);
+  });
+
   it('returns its lines with the result if it cannot write them', () => {
     const file = join(folder(), 'no folder');
     writeFileSync(file, '');
@@ -100,6 +127,10 @@ describe('The text of an error', () => {
     const error = new Error('no fetch', { cause: new AggregateError([refused, 'late']) });
     refused.cause = error;
     expect(textOf(error).cause).toBe('AggregateError\nrefused (ECONNREFUSED)\nlate');
+  });
+
+  it('has all of an object that was thrown in the place of an error', () => {
+    expect(textOf({ message: 'refused', status: 503 }).cause).toContain('status: 503');
   });
 
   it('exists for whatever was thrown, and says whether that is final', () => {

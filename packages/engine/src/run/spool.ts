@@ -8,6 +8,7 @@ import { isObject, pause, systemClock, wallClock } from '@muster/base';
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isPlain } from '../document/values.ts';
 import { propertyOf, shown } from './failure.ts';
 import type { JobLine, Level } from './lines.ts';
 import { levels } from './lines.ts';
@@ -311,7 +312,8 @@ function plain(fields: unknown, forms: readonly string[]): Readonly<Record<strin
   };
   const isRecord = isObject(fields) && !(fields instanceof Error) && !ArrayBuffer.isView(fields);
   const names = isRecord ? quietly(() => Object.keys(fields)) : undefined;
-  if (names === undefined) return { value: simple(fields) };
+  // A Map or a Date has no keys.
+  if (names === undefined || (names.length === 0 && !isPlain(fields))) return { value: simple(fields) };
   // No value with this key can travel.
   const keyOf = (name: string): string => (name === '__proto__' ? '[__proto__]' : masked(name, forms));
   return Object.fromEntries(names.map((name) => [keyOf(name), simple(propertyOf(fields, name))]));

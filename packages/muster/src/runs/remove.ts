@@ -35,7 +35,8 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
     terminal.err(`muster runs: ${printable(`${names}: not removed. ${error.message}`)}\n`);
     code = 1;
   };
-  for (const { jobs, entries } of byModule(chosen, args.text('nodes') === undefined)) {
+  const isHere = args.text('nodes') === undefined;
+  for (const { jobs, entries } of byModule(chosen, isHere)) {
     if (terminal.end.aborted) return 1;
     await withNodes(args, jobs, terminal, async (cluster) => {
       for (const entry of entries) {
@@ -46,8 +47,11 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
           await new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) }).remove();
           terminal.out(`${entry.name}: removed\n`);
         } catch (error) {
-          if (name !== undefined || !(error instanceof EngineError && error.code === 'busy'))
-            complain(entry.name, error);
+          const refusal = error instanceof EngineError ? error.code : undefined;
+          const gone = isHere && refusal === 'bad_options' ? goneOf(entry) : undefined;
+          const why = `${gone} is gone, and the run needs it to discard its snapshots; put it back.`;
+          if (name !== undefined || refusal !== 'busy')
+            complain(entry.name, gone === undefined ? error : badUsage(why));
         }
       }
     }).catch((error: unknown) => complain(entries.map((entry) => entry.name).join(', '), error));
@@ -66,16 +70,25 @@ function millisecondsOf(age: string): number {
 function byModule(chosen: readonly Entry[], isHere: boolean): { jobs: Checkpoints | undefined; entries: Entry[] }[] {
   const groups = new Map<string, { jobs: Checkpoints | undefined; entries: Entry[] }>();
   for (const entry of chosen) {
-    const command = commandOf(entry);
-    const [module = ''] = command.words;
-    const directory = resolve(command.text('directory') ?? '.');
-    const jobs = isHere && existsSync(module) && existsSync(directory) ? { module, directory } : undefined;
+    const jobs = isHere && goneOf(entry) === undefined ? checkpointsOf(entry) : undefined;
     const key = JSON.stringify(jobs ?? '');
     const group = groups.get(key) ?? { jobs, entries: [] };
     group.entries.push(entry);
     groups.set(key, group);
   }
   return [...groups.values()];
+}
+
+function checkpointsOf(entry: Entry): Checkpoints | undefined {
+  const command = commandOf(entry);
+  const [module] = command.words;
+  return module === undefined ? undefined : { module, directory: resolve(command.text('directory') ?? '.') };
+}
+
+/** The module or the directory of a run, if it is not there any more. */
+function goneOf(entry: Entry): string | undefined {
+  const jobs = checkpointsOf(entry);
+  return jobs && [jobs.module, jobs.directory].find((path) => !existsSync(path));
 }
 
 /** A program may have given its run any words. */

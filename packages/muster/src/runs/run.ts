@@ -50,6 +50,7 @@ ${nodesUsage}`,
     const amendment = amendmentOf(args);
     const options = optionsOf(args);
     const secrets = secretsOf(args, amendment === undefined && !args.is('plan'));
+    const place = placeOf(args);
     const directory = enter(args.text('directory') ?? '.');
     const { name, definition } = await definitionIn(path, args.text('define'));
     const engines = await import('@muster/engine');
@@ -66,13 +67,19 @@ ${nodesUsage}`,
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
-      return execute(engine, options, args, terminal);
+      return execute(engine, options, args, terminal, forShell([engine.run, ...place]));
     });
   },
 };
 
-/** Resolves with the exit code. */
-async function execute(engine: Engine, options: ExecuteOptions, args: Arguments, terminal: Terminal): Promise<number> {
+/** Resolves with the exit code. `again`: what `resume` needs to find the run. */
+async function execute(
+  engine: Engine,
+  options: ExecuteOptions,
+  args: Arguments,
+  terminal: Terminal,
+  again: string,
+): Promise<number> {
   const { ask } = terminal;
   const drawing = new Drawing((text) => terminal.out(text));
   let isDeclined = false;
@@ -92,8 +99,18 @@ async function execute(engine: Engine, options: ExecuteOptions, args: Arguments,
   terminal.out(`${engine.run}: ${[status, ...failed].join(' ')}\n`);
   if (isDeclined) terminal.out('Nothing was changed.\n');
   else if (status !== 'completed' && options.dryRun !== true)
-    terminal.out(`To continue: muster runs resume ${engine.run}\n`);
+    terminal.out(`To continue: muster runs resume ${again}\n`);
   return status === 'completed' || status === 'paused' ? 0 : 1;
+}
+
+/** The options that another command in this directory needs to find the same runs. */
+function placeOf(args: Arguments): string[] {
+  const isUsual = args.text('data') === resolve('.muster');
+  return wordsOf(args, isUsual ? placeOptions.filter((name) => name !== 'data') : placeOptions);
+}
+
+function forShell(words: readonly string[]): string {
+  return words.map((word) => (/^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`)).join(' ');
 }
 
 function amendmentOf(args: Arguments): { readonly does: 'accept' | 'markDone'; readonly name: string } | undefined {
