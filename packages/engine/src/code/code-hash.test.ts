@@ -73,6 +73,25 @@ describe('The code of a checkpoint has changed with', () => {
         's.cjs': 'module.exports = () => «1|2»',
       },
     ],
+    ['another function of a package', `import { rm, cp } from 'fs'; ${a('«rm|cp»()')}`],
+    ['another global', a('«setTimeout|setInterval»(f)')],
+    ['the order of two constants', `const x = 1, y = 2; ${a('f(«x, y|y, x»)')}`],
+    ['a member with the name of a variable', `const x = 1, y = 1; ${a('f().«x|y»')}`],
+    ['a constant of a block', `let n; if (c) { const k = «1|2», m = [k]; const l = m; n = l } ${a('n')}`],
+    ['a variable in `try`', `try { var n = «1|2» } catch {} ${a('n')}`],
+    ['a compiled enum', `var E; (function (E) { E['x'] = «1|2» })(E || (E = {})); ${a('E.x')}`],
+    ['a file that a bundle loads late', `var n; var init = __esm({ 'n.js'() { n = «1|2» } }); init(); ${a('n')}`],
+    [
+      'a file that compiled TypeScript exports',
+      { 'j.js': `__exportStar(require('./s.js'), exports)`, 's.js': 'exports.a = w(() => «1|2»)' },
+    ],
+    [
+      'the default that compiled TypeScript takes from CommonJS',
+      {
+        'j.js': `const s = __importDefault(require('./s.js')); exports.a = checkpoint(() => s.default.n)`,
+        's.js': 'exports.n = «1|2»',
+      },
+    ],
     ['an enum', { 'j.ts': `enum E { x = «1|2» } ${a('return E.x as number')}` }],
     [
       'its function in a bundle',
@@ -123,6 +142,19 @@ describe('The code of a checkpoint has not changed with', () => {
       'another checkpoint in TypeScript',
       { 'j.ts': `${a('const n: number = 1')} export const b = checkpoint((x: «string|number») => «1|2»)` },
     ],
+    ['another member of a frozen object', `const s = Object.freeze({ n: 1«|, m: 2» }); ${a('s.n')}`],
+    [
+      'the names that a bundler gives',
+      `import { checkpoint«| as checkpoint2» } from 'muster'; import { rm«| as rm2» } from 'fs'; export const a = checkpoint«|2»((x«|2») => rm«|2»(x«|2»), { lane: '«x|y»' })`,
+    ],
+    [
+      'other exports of files that compiled TypeScript imports and exports',
+      {
+        'j.js': `var s = require('./s.js'); Object.defineProperty(exports, 'a', { get: function () { return s.a } }); «|exports.b = s.b»`,
+        's.js': `const h = __importStar(require('./h.js')), d = __importDefault(require('./h.js')); exports.a = checkpoint(() => h.n + d.default)`,
+        'h.js': 'exports.n = 1; exports.default = 1; «|exports.m = 2»',
+      },
+    ],
     [
       'another checkpoint in CommonJS',
       { 'j.cjs': 'const a = checkpoint(() => 1)«|, b = checkpoint(() => 2)»; module.exports = { a«|, b» }' },
@@ -149,6 +181,6 @@ it('The hash of a checkpoint stays what runs have stored', () => {
   const body = `class A extends B { static #n = 1n; get x() { return /a/u } }
     for await (const { k = 0, ...r } of args?.[0] ?? []) switch (k) { case null: throw new A(\`\${k}\`, ...r); default: k ||= !1 }
     try { await (function* () { yield* [, 1] })() } catch { do ctx.n++; while (false) } finally { import.meta.url }`;
-  expect(hashOf({ 'j.mjs': a(body) })).toMatchInlineSnapshot(`"b0lA5GqZrBv_lExn"`);
+  expect(hashOf({ 'j.mjs': a(body) })).toMatchInlineSnapshot(`"A1dwMOErmyqLFWvW"`);
   expect(hashOf({ 'j.ts': a(body) })).toBe(hashOf({ 'j.mjs': a(body) }));
 });

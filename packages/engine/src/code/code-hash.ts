@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import type { Origin } from './module.ts';
 import { exported, Module } from './module.ts';
 import type { Reference } from './references.ts';
-import { referenceOf, referencesIn } from './references.ts';
+import { declaredWithin, referenceOf, referencesIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
-import { childrenOf, keyOf, parse, textOf } from './syntax.ts';
+import { calledBy, childrenOf, keyOf, parse, textOf } from './syntax.ts';
 
 /** The files of a jobs module, as its executor has loaded them. */
 export interface LoadedFiles {
@@ -67,7 +67,10 @@ class Walk {
     if (entry.isCommonJs) this.#variable(entry, name, []);
     if (this.#found.size === 0) return undefined;
     for (const [node, { module }] of this.#found)
-      for (const reference of referencesIn(node, module.loaders)) this.#follow(module, reference, []);
+      for (const reference of referencesIn(node, module.loaders)) {
+        this.#parts.push('');
+        this.#follow(module, reference, []);
+      }
     return createHash('sha256').update(this.#parts.join('\n')).digest('base64url').slice(0, 16);
   }
 
@@ -90,10 +93,12 @@ class Walk {
     const module = this.#loaded(from, reference);
     if (module === undefined) {
       // An upgrade of a package changes nothing, and neither does another way to Muster.
-      if (this.#found.size > 0 && !/^(?:@?muster\b|file:|\/)/.test(name)) this.#parts.push(name.replace(/^node:/, ''));
+      const source = /^(?:@?muster\b|file:|\/)/.test(name) ? '' : name.replace(/^node:/, '');
+      if (this.#found.size > 0) this.#parts.push([source, ...path].join(' '));
       return;
     }
-    const isWhole = is === 'import' && module.isCommonJs && path[0] === 'default';
+    const hasDefault = is === 'require' && module.originsOf(exported).some(({ at }) => at[0] === 'default');
+    const isWhole = module.isCommonJs && path[0] === 'default' && !hasDefault;
     this.#variable(module, exported, isWhole ? path.slice(1) : path);
     if (isWhole && path.length > 1) this.#variable(module, exported, path);
   }
@@ -138,6 +143,9 @@ class Walk {
   #value(module: Module, node: Syntax, path: Path): boolean {
     const reference = referenceOf(node, module.loaders);
     if (reference !== undefined) return (this.#follow(module, reference, path), true);
+    const [frozen] =
+      calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object' ? (node.arguments ?? []) : [];
+    if (frozen !== undefined) return this.#value(module, frozen, path);
     const [key, ...rest] = path;
     if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || usesThis(node))
       return (this.#add(module, node), false);
@@ -152,8 +160,10 @@ class Walk {
 
   #add(module: Module, node: Syntax): void {
     const known = this.#found.get(node);
-    if (known === undefined) this.#found.set(node, { at: this.#found.size, module });
-    this.#parts.push(known === undefined ? textOf(node) : String(known.at));
+    if (known !== undefined) return void this.#parts.push(String(known.at));
+    this.#found.set(node, { at: this.#found.size, module });
+    const own = new Set(declaredWithin(node));
+    this.#parts.push(textOf(node, (name) => own.has(name) || module.originsOf(name).length > 0));
   }
 }
 

@@ -1,8 +1,8 @@
 /** Where the variables and exports of a module get their values from. */
 import type { Loaders, Reference } from './references.ts';
-import { declaredIn, isLoader, membersOf, namesIn, referenceOf } from './references.ts';
+import { declaredIn, isLoader, membersOf, namesIn, referenceOf, referencesIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
-import { childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
+import { calledBy, childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
 
 /** Something that gives a variable, or a member of it, a value while the module is loaded. */
 export interface Origin {
@@ -11,7 +11,7 @@ export interface Origin {
   readonly value: Syntax | Reference;
   /** The member of the value that is taken. */
   readonly takes: readonly string[];
-  /** Heads of the conditions and loops around it. */
+  /** Heads of the conditions and loops around it, and what it uses of the declarations in their blocks. */
   readonly heads: readonly Syntax[];
 }
 
@@ -75,7 +75,10 @@ export class Module {
       if (type.endsWith('Declaration')) this.#declare(statement, []);
       const loaded = referenceOf(statement.expression, this.loaders);
       if (loaded !== undefined && loaded.is !== 'variable') this.effects.push(loaded);
-      this.#changes(statement, []);
+      const [all] = statement.expression?.arguments ?? [];
+      const isStar = statement.expression !== undefined && calledBy(statement.expression) === '__exportStar';
+      if (isStar && all !== undefined) exports(undefined, all);
+      this.#changes(statement, [], true);
     }
   }
 
@@ -92,21 +95,44 @@ export class Module {
   }
 
   /** Finds what changes variables while the module is loaded. Functions may never be called, so theirs do not count. */
-  #changes(node: Syntax, heads: readonly Syntax[]): void {
+  #changes(node: Syntax, heads: readonly Syntax[], isTop: boolean = false): void {
     if (isFunction(node)) return;
-    const { type, left, right, callee, operator, arguments: [first, second] = [] } = node;
+    const { type, left, right, callee, operator, arguments: [first, second, third] = [] } = node;
     const method = callee?.type === 'MemberExpression' ? (keyOf(callee) ?? '') : '';
-    if (node.kind === 'var' && heads.length > 0) this.#declare(node, heads);
+    if (node.kind === 'var' && !isTop) this.#declare(node, heads);
     else if (type === 'AssignmentExpression' && !isPlaceholder(node))
       this.#change(left, node, heads, operator === '=' ? right : undefined);
     else if (type === 'UpdateExpression' || operator === 'delete') this.#change(node.argument, node, heads);
     else if (changing.test(method)) this.#change(callee?.object, node, heads);
     else if (callee?.object?.name === 'Object' && method === 'defineProperty' && first && second)
-      this.#change({ type: 'MemberExpression', object: first, property: second, computed: true }, node, heads);
+      this.#change(
+        { type: 'MemberExpression', object: first, property: second, computed: true },
+        node,
+        heads,
+        described(third),
+      );
     else if (callee?.object?.name === 'Object' && method === 'assign')
       for (const value of node.arguments?.slice(1) ?? []) this.#change(first, node, heads, value);
+    // A compiled enum or namespace: `(function (E) { … })(E || (E = {}))`.
+    else if (callee && isFunction(callee) && first?.operator === '||') this.#change(first.left, node, heads);
+    // A file of a bundle that is loaded when it is needed.
+    else if (first && /^__esm(?:Min)?$/.test(calledBy(node))) this.#changes(bodyOf(first), heads);
     const head = /^For(?:In|Of)/.test(type) ? right : node.test;
-    for (const child of childrenOf(node)) this.#changes(child, head === undefined ? heads : [...heads, head]);
+    const around = head === undefined ? heads : [...heads, head];
+    const children = childrenOf(node);
+    const locals =
+      type === 'BlockStatement' ? children.filter((child) => child.kind !== 'var' && declaredIn(child).length > 0) : [];
+    for (const child of children) this.#changes(child, [...around, ...this.#usedBy(child, locals)]);
+  }
+
+  /** Those of the declarations that the code uses, however indirectly. */
+  #usedBy(code: Syntax, declarations: readonly Syntax[]): Syntax[] {
+    if (declarations.length === 0) return [];
+    const used = new Set([code]);
+    for (const each of used)
+      for (const { name } of referencesIn(each, this.loaders))
+        for (const declaration of declarations) if (declaredIn(declaration).includes(name)) used.add(declaration);
+    return [...used].slice(1);
   }
 
   /** `value`: what the target has afterwards, if that is all that happens. */
@@ -122,6 +148,21 @@ export class Module {
       this.#add(exported, value ?? whole, { at: path.slice(1), heads });
     else this.#add(this.isCommonJs && name === 'exports' ? exported : name, value ?? whole, { at: path, heads });
   }
+}
+
+/** The value of a property with this descriptor. Undefined: it takes more than an expression. */
+function described(descriptor: Syntax | undefined): Syntax | undefined {
+  const part = (key: string) =>
+    descriptor?.properties?.find((each) => keyOf(each) === key)?.value as Syntax | undefined;
+  const body = part('get')?.body as Syntax | undefined;
+  if (body?.type !== 'BlockStatement') return body ?? part('value');
+  const [only] = childrenOf(body);
+  return only?.type === 'ReturnStatement' ? only.argument : undefined;
+}
+
+/** Of a function, or of the only method of an object. */
+function bodyOf(node: Syntax): Syntax {
+  return (((node.properties?.[0]?.value ?? node) as Syntax).body as Syntax | undefined) ?? node;
 }
 
 /** Compilers begin a module with `exports.a = exports.b = void 0`. */

@@ -1,6 +1,6 @@
 /** Finds what a piece of code uses from outside of itself. */
 import type { Syntax } from './syntax.ts';
-import { childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
+import { calledBy, childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
 
 /** A variable or another module, and the members that are taken from it: `settings.port`. */
 export type Reference =
@@ -10,6 +10,9 @@ export type Reference =
 /** The variables that load CommonJS modules. */
 export type Loaders = ReadonlySet<string>;
 
+/** What compilers put around `require()` for an `import`. */
+const interop = /^(?:__import(?:Star|Default)|__toESM|_interop\w+)$/;
+
 /** Undefined: the expression is more than a reference. */
 export function referenceOf(node: Syntax | undefined, loaders: Loaders): Reference | undefined {
   if (node?.type === 'Identifier') return { is: 'variable', name: node.name ?? '', path: [] };
@@ -17,6 +20,7 @@ export function referenceOf(node: Syntax | undefined, loaders: Loaders): Referen
     const [key, object] = [keyOf(node), referenceOf(node.object, loaders)];
     return key === undefined ? undefined : object && { ...object, path: [...object.path, key] };
   }
+  if (node !== undefined && interop.test(calledBy(node))) return referenceOf(node.arguments?.[0], loaders);
   const loaded = node?.type === 'AwaitExpression' && node.argument?.type === 'ImportExpression' ? node.argument : node;
   const isRequired = loaded?.type === 'CallExpression' && isLoader(loaded.callee, loaders);
   const source = isRequired ? loaded.arguments?.[0] : loaded?.type === 'ImportExpression' ? loaded.source : undefined;
@@ -69,6 +73,11 @@ export function membersOf(pattern: Syntax | undefined): ReadonlyMap<string, stri
     members.set(name, key);
   }
   return members;
+}
+
+/** The variables that are declared anywhere in this code. */
+export function declaredWithin(node: Syntax): string[] {
+  return [...declaredBy(node), ...childrenOf(node).flatMap(declaredWithin)];
 }
 
 /** The variables whose scope is this node. */

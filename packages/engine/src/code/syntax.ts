@@ -92,10 +92,16 @@ function withoutSettings(node: Syntax): Syntax {
   if (node.key !== undefined && node.computed !== true)
     return { ...node, key: { type: 'Key', name: keyOf(node) ?? '' } };
   if (node.type !== 'CallExpression') return node;
-  // Compilers write `(0, jobs.checkpoint)(…)`.
-  const callee = node.callee?.type === 'SequenceExpression' ? childrenOf(node.callee).at(-1) : node.callee;
-  const isCheckpoint = (callee?.property ?? callee)?.name === 'checkpoint';
+  // Bundlers number the names that several files import.
+  const isCheckpoint = /^checkpoint(?:\$?\d+)?$/.test(calledBy(node));
   return isCheckpoint ? { ...node, arguments: node.arguments?.slice(0, 1) ?? [] } : node;
+}
+
+/** The name of the function or method that a call calls. Empty: it has none, or this is no call. */
+export function calledBy({ callee }: Syntax): string {
+  // Compilers write `(0, jobs.checkpoint)(…)`.
+  const called = callee?.type === 'SequenceExpression' ? childrenOf(callee).at(-1) : callee;
+  return (called?.property ?? called)?.name ?? '';
 }
 
 /** The name of a property or member. Undefined: it is computed when the code runs. */
@@ -114,8 +120,17 @@ export function childrenOf(node: Syntax): Syntax[] {
     .filter((part): part is Syntax => typeof part === 'object' && part !== null && 'type' in part);
 }
 
-export function textOf(node: Syntax): string {
-  return JSON.stringify(node, (_key, value: unknown) => (typeof value === 'bigint' ? [String(value)] : value));
+/** Variables are numbered, since bundlers give them other names when other code is added. */
+export function textOf(node: Syntax, isVariable: (name: string) => boolean): string {
+  const numbers = new Map<string, number>();
+  return JSON.stringify(node, function (this: Syntax, key, value: unknown) {
+    if (typeof value === 'bigint') return [String(value)];
+    const { type, name = '' } = (value ?? {}) as Partial<Syntax>;
+    const isKey = key === 'label' || (key === 'property' && this.computed !== true);
+    if (type !== 'Identifier' || isKey || !isVariable(name)) return value;
+    if (!numbers.has(name)) numbers.set(name, numbers.size);
+    return { variable: numbers.get(name) };
+  });
 }
 
 export function isFunction({ type }: Syntax): boolean {
