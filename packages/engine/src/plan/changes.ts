@@ -21,6 +21,8 @@ export interface Fingerprint extends CodePrint {
   readonly after: readonly string[];
   /** The hash of its declared paths and resources. */
   readonly uses: string;
+  /** The same, whatever their order. Earlier releases did not record it. */
+  readonly usesSorted?: string | undefined;
   /** Somebody has accepted that it is not registered any more. */
   readonly isRetired?: boolean | undefined;
 }
@@ -43,7 +45,8 @@ export interface Known {
 export function fingerprintOf(checkpoint: Checkpoint, { code, parsed, version }: CodePrint): Fingerprint {
   const { job, args, after, reads, writes, resources } = checkpoint;
   const uses = hashOf([reads, writes, resources]);
-  return { job, code, parsed, version: checkpoint.version ?? version, args: hashOf(args), after, uses };
+  const usesSorted = hashOf([reads, writes, resources].map((list) => list?.toSorted()));
+  return { job, code, parsed, version: checkpoint.version ?? version, args: hashOf(args), after, uses, usesSorted };
 }
 
 /** Equal for equal contents, whatever the order of properties. */
@@ -105,7 +108,8 @@ function difference(before: Fingerprint, now: Fingerprint): string | undefined {
     return `was completed in version ${before.version}, and now has version ${now.version}`;
   if (!hasVersions && hasOtherCode(before, now)) return 'has other code than when it was completed';
   if (before.args !== now.args) return 'has other arguments than when it was completed';
-  return before.uses === now.uses ? undefined : 'declares other paths or resources than when it was completed';
+  const usesSame = before.uses === now.uses || before.usesSorted === now.usesSorted;
+  return usesSame ? undefined : 'declares other paths or resources than when it was completed';
 }
 
 function hasOtherCode(before: CodePrint, now: CodePrint): boolean {

@@ -102,7 +102,7 @@ export class Registrations {
       insertBefore === undefined ? this.#list.length : this.#list.findIndex(([other]) => other === insertBefore);
     if (after?.some((other) => this.#list.findIndex(([known]) => known === other) >= at))
       throw bad(`"${name}" cannot wait for a checkpoint behind "${insertBefore}"`);
-    this.#list = this.#list.toSpliced(at, 0, [name, options]);
+    this.#list = this.#list.toSpliced(at, 0, [name, { ...options }]);
   }
 
   get size(): number {

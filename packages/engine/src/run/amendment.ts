@@ -43,7 +43,7 @@ export function amendment({ checkpoints, codeOf }: Known, taken: Taken, name: st
   const resources = begun?.resources ?? [];
   const own = Object.fromEntries(resources.map((each) => [each, (begun?.before ?? tokens)[each]]));
   const { job, args, compensate } = checkpoint;
-  const undo = { name, job, args, compensate, resources, before: own };
+  const undo = { name, job, args, compensate, resources, before: own, takenWith: begun?.takenWith };
   const isLast = checkpoints.every((each) => each === checkpoint || done.has(each.name));
   return {
     step: {

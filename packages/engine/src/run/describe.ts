@@ -1,6 +1,9 @@
 /** Asks the nodes about the jobs of a run, without running any of them. */
 import { ClusterError } from '@muster/base';
-import type { Known } from '../plan/changes.ts';
+import type { NodeInfo } from '@muster/coordinator';
+import { EngineError } from '../errors.ts';
+import type { Changes, Known } from '../plan/changes.ts';
+import { changesOf } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import { bad } from '../plan/registration.ts';
 import type { DescribeOrder, Description } from './checkpoint.ts';
@@ -8,6 +11,9 @@ import { describerOf } from './checkpoint.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts } from './live-run.ts';
 import type { ResourceOptions } from './records.ts';
+
+/** Milliseconds that a node has for a second opinion. */
+const patienceMs = 30_000;
 
 export interface Describing {
   readonly cluster: EngineCluster;
@@ -64,6 +70,39 @@ export async function describe(options: Describing): Promise<Described> {
     },
     missing: new Set([...jobs].filter((job) => !found.has(job))),
   };
+}
+
+/**
+ * While only some nodes have new code, chance would decide whether a checkpoint is undone, and with which code it runs again.
+ * @throws EngineError `changed` if the first changed checkpoint is unchanged on another node
+ */
+export async function checkAgreement(
+  cluster: EngineCluster & { nodes?(): readonly Pick<NodeInfo, 'name' | 'state'>[] },
+  known: Known,
+  { changed }: Changes,
+  signal?: AbortSignal,
+): Promise<void> {
+  const [name = '', why] = [...changed][0] ?? [];
+  const job = known.checkpoints.find((checkpoint) => checkpoint.name === name)?.job;
+  const nodes = cluster.nodes?.().filter(({ state }) => state === 'up') ?? [];
+  if (job === undefined || nodes.length < 2) return;
+  const options = { timeout: patienceMs, ...(signal && { signal }) };
+  const answers = await Promise.allSettled(
+    nodes.map(({ name: node }) =>
+      cluster.call(describerOf(job), { do: 'describe', args: [] } satisfies DescribeOrder, { ...options, node }),
+    ),
+  );
+  const keeping = nodes.filter((_, at) => {
+    const answer = answers[at];
+    if (answer?.status !== 'fulfilled') return false;
+    const codeOf: Known['codeOf'] = (each) => (each === job ? (answer.value as Description) : known.codeOf(each));
+    return !changesOf({ ...known, codeOf }).changed.has(name);
+  });
+  if (keeping.length === 0) return;
+  const names = keeping.map((node) => node.name).join(', ');
+  throw new EngineError('changed', {
+    detail: `${name} ${why}, but not on ${names}; give all nodes the same jobs module first`,
+  });
 }
 
 /** `undefined`: it is no checkpoint. Asks about fewer arguments at a time if they are too large together. */

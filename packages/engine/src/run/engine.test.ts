@@ -350,3 +350,100 @@ describe('A run', () => {
     await expect(engine.remove()).rejects.toMatchObject({ code: 'unknown_run' });
   });
 });
+
+describe('A resource', () => {
+  const at = (cluster: EngineCluster, file: string, moved: boolean = false) =>
+    new Engine(cluster, { run: 'test' })
+      .resource('disk', { snapshot: 'keep', restore: 'restore', args: { file }, moved })
+      .register('1', { job: 'write', args: { file, text: '1' }, resources: ['disk'] });
+
+  it.each([
+    ['is restored where its snapshot was taken, whatever its arguments are now', false, { a: 'A', b: 'B1' }],
+    ['that has moved is restored at its new place', true, { a: 'A1', b: 'A1' }],
+  ])('%s', async (_, moved, expected) => {
+    const { disk, cluster } = world();
+    Object.assign(disk, { a: 'A', b: 'B' });
+    await at(cluster, 'a').execute().done;
+    cluster.restart(true);
+    await at(cluster, 'b', moved).execute().done;
+    expect(disk).toEqual(expected);
+  });
+
+  it('has its snapshots discarded by an engine that names `discard` only later', async () => {
+    const { said, cluster } = world();
+    await at(cluster, 'a').execute().done;
+    const engine = new Engine(cluster, { run: 'test' });
+    await engine.resource('disk', { snapshot: 'keep', restore: 'restore', discard: 'discard' }).remove();
+    expect(said).toEqual(['discard ""']);
+  });
+
+  it('has its snapshot discarded although that of the next one has failed', async () => {
+    const { said, open } = world();
+    const engine = open().resource('bad', { snapshot: 'refuse', restore: 'restore', args: {} });
+    await engine.register('say', { resources: ['a', 'bad'] }).execute().done;
+    await engine.remove();
+    expect(said).toEqual(['refuse', 'discard ""']);
+  });
+});
+
+describe('A registration', () => {
+  it('keeps its options as they were', async () => {
+    const { said, open } = world();
+    const [engine, options] = [open(), { job: 'say', args: {} }];
+    for (const text of ['1', '2']) engine.register(text, Object.assign(options, { args: { text } }));
+    await engine.execute().done;
+    expect(said).toEqual(['1', '2']);
+  });
+
+  it('has not changed with the order of its paths', async () => {
+    const { open } = world();
+    const writing = (...paths: string[]) => open().register('say', { args: {}, writes: paths });
+    await writing('/a', '/b').execute().done;
+    expect((await writing('/b', '/a').plan()).undo).toEqual([]);
+  });
+});
+
+it('Nothing is undone while only some nodes have the changed code', async () => {
+  const jobs = (version: number) => ({ one: checkpoint(() => undefined, { version }) });
+  const [fresh, stale] = [clusterHere(jobs(1), dir), clusterHere(jobs(1), dir)];
+  const cluster: EngineCluster & { nodes(): unknown } = {
+    ...fresh,
+    nodes: () => ['fresh', 'stale'].map((name) => ({ name, state: 'up' })),
+    call: (job, args, options) => (options?.node === 'stale' ? stale : fresh).call(job, args, options),
+  };
+  const engine = new Engine(cluster, { run: 'test' }).register('one');
+  await engine.execute().done;
+  fresh.load(jobs(2));
+  await expect(engine.execute().done).rejects.toThrow('now has version 2, but not on stale');
+  expect((await engine.plan({ changed: 'keep' })).undo).toEqual([]);
+  stale.load(jobs(2));
+  expect((await engine.plan()).undo).toEqual(['one']);
+});
+
+describe('A process that has asked for a run', () => {
+  const hold = (cluster: EngineCluster, signal: AbortSignal) =>
+    cluster.actor('runs', 'test').stream('hold', { by: 'other', isDryRun: false }, { signal })[Symbol.asyncIterator]();
+
+  it('does not keep it if it gives up before the answer has left', async () => {
+    const { cluster, open } = world();
+    const end = new AbortController();
+    const rows = hold(cluster, end.signal);
+    await rows.next();
+    end.abort();
+    await rows.return?.();
+    expect((await open().overview()).isHeld).toBe(false);
+  });
+
+  it('is waited for if it hangs while the run is taken from it, since its jobs still run', async () => {
+    const { cluster, said, open } = world();
+    const end = new AbortController();
+    await hold(cluster, end.signal).next();
+    const engine = open().register('say', { args: { text: '1' } });
+    const handle = engine.execute({ takeOver: true });
+    await vi.waitFor(async () => expect((await engine.overview()).by).not.toBe('other'));
+    await new Engine(cluster, { run: 'other' }).register('say', { args: { text: 'other' } }).execute().done;
+    expect(said).toEqual(['other']);
+    end.abort();
+    expect((await handle.done).status).toBe('completed');
+  });
+});

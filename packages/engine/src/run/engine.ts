@@ -23,7 +23,7 @@ import { amendment } from './amendment.ts';
 import type { RunResult } from './conductor.ts';
 import { Conductor } from './conductor.ts';
 import type { Described } from './describe.ts';
-import { describe } from './describe.ts';
+import { checkAgreement, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Order } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
@@ -31,7 +31,7 @@ import { Ownership, thisProcess } from './ownership.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
-import type { ListedRun, ResourceOptions } from './records.ts';
+import type { ListedRun, ResourceOptions, Resources } from './records.ts';
 
 export interface EngineOptions extends RunOptions {
   /** Words with which `muster runs resume` continues the run. Default: none. */
@@ -68,6 +68,7 @@ const resourceRules: Rules<ResourceOptions> = {
   restore: aText,
   discard: aText,
   args: { holds: isObject, is: 'an object' },
+  moved: aSwitch,
 };
 
 /** Milliseconds that a run waits for the list of runs. */
@@ -131,7 +132,7 @@ export class Engine extends Run {
     checkOptions(options, resourceRules, { of: `the resource "${name}"` });
     for (const job of ['snapshot', 'restore'] as const)
       if (!aText.holds(options[job])) throw bad(`the resource "${name}" needs \`${job}\`, the name of a checkpoint`);
-    this.#resources.set(name, options);
+    this.#resources.set(name, { ...options });
     return this;
   }
 
@@ -143,7 +144,11 @@ export class Engine extends Run {
    */
   async plan(options: PlanOptions = {}): Promise<Plan> {
     checkOptions(options, rules, { of: 'plan' });
-    const survey = await this.#survey(await this.facts());
+    return this.#plan(await this.#survey(await this.facts()), options);
+  }
+
+  async #plan(survey: Survey, options: PlanOptions, signal?: AbortSignal): Promise<Plan> {
+    if (options.changed !== 'keep') await checkAgreement(this.#cluster, survey, survey.changes, signal);
     return planOf(survey, options, survey.changes);
   }
 
@@ -220,7 +225,7 @@ export class Engine extends Run {
     });
     try {
       const survey = await this.#survey(taken, signal);
-      const plan = planOf(survey, options, survey.changes);
+      const plan = await this.#plan(survey, options, signal);
       const conductor = new Conductor({
         ...{
           ...place,
@@ -285,6 +290,10 @@ export class Engine extends Run {
 
   #know(facts: Facts | undefined): void {
     this.#completed = new Set(facts?.completed.map(({ name }) => name));
+  }
+
+  protected override get registered(): Resources {
+    return [...this.#resources];
   }
 
   protected override get isDefined(): boolean {

@@ -1,4 +1,5 @@
 /** The part of a run that its owner keeps in memory only: the process that executes it, its reports, and the listeners. */
+import { onAbort } from '@muster/base';
 import type { DocumentOwner, Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { RunStatus, StepState } from '../plan/execution.ts';
@@ -6,6 +7,8 @@ import { WakeUp } from '../wake-up.ts';
 import type { Level } from './lines.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { CompletedStep, Leftovers, RunEvent, Tokens } from './records.ts';
+import type { Reply } from './reply.ts';
+import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
 
 /** An order to the process that executes a run. */
@@ -63,10 +66,16 @@ export interface Taken extends Facts {
   readonly first: Tokens;
 }
 
+interface Claim {
+  readonly isForced: boolean;
+  /** The caller has the run already, and has lost his stream. */
+  readonly isBack: boolean;
+  readonly isDryRun: boolean;
+}
+
 interface Holder {
   readonly orders: Order[];
   readonly isDryRun: boolean;
-  isOver: boolean;
 }
 
 export class LiveRun {
@@ -74,6 +83,8 @@ export class LiveRun {
   readonly state: RunState;
   readonly wakeUp: WakeUp = new WakeUp();
   #holder: Holder | undefined;
+  /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
+  readonly #holders: Set<Holder> = new Set();
   #view: RunView | undefined;
   /** The document of a dry run. */
   #copy: DocumentOwner | undefined;
@@ -138,29 +149,47 @@ export class LiveRun {
   }
 
   /**
-   * Makes the caller the one who executes the run, for as long as he listens. `begin` makes him the owner, if he was not before.
-   * @throws EngineError `busy`
+   * Makes the caller the one who executes the run, for as long as he listens. `begin` makes him the owner, if he was not before. The first
+   * item is `undefined`, and says that the run is his. An error is the last: `busy`, or `taken_over`.
    */
-  hold(isForced: boolean, isDryRun: boolean, begin: () => void): (signal: AbortSignal) => AsyncGenerator<Order> {
-    if (this.#holder !== undefined && !isForced) throw new EngineError('busy', { detail: this.state.by });
-    if (this.#holder !== undefined) this.#holder.isOver = true;
-    begin();
-    const holder: Holder = { orders: [], isDryRun, isOver: false };
+  async *hold(
+    { isForced, isBack, isDryRun }: Claim,
+    signal: AbortSignal,
+    begin: () => void,
+  ): AsyncGenerator<Reply<Order | undefined>> {
+    if (signal.aborted) return;
+    const holder: Holder = { orders: [], isDryRun };
+    if (isBack && this.#holder !== undefined) this.#release(this.#holder);
+    const begun = reply(() => {
+      if (this.#holder !== undefined && !isForced) throw new EngineError('busy', { detail: this.state.by });
+      begin();
+    });
+    if (begun.is !== 'value') return void (yield begun);
     this.#holder = holder;
+    this.#holders.add(holder);
     this.wakeUp.all();
-    return (signal) => this.#orders(holder, signal);
+    const forget = onAbort(signal, () => this.#release(holder));
+    try {
+      const isHeld = (): boolean => this.#holder === holder && !signal.aborted;
+      // A process that hangs keeps its jobs until its session ends.
+      while (isHeld() && this.#holders.size > 1) await this.wakeUp.next(signal);
+      if (isHeld()) yield { is: 'value', value: undefined };
+      while (isHeld()) {
+        const value = holder.orders.shift();
+        if (value === undefined) await this.wakeUp.next(signal);
+        else yield { is: 'value', value };
+      }
+      if (this.#holders.has(holder)) yield { is: 'error', code: 'taken_over', detail: undefined, conflicts: [] };
+      while (this.#holders.has(holder) && !signal.aborted) await this.wakeUp.next(signal);
+    } finally {
+      forget();
+      this.#release(holder);
+    }
   }
 
-  async *#orders(holder: Holder, signal: AbortSignal): AsyncGenerator<Order> {
-    try {
-      while (!signal.aborted && !holder.isOver) {
-        const order = holder.orders.shift();
-        if (order === undefined) await this.wakeUp.next(signal);
-        else yield order;
-      }
-    } finally {
-      if (this.#holder === holder) [this.#holder, this.#copy] = [undefined, undefined];
-      this.wakeUp.all();
-    }
+  #release(holder: Holder): void {
+    this.#holders.delete(holder);
+    if (this.#holder === holder) [this.#holder, this.#copy] = [undefined, undefined];
+    this.wakeUp.all();
   }
 }

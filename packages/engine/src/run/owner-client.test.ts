@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
-import { expect, it } from 'vitest';
+import { virtualClock } from '@muster/rexi/testing';
+import { expect, it, vi } from 'vitest';
 import { OwnerClient } from './owner-client.ts';
 
 const tooLarge = new ClusterError('not_serializable', 'The result is too large.');
@@ -29,4 +30,21 @@ it('A watcher gets each change once if an earlier build takes over in the middle
   const step = { revision: 1, changes: [{ id: 'a' }, { id: 'b' }] };
   const steps = ownerWith([{ id: 'a' }, lost], [step]).watch(0, new AbortController().signal);
   expect((await steps.next()).value).toEqual(step);
+});
+
+it('A process stays alive while it waits to ask a lost owner again', async () => {
+  // Node lists only the timers that keep the process alive.
+  const timers = (): number => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
+  const clock = virtualClock();
+  const after = clock.after.bind(clock);
+  const counts: number[] = [];
+  const call = vi.fn<() => Promise<unknown>>().mockRejectedValueOnce(lost).mockResolvedValue({ is: 'value' });
+  vi.spyOn(clock, 'after').mockImplementation((ms, run) => {
+    counts.push(timers());
+    queueMicrotask(run);
+    return after(ms, () => undefined);
+  });
+  const before = timers();
+  await new OwnerClient({ actor: () => ({ call, stream: async function* () {} }) }, 'r', clock).value('facts');
+  expect(counts).toEqual([before + 1]);
 });

@@ -63,7 +63,7 @@ export class OwnerClient implements DocumentPort {
         return await send();
       } catch (error) {
         if (!isPassing(error) || attempt === attempts) throw error;
-        await pause(pauseMs, { clock: this.#clock });
+        await pause(pauseMs, { clock: this.#clock, holdsProcess: true });
       }
     }
   }
@@ -144,7 +144,7 @@ export class OwnerClient implements DocumentPort {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        await pause(pauseMs, { clock: this.#clock });
+        await pause(pauseMs, { clock: this.#clock, signal, holdsProcess: true });
       }
     }
   }

@@ -122,7 +122,7 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        await pause(50, { clock });
+        await pause(50, { clock, signal, holdsProcess: true });
       }
     }
   }

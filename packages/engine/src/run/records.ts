@@ -12,7 +12,19 @@ export interface ResourceOptions {
   readonly restore: string;
   /** A checkpoint that deletes a snapshot when the run is removed. It gets the same, and must tolerate one that is gone. */
   readonly discard?: string | undefined;
-  readonly args?: Readonly<Record<string, unknown>> | undefined;
+  readonly args?: ResourceArgs | undefined;
+  /** It is the same thing under other `args`: earlier snapshots are restored with these, not with their own. Default: false. */
+  readonly moved?: boolean | undefined;
+}
+
+export type ResourceArgs = Readonly<Record<string, unknown>>;
+
+/** The arguments for `restore` and `discard`. A snapshot of one database must not be restored into another. */
+export function argsFor(
+  { args, moved }: ResourceOptions,
+  { token, args: own }: Omit<Snapshot, 'resource'>,
+): ResourceArgs {
+  return { ...args, ...(moved !== true && own), token };
 }
 
 export type Resources = readonly (readonly [name: string, ResourceOptions])[];
@@ -23,6 +35,8 @@ export type Tokens = Readonly<Record<string, unknown>>;
 export interface Snapshot {
   readonly resource: string;
   readonly token: unknown;
+  /** Those of its resource when it was taken. Earlier releases did not record them. */
+  readonly args?: ResourceArgs | undefined;
 }
 
 export interface CompletedStep extends Completed {
@@ -43,6 +57,8 @@ export interface Begun {
   readonly resources: readonly string[];
   /** Its resources as they were when it began. Earlier releases did not record that. */
   readonly before?: Tokens;
+  /** The arguments with which those snapshots were taken, by resource. */
+  readonly takenWith?: Readonly<Record<string, ResourceArgs | undefined>> | undefined;
   /** Its compensation has run. */
   readonly isMadeUp?: boolean;
 }

@@ -7,6 +7,7 @@ import { JobCalls } from './job-calls.ts';
 import { OwnerClient } from './owner-client.ts';
 import { Ownership } from './ownership.ts';
 import type { Resources, Snapshot } from './records.ts';
+import { argsFor } from './records.ts';
 import { describe } from './describe.ts';
 
 export interface Removal {
@@ -14,10 +15,12 @@ export interface Removal {
   readonly run: string;
   readonly clock: Clock;
   readonly secrets: RunOrder['secrets'];
+  /** As this process has registered them. They count more than those of the last execution. */
+  readonly registered: Resources;
 }
 
 /** Can be repeated after any failure. @throws EngineError `busy`, `bad_options`, `failed` */
-export async function remove({ cluster, run, clock, secrets }: Removal): Promise<void> {
+export async function remove({ cluster, run, clock, secrets, registered }: Removal): Promise<void> {
   const client = new OwnerClient(cluster, run, clock);
   const { owner, taken } = await Ownership.take({ cluster, run, clock });
   try {
@@ -29,10 +32,12 @@ export async function remove({ cluster, run, clock, secrets }: Removal): Promise
       readonly snapshots: readonly Snapshot[];
       readonly resources: Resources;
     };
-    const resources = new Map(kept.resources);
-    const discards = kept.snapshots.flatMap(({ resource, token }) => {
-      const { discard, args } = resources.get(resource) ?? {};
-      return discard === undefined ? [] : [{ resource, discard, args: { ...args, token } }];
+    const resources = new Map([...kept.resources, ...registered]);
+    const discards = kept.snapshots.flatMap(({ resource, ...snapshot }) => {
+      const options = resources.get(resource);
+      return options?.discard === undefined
+        ? []
+        : [{ resource, discard: options.discard, args: argsFor(options, snapshot) }];
     });
     const needed = discards.map(
       ({ resource, discard }) => [resource, { snapshot: discard, restore: discard }] as const,

@@ -174,7 +174,7 @@ export class RunState {
       case 'begun':
         this.#begun.set(event.step.name, event.step);
         for (const resource of event.step.resources) this.#dirty.add(resource);
-        return this.#remember(event.step.before ?? {});
+        return this.#remember(event.step.before ?? {}, event.step.takenWith);
       case 'cleaned':
         this.#begun.delete(event.name);
         return;
@@ -217,7 +217,7 @@ export class RunState {
     const { revision, tree } = this.document;
     this.#begun.delete(step.name);
     for (const resource of Object.keys(step.tokens)) this.#dirty.delete(resource);
-    this.#remember(step.tokens);
+    this.#remember(step.tokens, step.undo?.takenWith);
     // Tokens may be large, and all steps share a message.
     const tokens = isFresh(step.undo) ? {} : { ...this.tokens, ...step.tokens };
     this.#history.add({ ...step, tokens, revision }, before ?? tree, tree);
@@ -237,9 +237,12 @@ export class RunState {
     history.returned();
   }
 
-  #remember(tokens: Tokens): void {
-    for (const [resource, token] of Object.entries(tokens))
-      this.#snapshots.set(hashOf({ resource, token }), { resource, token });
+  #remember(tokens: Tokens, takenWith: Begun['takenWith'] = {}): void {
+    const args = new Map(Object.entries(takenWith));
+    for (const [resource, token] of Object.entries(tokens)) {
+      const snapshot = { resource, token, args: args.get(resource) };
+      this.#snapshots.set(hashOf(snapshot), snapshot);
+    }
   }
 
   /** All of it as plain data. */

@@ -9,7 +9,7 @@ import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
 import { remove } from './removal.ts';
 import { valueOf } from './reply.ts';
-import type { ListedRun } from './records.ts';
+import type { ListedRun, Resources } from './records.ts';
 
 export interface RunOptions {
   /** The name of the run. Another process continues a run by its name. */
@@ -93,6 +93,11 @@ export class Run {
     return false;
   }
 
+  /** The resources that this process has registered. */
+  protected get registered(): Resources {
+    return [];
+  }
+
   protected async facts(): Promise<Facts & { readonly fence?: number }> {
     try {
       return (await this.client.value('facts')) as Facts;
@@ -142,7 +147,8 @@ export class Run {
   async remove(): Promise<void> {
     const cluster = this.#cluster as EngineCluster;
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
-    if (isStored) await remove({ cluster, run: this.run, clock: this.clock, secrets: this.#secrets });
+    if (isStored)
+      await remove({ cluster, run: this.run, clock: this.clock, secrets: this.#secrets, registered: this.registered });
     const wasListed = await new OwnerClient(cluster, listKey, this.clock).value('unlist', this.run);
     if (!isStored && wasListed !== true) throw new EngineError('unknown_run', { detail: this.run });
   }

@@ -113,20 +113,20 @@ export const runs: Actor = actor({
 
     async *hold(run: LiveRun, { by, fence, isForced = false, isDryRun }: Holding, ctx: Context) {
       const isBack = fence !== undefined && fence === run.state.fence;
-      const held = reply(() => {
+      const checked = reply(() => {
         if (fence !== undefined) run.state.check(fence);
         if (isDryRun === undefined && run.state.hasFreshSnapshots)
           throw new EngineError('bad_options', {
             detail:
               'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
           });
-        return run.hold(isForced || isBack, isDryRun === true, () => {
-          if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
-        });
       });
-      if (held.is !== 'value') return void (yield held);
-      yield { is: 'value', value: run.facts(ctx.node) };
-      for await (const order of held.value(ctx.signal)) yield { is: 'value', value: order };
+      if (checked.is !== 'value') return void (yield checked);
+      const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
+        if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
+      });
+      for await (const row of rows)
+        yield row.is === 'value' ? { is: 'value', value: row.value ?? run.facts(ctx.node) } : row;
     },
 
     report: async (run: LiveRun, { fence, view }: { fence: number; view: RunView }) =>

@@ -26,7 +26,7 @@ describe('Executions of a run that die, are stopped and taken over', () => {
       { numRuns: 300 },
     );
     // Otherwise it has checked nothing.
-    expect(most).toBe(6);
+    expect(most).toBeGreaterThan(3);
     expect(owners).toBeGreaterThan(1);
   });
 

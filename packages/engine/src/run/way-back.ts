@@ -7,7 +7,8 @@ import { hashOf } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import type { Taken } from './live-run.ts';
 import type { Ownership } from './ownership.ts';
-import type { Begun, ResourceOptions, Tokens } from './records.ts';
+import type { Begun, ResourceOptions, Snapshot, Tokens } from './records.ts';
+import { argsFor } from './records.ts';
 
 export interface WayBackOptions {
   readonly owner: Pick<Ownership, 'note'>;
@@ -54,7 +55,12 @@ export class WayBack {
       await this.#compensate(late);
     }
     const unclaimed = leftovers.resources.filter((name) => Object.hasOwn(tokens, name));
-    await this.#restore(left, new Map(unclaimed.map((name) => [name, tokens[name]])));
+    await this.#restore(
+      left,
+      unclaimed
+        .filter((name) => !left.some(({ resources }) => resources.includes(name)))
+        .map((resource) => ({ resource, token: tokens[resource] })),
+    );
     if (kept < completed.length || leftovers.isAhead) await owner.note([{ is: 'returned' }]);
   }
 
@@ -71,16 +77,20 @@ export class WayBack {
     const { name, job, args, compensate, resources } = checkpoint;
     if (compensate === undefined && resources.length === 0) return;
     await this.clean(name);
-    let before: Tokens = {};
-    for (const each of resources) {
-      const resource = this.#resource(each);
-      before = {
-        ...before,
-        [each]: await this.#options.call(resource.snapshot, `${each}:snapshot`, resource.args, true),
-      };
+    const { owner, call } = this.#options;
+    const takenWith = Object.fromEntries(resources.map((each) => [each, this.#resource(each).args]));
+    let step = { name, job, args, compensate, resources, before: {}, takenWith };
+    for (const [at, each] of resources.entries()) {
+      // If this snapshot fails, those before it must still be discarded one day.
+      if (at > 0)
+        await owner.note([
+          { is: 'begun', step: { ...step, resources: [] } },
+          { is: 'cleaned', name },
+        ]);
+      const token = await call(this.#resource(each).snapshot, `${each}:snapshot`, takenWith[each], true);
+      step = { ...step, before: { ...step.before, [each]: token } };
     }
-    const step = { name, job, args, compensate, resources, before };
-    await this.#options.owner.note([{ is: 'begun', step }]);
+    await owner.note([{ is: 'begun', step }]);
     this.#begun.set(name, step);
   }
 
@@ -124,15 +134,24 @@ export class WayBack {
   }
 
   /** Each resource goes back once, to before the earliest of the steps, which is the last in the list. */
-  async #restore(steps: readonly Begun[], tokens: Map<string, unknown> = new Map()): Promise<void> {
-    for (const { resources, before = {} } of steps) for (const name of resources) tokens.set(name, before[name]);
-    for (const [name, token] of tokens) {
-      const { restore, args } = this.#resource(name);
-      await this.#options.call(restore, `${name}:restore`, { ...args, token });
+  async #restore(steps: readonly Begun[], others: readonly Snapshot[] = []): Promise<void> {
+    const own = steps.flatMap(({ resources, before = {}, takenWith }) =>
+      resources.map((resource) => ({ resource, token: before[resource], args: takenWith?.[resource] })),
+    );
+    /** Under other arguments, a resource is another thing, which has to go back too. The earliest snapshot comes last. */
+    const snapshots = new Map<string, Snapshot>();
+    for (const snapshot of [...others, ...own]) {
+      const key = hashOf([snapshot.resource, argsFor(this.#resource(snapshot.resource), { ...snapshot, token: 0 })]);
+      snapshots.delete(key);
+      snapshots.set(key, snapshot);
     }
-    if (steps.length + tokens.size === 0) return;
+    for (const snapshot of snapshots.values()) {
+      const resource = this.#resource(snapshot.resource);
+      await this.#options.call(resource.restore, `${snapshot.resource}:restore`, argsFor(resource, snapshot));
+    }
+    if (steps.length + snapshots.size === 0) return;
     await this.#options.owner.note([
-      ...[...tokens.keys()].map((resource) => ({ is: 'restored', resource }) as const),
+      ...[...snapshots.values()].map(({ resource }) => ({ is: 'restored', resource }) as const),
       ...steps.map(({ name }) => ({ is: 'cleaned', name }) as const),
     ]);
   }
