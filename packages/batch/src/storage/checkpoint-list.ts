@@ -56,7 +56,7 @@ export async function setListed(storage: BlockStore, name: string, isListed: boo
     if (names.includes(name) === isListed) return;
     const changed = isListed ? [...names, name] : names.filter((other) => other !== name);
     if (changed.length > 0) await writeObject(storage, index, Buffer.from(changed.join('\n')));
-    else valueOf((await storage.deleteMany([{ name: index }]))[0]);
+    else await erase(storage, [index]);
   }
 }
 
@@ -120,6 +120,8 @@ async function remove(storage: BlockStore, name: string): Promise<boolean> {
       if (manifest.prefix !== undefined || (bytes !== undefined && hashOf(bytes) === hash)) parts.push(part);
     }
     await erase(storage, parts);
+    const current = await replaceable(storage, name);
+    if (current !== undefined && current.prefix !== manifest.prefix) return true; // A new one has taken the name.
     await erase(storage, [name]); // Last, since no later call would find the parts without it.
   }
   await setListed(storage, name, false);
