@@ -86,3 +86,10 @@ describe('A claim with a sampler', () => {
     expect(await cellsOf(await batches.claim(['n'], 1, { task: 'slow', sampler: { choose } }), 'n')).toEqual([7]);
   });
 });
+
+it('balanced takes a group of 200,000 rows', () => {
+  const rows = Array.from({ length: 200_000 }, (_, row) => row);
+  const ready = { rows, columns: { n: new Int32Array(rows.length) } };
+  const choice = balanced({ by: 'n', group: 'n' }).choose(ready, { count: rows.length, ranks: 1, state: undefined });
+  expect(choice?.shares[0]?.length).toBe(rows.length);
+});

@@ -78,7 +78,7 @@ export function balanced(options: BalancedOptions): Sampler<never> {
       for (const { places, length } of groups.toSorted((a, b) => b.length - a.length)) {
         const open = shares.filter((share) => share.groups < most);
         const share = open.reduce((least, each) => (each.length < least.length ? each : least));
-        share.places.push(...places);
+        for (const at of places) share.places.push(at);
         share.groups += 1;
         share.length += length;
       }
