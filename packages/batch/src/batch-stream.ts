@@ -1,6 +1,6 @@
 import { onAbort, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
-import { beginRetry, isRetry, renew, Suspects, taskOf, turns, withoutGone, type Claim } from './claim.ts';
+import { beginRetry, isRetry, releaseGone, renew, Suspects, taskOf, turns, withoutGone, type Claim } from './claim.ts';
 import { fitted, type Column } from './columns/column.ts';
 import { typeOf, withForm, withType } from './columns/source-type.ts';
 import { BatchError } from './errors.ts';
@@ -8,6 +8,7 @@ import type { CallBounds } from './link.ts';
 import { BatchMeta } from './meta.ts';
 import { SeenRows, type Remaining } from './seen-rows.ts';
 import { handedOut } from './some-rows.ts';
+import type { Watch } from './storage/changed-rows.ts';
 
 export interface StreamSource {
   readonly clock: Clock;
@@ -21,6 +22,7 @@ export interface StreamSource {
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta, bounds?: CallBounds): Promise<Record<string, Column>>;
   readonly remaining: Remaining;
+  watch(): Watch;
 }
 
 /** Some rows with their cells. */
@@ -37,6 +39,7 @@ interface Read {
   /** Those of its rows that nobody has removed. */
   readonly meta: BatchMeta;
   readonly columns: Record<string, Column>;
+  readonly changes: Watch;
   /** Its lease is no longer extended. */
   end(): void;
 }
@@ -92,16 +95,18 @@ export class BatchStream implements AsyncIterable<BatchPart> {
       for (;;) {
         const read = await (ahead[0] as Promise<Read | undefined>);
         if (read === undefined) return;
-        const { claim, columns } = read;
+        const { claim } = read;
         const count = BatchMeta.count(read.meta);
         for (let at = 0; at < count; at += size) {
           await turn();
+          let part = partOf(read, at, size);
+          if (read.changes.touches(part.meta)) part = await this.#again(claim, part.meta, over.signal);
           mustGoOn(signal);
           if (over.signal.aborted) return;
-          const meta = handedOut(BatchMeta.slice(read.meta, at, at + size), taskOf(claim));
-          const part = meta.columns.map((form) => [form.name, sliceOf(form, columns[form.name] as Column, at, size)]);
+          if (part.meta.rows.length === 0) continue;
+          const meta = handedOut(part.meta, taskOf(claim));
           inHand = { claim, meta };
-          yield { meta, columns: Object.fromEntries(part) as BatchPart['columns'] };
+          yield { meta, columns: part.columns };
           inHand = undefined;
           // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
           if (at + size < count) acks.push(claim.ack(meta).catch(() => undefined));
@@ -142,18 +147,26 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const claim = await claiming;
     if (claim === undefined) return undefined;
     const renewal = renew(claim, this.#source);
-    const end = (): void => (renewal.end(), endOf(claim).resolve());
+    const changes = this.#source.watch();
+    const end = (): void => (renewal.end(), changes.end(), endOf(claim).resolve());
     try {
       if (isRetry(claim)) {
         // Reading them may be what kills the process, so they are not read ahead.
         await before?.then((earlier) => earlier && endOf(earlier).promise);
         await beginRetry(claim, this.#source.lease);
       }
-      return { claim, ...(await this.#cells(claim, claim.meta, signal)), end };
+      return { claim, ...(await this.#cells(claim, claim.meta, signal)), changes, end };
     } catch (error) {
       await release({ claim, end });
       throw error;
     }
+  }
+
+  /** Reads a part anew that may have changed since it was read ahead. Rows that are gone go back. */
+  async #again(claim: Claim, meta: BatchMeta, signal: AbortSignal): Promise<BatchPart> {
+    const rest = await this.#source.remaining(meta);
+    await releaseGone(claim, meta, rest);
+    return this.#cells(claim, rest, signal);
   }
 
   /** Others may remove rows at any time, as a filter does. */
@@ -170,6 +183,12 @@ export class BatchStream implements AsyncIterable<BatchPart> {
 /** @throws BatchError `cancelled` */
 function mustGoOn(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw new BatchError('cancelled', undefined, { cause: signal.reason });
+}
+
+function partOf(read: Read, at: number, size: number): BatchPart {
+  const meta = BatchMeta.slice(read.meta, at, at + size);
+  const columns = meta.columns.map((form) => [form.name, sliceOf(form, read.columns[form.name] as Column, at, size)]);
+  return { meta, columns: Object.fromEntries(columns) as BatchPart['columns'] };
 }
 
 /** Numbers are a list only in the parts that have a null. */

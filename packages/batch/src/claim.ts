@@ -197,11 +197,16 @@ export async function withoutGone(
   error: unknown,
 ): Promise<BatchMeta> {
   const rest = await remaining(meta);
+  if (!(await releaseGone(claim, meta, rest))) throw error;
+  return rest;
+}
+
+/** Gives the rows of `meta` back that `rest` lacks. Returns whether there were any. */
+export async function releaseGone(claim: Claim, meta: BatchMeta, rest: BatchMeta): Promise<boolean> {
   const left = new Set(BatchMeta.rows(rest));
   const gone = BatchMeta.rows(meta).filter((row) => !left.has(row));
-  if (gone.length === 0) throw error;
-  await claim.release(gone);
-  return rest;
+  if (gone.length > 0) await claim.release(gone);
+  return gone.length > 0;
 }
 
 /** Milliseconds of work after which timers and messages get a turn. */

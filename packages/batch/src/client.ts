@@ -124,7 +124,9 @@ export class BatchClient {
     this.#check('reserve', options, { rules: reserveRules });
     const { partition = this.#partition, bytes = 0, lease = 60_000, ...bounds } = options;
     const call = { op: 'reserve', partition, count: rows, bytes, lease } as const;
-    const { room } = await this.#link.wait(call, { ...bounds, closed: this.#closing.signal });
+    const { room } = await this.#link
+      .wait(call, { ...bounds, closed: this.#closing.signal })
+      .catch(this.#storage.changed.ifGone(partition));
     return new Room(this.#link, partition, room);
   }
 
@@ -222,9 +224,10 @@ export class BatchClient {
     const wanted = { partition, task, columns, count, lease, ...(hasOthers && { hasOthers }) } as const;
     const isDrawn = sampler !== undefined || step !== undefined;
     const drawn = { ...wanted, sampler: sampler ?? inOrder, step: step?.toString(), ranks, rank, ...bounds };
-    const claimed = isDrawn
-      ? await draw(link, storage, drawn)
-      : await link.wait({ op: 'claim', ...wanted, least, key: link.newKey(), spares: true }, bounds);
+    const claiming = isDrawn
+      ? draw(link, storage, drawn)
+      : link.wait({ op: 'claim', ...wanted, least, key: link.newKey(), spares: true }, bounds);
+    const claimed = await claiming.catch(storage.changed.ifGone(partition));
     if (claimed === 'over') return undefined;
     const claim = new Claim({ partition, task, claimed, rank, step: drawn.step, link, storage });
     rowFigures.claimed(partition, task, claim.count);
@@ -252,6 +255,7 @@ export class BatchClient {
       signal,
       claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0),
       get: (meta, bounds) => this.#storage.getData(meta, bounds),
+      watch: () => this.#storage.changed.watch(),
       remaining: (meta) => this.#storage.remaining(meta),
     });
   }

@@ -152,7 +152,10 @@ export class Stage {
   async #work(claim: Claim, meta: BatchMeta): Promise<void> {
     const { signal } = this.#over;
     const rows = BatchMeta.rows(meta);
-    const cells = await this.#parts.storage.getData(meta, { signal });
+    const { storage } = this.#parts;
+    // Halves and rows that have failed have waited for other work, which may have removed some.
+    const isFresh = meta === claim.meta && !isRetry(claim);
+    const cells = await (isFresh ? storage.getData(meta, { signal }) : storage.getCurrent(meta, { signal }));
     const dropped = new Set<number>();
     let hasReturned = false;
     const drop = (at: number): void => {

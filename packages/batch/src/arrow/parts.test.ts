@@ -80,3 +80,14 @@ it('A column of vectors takes plain lists, unless it would round them', async ()
   for (const cell of [[1.5], ['1'], Float64Array.of(1), 1])
     await expect(batches.put({ v: [cell] })).rejects.toMatchObject({ code: 'schema' });
 });
+
+it('The vectors of a put get the type of their column also through the meta that it returns', async () => {
+  const batches = await client();
+  const typeOfPut = async (columns: Record<string, Int32Array[]>) =>
+    typeIn(await toArrow(await batches.get(await batches.put(columns))));
+  await batches.open({ schema: { declared: 'Int32Array[]' } });
+  expect(await typeOfPut({ declared: [ints(1, 2)] })).toBe('List<Int32>');
+  expect(await typeOfPut({ v: [ints(1, 2)] })).toBe('FixedSizeList[2]<Int32>');
+  expect(await typeOfPut({ v: [ints(3, 4)] })).toBe('FixedSizeList[2]<Int32>');
+  expect(await typeOfPut({ v: [ints(5)] })).toBe('List<Int32>');
+});

@@ -284,7 +284,8 @@ export class Catalog implements CatalogState {
     const begun = { partition: op.partition, rows, isNew, columns, block, blocks, bytes, token, until, lease };
     this.puts.set(put, op.isKey === true ? { ...begun, isKey: true } : begun);
     this.#deadlines.add(put, until);
-    return { put, rows, block };
+    const ragged = partition.raggedOf(columns);
+    return { put, rows, block, ...(ragged.length > 0 && { ragged }) };
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */

@@ -344,6 +344,8 @@ export interface Begun {
   readonly rows: Runs;
   /** The first of its blocks. */
   readonly block: number;
+  /** Columns whose vectors have one length only in this put. */
+  readonly ragged?: readonly string[];
 }
 
 export interface Reserved {

@@ -117,6 +117,13 @@ export class Partition {
     return null;
   }
 
+  /** Those of these columns that are declared, or have cells of other widths. */
+  raggedOf(forms: readonly ColumnForm[]): string[] {
+    const isOther = ({ name, width }: ColumnForm): boolean =>
+      (this.columns[this.find(name)]?.form?.width ?? width) !== width;
+    return forms.filter(isOther).map(({ name }) => name);
+  }
+
   /** Cells of different widths make a column ragged. */
   takeForm(form: ColumnForm): void {
     const column = this.columns[this.column(form.name)] as Column;

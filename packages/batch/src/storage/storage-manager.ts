@@ -79,7 +79,7 @@ export class StorageManager {
   /** Puts whose rows the catalog does not expect yet, and that do not wait for room. */
   readonly beginning: Set<Promise<void>> = new Set();
   readonly #cache: BlockCache;
-  readonly #changed: ChangedRows = new ChangedRows();
+  readonly changed: ChangedRows = new ChangedRows();
   /** What the names of blocks begin with. */
   #born: string;
   /** The units that it uses. Undefined: they cannot change. */
@@ -144,13 +144,15 @@ export class StorageManager {
   async putOnce(columns: Columns, target: PutTarget): Promise<PutResult> {
     const packed = this.#pack(columns, target, []); // From here on, the caller may change its columns.
     const onBegun = target.onBegun ?? (target.rows === undefined ? this.holdFinish() : undefined);
+    const put = (cells: Packed): Promise<PutResult> =>
+      this.#put(cells, { ...target, onBegun }).catch(this.changed.ifGone(target.partition, target.rows));
     try {
-      return await this.#put(packed, { ...target, onBegun });
+      return await put(packed);
     } catch (error) {
       if (!(error instanceof BatchError && error.code === 'schema')) throw error;
       // Cells look like another type if some are null, or if the first put had nulls and this one has none.
       const { columns: known } = await this.#options.link.ask({ op: 'locate', partition: target.partition, rows: [] });
-      return await this.#put(this.#pack(unpacked(packed), target, known), { ...target, onBegun });
+      return await put(this.#pack(unpacked(packed), target, known));
     } finally {
       onBegun?.();
     }
@@ -209,7 +211,7 @@ export class StorageManager {
       return { meta: await this.#refilled(packed, meta, writer), isRepeated: true };
     }
     if (existing !== undefined)
-      this.#changed.add(
+      this.changed.add(
         partition,
         existing,
         forms.map(({ name }) => name),
@@ -218,7 +220,8 @@ export class StorageManager {
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
-      const meta = { partition, rows: [...begun.rows], ...placesOf(forms, blocks, begun.block, notes) };
+      const all = forms.map((form) => (begun.ragged?.includes(form.name) === true ? { ...form, width: -1 } : form));
+      const meta = { partition, rows: [...begun.rows], ...placesOf(all, blocks, begun.block, notes) };
       return { meta, isRepeated: false };
     }
     await this.#undo(begun.put, notes);
@@ -294,7 +297,11 @@ export class StorageManager {
   }
 
   /** Reads the cells of rows. @throws BatchError `gone` if rows were removed, `storage` */
-  async getData(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
+  getData(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
+    return this.#get(meta, bounds).catch(this.changed.ifGone(meta.partition, meta.rows));
+  }
+
+  async #get(meta: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
     if (meta.rows.length === 0) {
       // No block says which Arrow types the columns have.
       const { columns: known } = await this.#locate(meta.partition, [], meta.columns);
@@ -320,10 +327,13 @@ export class StorageManager {
     throw new BatchError('storage', `blocks of "${meta.partition}" are missing`);
   }
 
-  /** The same for a `meta` that may be older than what this client has removed or replaced. */
+  /** The same for a `meta` that may be older than what this client knows to be removed or replaced. */
   async getCurrent(meta: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
-    const isDoubtful = this.#changed.touches(meta);
-    return this.getData(isDoubtful ? await this.#locate(meta.partition, meta.rows, meta.columns) : meta, bounds);
+    const isDoubtful = this.changed.touches(meta);
+    return this.getData(
+      isDoubtful ? await this.#locate(meta.partition, meta.rows, meta.columns, bounds) : meta,
+      bounds,
+    );
   }
 
   /** Those of these rows that still have these columns, and where their cells are now. */
@@ -331,21 +341,23 @@ export class StorageManager {
     const current = await this.#locate(partition, rows, columns);
     const all = [...eachOf(rows)];
     const gone = new Set(current.columns.flatMap(({ blocks }) => placesWithout(blocks).map((at) => all[at])));
-    return gone.size === 0 ? current : this.#locate(partition, runsOf(all.filter((row) => !gone.has(row))), columns);
+    if (gone.size === 0) return current;
+    this.changed.add(partition, runsOf(all.filter((row) => gone.has(row))));
+    return this.#locate(partition, runsOf(all.filter((row) => !gone.has(row))), columns);
   }
 
   /** Removes rows, or only these columns of them, everywhere. */
   async clearData(clear: Omit<Extract<Change, { op: 'clear' }>, 'op'>): Promise<void> {
     const { partition, rows, columns } = clear;
     const garbage = await this.#options.link.ask({ op: 'clear', ...clear });
-    if ((rows ?? columns) === undefined) this.#changed.empty(partition, garbage.blocks);
-    else this.#changed.add(partition, rows, columns);
+    if ((rows ?? columns) === undefined) this.changed.empty(partition, garbage.blocks);
+    else this.changed.add(partition, rows, columns);
     await this.remove(garbage);
   }
 
   async removePartition(partition: string): Promise<void> {
     const garbage = await this.#options.link.ask({ op: 'remove', partition });
-    this.#changed.empty(partition, garbage.blocks);
+    this.changed.empty(partition, garbage.blocks);
     await this.remove(garbage);
   }
 
@@ -499,11 +511,16 @@ export class StorageManager {
     }
   }
 
-  async #locate(partition: string, rows: Runs, columns: readonly ColumnForm[]): Promise<BatchMeta> {
+  async #locate(
+    partition: string,
+    rows: Runs,
+    columns: readonly ColumnForm[],
+    bounds?: CallBounds,
+  ): Promise<BatchMeta> {
     const names = columns.map(({ name }) => name);
     return handedOut({
       partition,
-      ...(await this.#options.link.ask({ op: 'locate', partition, rows: [...rows], columns: names })),
+      ...(await this.#options.link.ask({ op: 'locate', partition, rows: [...rows], columns: names }, bounds)),
     });
   }
 
