@@ -255,7 +255,7 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     onTestFinished(() => nats.close());
     const places = new Places(nats, {});
     const stream = await manager.streams.info('muster-events-kept');
-    await places.setKeep('kept', stream, { ms: Infinity, bytes: stream.state.bytes - 1 });
+    await places.setKeep('kept', stream, { ms: 3_600_000, bytes: stream.state.bytes - 1 });
     const bare = await jetstream(connection).consumers.get('muster-events-kept', 'a');
     await (await bare.next())?.ackAck();
     const trimmer = new Trimmer({ nats, places, topic: 'kept', group: 'a' });
