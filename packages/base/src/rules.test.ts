@@ -18,6 +18,10 @@ it.each([
   ['se/cret@host:4222', '***@host:4222'],
   ['redis://host/0?password=se&cret', 'redis://host/0?password=***'],
   ['host:6379,password=se@cret', 'host:6379,password=***'],
+  ['host:6379, password=secret', 'host:6379, password=***'],
+  ['password=secret,host', 'password=***'],
+  ['redis://host?auth=secret', 'redis://host?auth=***'],
+  ['redis://a:secret;password=x@host', 'redis://***;password=***'],
   ['ann@example.com', 'ann@example.com'],
 ])('The refused address %j is shown as %j', (url, text) => {
   expect(check({ url })).toThrow(`got "${text}".`);

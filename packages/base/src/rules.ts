@@ -92,13 +92,18 @@ export function shown(value: unknown): string {
 
 /** Without a scheme, a login is told from a mail address by its colon, or by the port behind it. */
 const login = /^(?![^@]*:\/\/)(?:.*@(?=\S+:\d)|\s*[^\s:/]*:\S*@(?:.*@)?)|(:\/\/).*@/s;
+const setting = /^(.*?)((?:^|[?&,;]\s*)(?:password|pass|auth|token)=)(.*)/is;
 
 /**
  * A text without the logins of the addresses in it: `nats://***@host`, also `user:password@host`, `token@host:port` and what follows
- * `password=`. A password may hold any sign, and a user name may be a token.
+ * `password=` or `token=`. A password may hold any sign, and a user name may be a token.
  */
 export function withoutSecrets(text: string): string {
-  return text.replace(/([?&,;]password=).*/is, '$1***').replace(login, '$1***@');
+  const [, front = text, name = '', value = ''] = setting.exec(text) ?? [];
+  const hidden = name && `${name}***`;
+  // The setting may be a part of a password in the login, whose beginning would show.
+  if (value.includes('@') && text.includes('://')) return front.replace(/(:\/\/).*/s, '$1***') + hidden;
+  return front.replace(login, '$1***@') + hidden;
 }
 
 function shownText(text: string): string {
