@@ -33,6 +33,25 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
     expect(said[0]).not.toContain('s3cret');
   });
 
+  it('warns of the refusal of a second sentinel after the first that refused is gone', async () => {
+    const lab = new RedisLab('redis-server');
+    const primary = await lab.server();
+    const [first, second] = await Promise.all([lab.sentinel(primary, 0), lab.sentinel(primary, 0)]);
+    const options = { sentinel: { name: 'main', addresses: [first.url, second.url] } };
+    const said: string[] = [];
+    let skipped = 0;
+    const clock = { ...systemClock, now: () => systemClock.now() + skipped };
+    const redis = await RedisConnection.open(options, { kind: 'test', clock, report: (text) => said.push(text) });
+    onTestFinished(() => redis.close());
+    const ask = (): Promise<string> => ((skipped += 1_000), redis.call('EXISTS', 'a').then(() => said.join()));
+    await command(first, 'SENTINEL', 'REMOVE', 'main');
+    await expect.poll(ask, { timeout: 10_000 }).toContain(`:${first.port} refuses`);
+    await first.kill();
+    for (let round = 0; round < 5; round += 1) await ask();
+    await command(second, 'SENTINEL', 'REMOVE', 'main');
+    await expect.poll(ask, { timeout: 10_000 }).toContain(`:${second.port} refuses`);
+  });
+
   it('uses no answer of a primary that has become a replica, and leaves it on all lanes', async () => {
     const lab = new RedisLab('redis-server');
     const [old, next] = await Promise.all([lab.server(), lab.server('repl-diskless-sync-delay 600')]);

@@ -58,7 +58,10 @@ export class RedisServers {
       clock: options.clock,
       ask: (address, ...args) => this.#ask(address, args),
       send: async (address, ...args) => this.socket(this.#questions, address).send(args),
-      leave: (address, reason) => this.leave(address, reason),
+      leave: (address, reason) => {
+        for (const key of this.#refusals.keys()) if (key.startsWith(`${address} `)) this.#refusals.delete(key);
+        this.leave(address, reason);
+      },
     });
   }
 
@@ -125,6 +128,8 @@ export class RedisServers {
       return answer;
     } catch (error) {
       const { retryable, detail } = error as BackendError;
+      // A server that is gone must not hide the refusal of the next one.
+      if (retryable) this.#refusals.delete(key);
       if (retryable || !this.#isOpen || this.#isClosed) throw error;
       const why = `${withoutSecrets(address)} refuses to name the primary: ${detail}`;
       const isNew = this.#refusals.size === 0;
