@@ -5,7 +5,7 @@ import { LogFigures } from '../log-figures.ts';
 import type { Log, LogStore } from '../log.ts';
 import { BackedLog } from './backed-log.ts';
 import type { LogBackend } from './backend.ts';
-import { checkName } from './check.ts';
+import { checkName, checkPrefix } from './check.ts';
 import { RecordIds } from './record.ts';
 import { removeOnce } from './remove-once.ts';
 import { backOff, isPassing, within } from './waiting.ts';
@@ -102,6 +102,7 @@ export class BackedLogs implements LogStore {
 
   /** The time limit is for each page, because a store may have millions of logs. After a failure, it begins again. */
   async #list(list: () => AsyncIterable<readonly string[]>, prefix: string): Promise<string[]> {
+    checkPrefix(prefix);
     this.#refuseClosed();
     const [clock, timeout, signals] = [this.#clock, this.#timeout, [this.#closing.signal]];
     const over = this.#begin();

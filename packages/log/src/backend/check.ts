@@ -14,6 +14,11 @@ export function checkName(name: string): void {
 }
 
 /** @throws ClusterError `bad_options` */
+export function checkPrefix(prefix: string): void {
+  if (typeof prefix !== 'string') throw bad(`list takes the beginning of the names as a text; got ${shown(prefix)}.`);
+}
+
+/** @throws ClusterError `bad_options` */
 export function checkAppend(values: readonly Uint8Array[], options: AppendOptions): void {
   checkOptions(options, { after: position }, { of: 'append' });
   if (!Array.isArray(values) || values.length === 0)

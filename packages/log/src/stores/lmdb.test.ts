@@ -351,6 +351,12 @@ it('lists all logs for a program without types that gives no prefix', async () =
   await store.close();
 });
 
+it('refuses to list logs by a prefix that is no text', async () => {
+  const store = await lmdbLogs({ directory: place(), fsync: false });
+  await expect(store.list?.({ prefix: 'a' } as never)).rejects.toMatchObject({ code: 'bad_options' });
+  await store.close();
+});
+
 it('leaves the newest entries of its successor alone when it closes after its database was removed', async () => {
   const [directory, crashed] = [place(), place()];
   // The database must not get the entry by itself.
