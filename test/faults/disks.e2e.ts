@@ -150,6 +150,12 @@ describe.skipIf(lacksNamespaces)('A full disk', () => {
     );
   });
 
+  it('lets a store that is alone append while the database and one file before it have room', async () => {
+    expect(await onSmallDisk('alone', 'open write fill check write check write check')).toBe(
+      'open: ok, write: ok, fill: ok, check: ok, write: ok, check: ok, write: ok, check: ok, exit 0',
+    );
+  });
+
   it('takes new objects in place of evicted ones, although the database does not shrink', async () => {
     expect(await onSmallDisk('lmdb', 'open fill=4000 flood evict write=500000 write check')).toBe(
       'open: ok, fill: ok, flood: full, evict: ok, write: ok, write: ok, check: ok, exit 0',

@@ -253,7 +253,7 @@ export class WriteAhead implements LogBackend {
       const some = this.#waiting.splice(0);
       this.#isWriting = true;
       try {
-        await this.#file.write(some.map(({ frame }) => frame));
+        await this.#store(some.map(({ frame }) => frame));
         for (const { frame, resolve } of some) {
           this.#kept.push(frame);
           this.#bytes += frame.record.length;
@@ -273,6 +273,15 @@ export class WriteAhead implements LogBackend {
     this.#timer ??= this.#clock.after(lateMs, () => {
       this.#timer = undefined;
       this.#bring().catch(() => undefined);
+    });
+  }
+
+  /** The database never shrinks, so on a full disk the room of the other file may be all that there is. */
+  #store(frames: readonly Frame[]): Promise<void> {
+    return this.#file.write(frames).catch(async (error: unknown) => {
+      if (!isFullDisk(error) || !this.#isOtherFree || this.#database.hasLostLock()) throw error;
+      await this.#other.empty();
+      await this.#file.write(frames);
     });
   }
 
