@@ -6,6 +6,8 @@ import { onTestFinished } from 'vitest';
 import { freePort, newFolder, poll, start, type TestServer } from '../../../store/src/testing/servers.ts';
 
 export interface NatsServer extends TestServer {
+  /** Where it stores. */
+  readonly data: string;
   /** Removes what it has stored. It must have been killed. */
   wipe(): void;
   /** Kills it, and starts it with other lines of configuration. */
@@ -30,7 +32,7 @@ export async function natsServer(config = '', jetstream: string | false = ''): P
     write(lines);
     await server.revive();
   };
-  return { ...server, restartWith, wipe: () => rmSync(data, { recursive: true }) };
+  return { ...server, data, restartWith, wipe: () => rmSync(data, { recursive: true }) };
 }
 
 /** A user with the password `p`, who has what these rows of the reference list, but for subjects that contain `without`. */

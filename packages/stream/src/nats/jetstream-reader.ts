@@ -466,12 +466,11 @@ export class JetStreamReader implements Subscription {
   }
 
   #ask(most: number): void {
-    const maxExpires = this.#config?.max_expires;
     const wanted = Math.min(most, this.#maxBatch);
     const batch = wanted - this.#asked;
     // Each request has a bound of bytes of its own, so there must be few of them.
     if (batch <= 0 || batch < wanted / 2) return;
-    this.#request({ batch, expires: Math.min(expires * 1_000_000, maxExpires || Infinity) });
+    this.#request({ batch, expires: Math.min(expires * 1_000_000, this.#config?.max_expires || Infinity) });
   }
 
   #request(request: { readonly batch: number; readonly expires?: number; readonly no_wait?: true }): void {
@@ -499,6 +498,8 @@ export class JetStreamReader implements Subscription {
     this.#trail?.hear(place);
     const hasObject = subject.endsWith('.object');
     if (this.#isClosed) return;
+    if (subject.endsWith('.filler'))
+      return (this.#options.nats.connection.send(reply, ack), this.#trail?.acknowledge(place), this.#wake?.());
     const arrival = { reply, deliveries, losses: this.#losses, came: this.#options.nats.clock.now() };
     const held = { place, position: `${place}`, bytes: data, attempt: 1, hasObject, time, ...arrival };
     this.#isLastFresh = deliveries === 1;

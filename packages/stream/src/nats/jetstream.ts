@@ -18,6 +18,7 @@ import { orUnsent, waitForRoom } from '../pause.ts';
 import { connectionRules, Nats } from './connection.ts';
 import type { NatsEventsOptions } from './options.ts';
 import { JetStreamReader } from './jetstream-reader.ts';
+import { fillLostEnd } from './lost-end.ts';
 import { Move } from './move.ts';
 import { isBounded, isLog, nameOf, Places, timeOf, trusted, type Survey } from './places.ts';
 import { Producers } from './producers.ts';
@@ -45,6 +46,8 @@ interface Known {
   losses: number;
   /** When its room was found. */
   looked: number;
+  /** No consumer is beyond the end of the stream, and the server cannot have restarted since that was found. */
+  isWhole?: boolean;
   /** The last messages have failed, so the stream may be without a leader. */
   hasFailed?: boolean;
 }
@@ -80,6 +83,8 @@ interface Living {
 
 /** Bytes that all readers together ask for at a time, twice at most. A server cuts off a client for which 64 MiB wait. */
 const readBytes = 16 * 2 ** 20;
+/** Milliseconds that a machine is away at least after a power cut. The clients of a cluster's other members keep their connections. */
+const leastReboot = 5_000;
 
 /**
  * Stores events in NATS JetStream: a stream for each topic, a durable consumer for each group. An event is deleted when all
@@ -91,7 +96,12 @@ export async function jetStream(options: JetStreamEventsOptions = {}): Promise<D
   const nats = await Nats.open(options, true);
   try {
     const places = new Places(nats, options);
-    const { config } = await places.haveProducers();
+    const registry = await places.haveProducers();
+    const { config } = registry;
+    // One record for each subject is all that it needs, and topics tell of the risks of replicas.
+    const limits = { ...config, max_msgs_per_subject: -1, num_replicas: 1 };
+    const risk = riskOf({ ...registry, config: limits }, nats.connection.version, config.storage);
+    if (risk) nats.warn(risk);
     if (config.storage === 'memory' && options.storage !== 'memory')
       nats.warn(
         `The NATS stream ${config.name} is in memory, so a restart forgets attempts and the ends of topics. Make it anew with file storage.`,
@@ -228,6 +238,7 @@ class JetStream implements Topics {
       const places = await this.#places.publish(topic, fitting, producer, known.stream).catch((error: unknown) => {
         known.room = 0; // The stream may be gone.
         known.hasFailed = true;
+        known.isWhole = false;
         throw error;
       });
       known.hasFailed = false;
@@ -449,14 +460,27 @@ class JetStream implements Topics {
     return made;
   }
 
+  #fillLostEnd(topic: string, stream: StreamInfo): Promise<void> {
+    const { groups = [], seen = [] } = this.#opened.get(topic) ?? {};
+    const named = [...groups].map((group) => this.#places.group(topic, group));
+    const known = [...named, ...seen.flatMap(({ durable_name: name }) => name ?? [])];
+    return fillLostEnd({ nats: this.#nats, places: this.#places, topic, known }, stream);
+  }
+
   /** Waits until messages fit. Half of the room is left to other producers, who may look at the same time. */
   async #room(topic: string, known: Known, { signal, onFull }: PublishOptions): Promise<void> {
     const { clock } = this.#nats;
+    if (known.losses !== this.#losses) known.isWhole = false;
     if (known.losses !== this.#losses || clock.now() - known.looked >= trusted)
       [known.room, known.losses] = [0, this.#losses];
     for (let attempt = 0; known.room <= 0; attempt += 1) {
+      const { isWhole, looked, losses } = known;
       known.looked = clock.now();
+      known.isWhole = false; // If this look fails, the server may be restarting.
       known.stream = await this.#haveTopic(topic); // The server may have lost what it stored.
+      const mayBeUnnoticed = this.#nats.connection.isInCluster && clock.now() - looked >= leastReboot;
+      if (!isWhole || losses !== this.#losses || mayBeUnnoticed) await this.#fillLostEnd(topic, known.stream);
+      known.isWhole = true;
       const stored = known.stream.state.messages;
       // A log may have acknowledged messages, also behind a slow one, where they cannot be deleted yet.
       const isFull = stored >= known.behind && isLog(known.stream);

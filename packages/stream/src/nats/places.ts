@@ -19,6 +19,7 @@ import type { Delivery, Draft, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
 import { isRetryable } from '../pause.ts';
+import { checkedGroup } from './checked-group.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
 import { padding } from './padding.ts';
@@ -79,6 +80,7 @@ interface Forgotten {
  * What a topic is in JetStream.
  *
  *     stream PREFIX-events-TOPIC        subjects PREFIX.events.TOPIC.value and .object; see `Trimmer`
+ *                                       PREFIX.events.TOPIC.filler: no event; see `fillLostEnd`
  *     its consumers                     one for each group, and one for each reader without a group, which expires with that
  *     stream PREFIX-producers           PREFIX.producers.TOPIC.ID: a producer that has not ended the topic; see `Producers`
  *                                       PREFIX.producers.TOPIC.ID.NUMBER: an object that it is storing, or has stored
@@ -246,7 +248,7 @@ export class Places {
     await this.claim(topic, group);
     const name = this.group(topic, group);
     const known = isTemporary ? undefined : await this.consumer(topic, group);
-    if (known) return known;
+    if (known) return checkedGroup(this.#nats, group, known);
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     const start = await startOf(from, this.#startFacts(topic));
@@ -318,6 +320,12 @@ export class Places {
         }),
       ),
     );
+  }
+
+  /** Stores messages that are no events. Resolves with their places. */
+  fill(topic: string, length: number): Promise<readonly number[]> {
+    const subject = `${this.#nats.prefix}.events.${this.#token(topic)}.filler`;
+    return this.#nats.call((connection) => Promise.all(Array.from({ length }, () => connection.store(subject))));
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {

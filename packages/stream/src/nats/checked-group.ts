@@ -1,0 +1,27 @@
+import type { ConsumerConfig, ConsumerInfo } from '@nats-io/jetstream';
+import type { Nats } from './connection.ts';
+
+/** An operator may have made or edited the consumer of a group. @throws ClusterError `bad_options` */
+export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo): ConsumerInfo {
+  const [setting, which] = [lossySettingOf(consumer.config), `${consumer.name} of the stream ${consumer.stream_name}`];
+  if (setting)
+    throw nats.failure(
+      'refused',
+      `the group "${group}" would miss events, because the consumer ${which} has ${setting}: change that, or let Muster make it anew`,
+    );
+  // An account can impose it.
+  if (consumer.config.inactive_threshold)
+    nats.warn(
+      `The NATS consumer ${which} has an inactive_threshold, after which its group loses the waiting events. Remove that limit.`,
+    );
+  return consumer;
+}
+
+function lossySettingOf(config: ConsumerConfig): string | undefined {
+  const { ack_policy: policy, max_deliver: most = -1, filter_subject: one, filter_subjects: filters = [] } = config;
+  if (policy !== 'explicit') return `the ack_policy "${policy}" in place of "explicit"`;
+  if (most > 0) return `a max_deliver of ${most}`;
+  if (config.headers_only) return 'headers_only';
+  const filter = [one, ...filters].find((each) => each && !/[*>]$/.test(each));
+  return filter && `the filter ${filter}`;
+}
