@@ -11,13 +11,21 @@ export type StepState = 'waiting' | 'running' | 'committing' | 'stopping' | 'don
 
 export type RunStatus = 'running' | 'completed' | 'failed' | 'cancelled' | 'paused';
 
+export interface Failure {
+  /** It failed through no fault of its own, so another attempt does not count. */
+  readonly again: boolean;
+  /** Others have changed what it has read or written. */
+  readonly isConflict?: boolean | undefined;
+  /** No other attempt can help. */
+  readonly isFinal?: boolean | undefined;
+}
+
 export type ExecutionEvent =
   | { readonly is: 'begin' }
   /** The job has returned; its changes are to be committed. */
   | { readonly is: 'returned'; readonly name: string }
   | { readonly is: 'committed'; readonly name: string }
-  /** `again`: it failed through no fault of its own, so another attempt does not count. `isFinal`: no other attempt can help. */
-  | { readonly is: 'failed'; readonly name: string; readonly again: boolean; readonly isFinal?: boolean | undefined }
+  | ({ readonly is: 'failed'; readonly name: string } & Failure)
   /** It was cancelled, or has not begun since nothing may start any more. */
   | { readonly is: 'stopped'; readonly name: string }
   /** Start nothing more. */
@@ -38,7 +46,7 @@ export interface ExecutionOptions {
   readonly concurrency: number;
 }
 
-/** Maximum number of repetitions after a lost node or a conflict. */
+/** Maximum number of repetitions after a lost node, or a conflict with somebody outside of the run. */
 const mostRepetitions = 3;
 
 interface Step {
@@ -46,6 +54,8 @@ interface Step {
   attempt: number;
   retries: number;
   repetitions: number;
+  /** Number of checkpoints that had committed when its attempt began. */
+  seen: number;
   /** Number of its dependencies that are not done. */
   missing: number;
   readonly next: Step[];
@@ -58,6 +68,7 @@ export class Execution {
   /** In the order of registration. */
   #ready: Step[];
   #active: number = 0;
+  #commits: number = 0;
   #failed: string[] = [];
   #order: 'go' | 'pause' | 'cancel' = 'go';
   #status: RunStatus = 'running';
@@ -69,7 +80,10 @@ export class Execution {
       steps.map(({ name, does }) => {
         const state = ({ keep: 'done', run: 'waiting', hold: 'held' } as const)[does];
         const retries = options.retries.get(name) ?? 0;
-        return [name, { name, state, attempt: 0, retries, repetitions: mostRepetitions, missing: 0, next: [] }];
+        return [
+          name,
+          { name, state, attempt: 0, retries, repetitions: mostRepetitions, seen: 0, missing: 0, next: [] },
+        ];
       }),
     );
     // A checkpoint that was added in the middle may have completed ones behind it. What waits for those waits for it too.
@@ -123,6 +137,7 @@ export class Execution {
     }
     if (event.is === 'committed' && state === 'committing') {
       this.#leave(step, 'done');
+      this.#commits += 1;
       for (const next of step.next) {
         next.missing -= 1;
         if (next.missing === 0 && next.state === 'waiting') this.#ready.push(next);
@@ -130,14 +145,16 @@ export class Execution {
     } else if (state === 'stopping' && event.is !== 'committed') {
       this.#leave(step, 'cancelled');
     } else if (event.is === 'failed' && (state === 'running' || state === 'committing')) {
-      this.#fail(step, event.again, event.isFinal === true);
+      this.#fail(step, event);
     } else if (event.is === 'stopped' && state === 'running') {
       this.#leave(step, 'waiting');
     }
     return [];
   }
 
-  #fail(step: Step, again: boolean, isFinal: boolean): void {
+  #fail(step: Step, { again, isConflict = false, isFinal = false }: Failure): void {
+    // It has lost against another checkpoint, which each of them can bring about only once.
+    if (isConflict && step.seen < this.#commits) step.repetitions += 1;
     const kind = again && step.repetitions > 0 ? 'repetitions' : 'retries';
     if (this.#order === 'cancel') this.#leave(step, 'cancelled');
     else if (step[kind] > 0 && !isFinal) {
@@ -163,6 +180,7 @@ export class Execution {
       if (step === undefined) break;
       step.state = 'running';
       step.attempt += 1;
+      step.seen = this.#commits;
       this.#active += 1;
       effects.push({ do: 'start', name: step.name, attempt: step.attempt });
     }

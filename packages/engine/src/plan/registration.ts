@@ -16,7 +16,7 @@ export interface CheckpointOptions {
   readonly insertBefore?: string | undefined;
   /** Seconds that it will take, for the progress of the run. Default 1. */
   readonly estimate?: number | undefined;
-  /** Number of further attempts after a failure. If its node is lost or its changes conflict, it runs again in any case, up to 3 times. Default 0. */
+  /** Number of further attempts after a failure. If its node is lost or its changes conflict, it runs again in any case. Default 0. */
   readonly retry?: number | undefined;
   /** Milliseconds between a failed attempt and the next one. Default 0. */
   readonly retryDelay?: number | undefined;

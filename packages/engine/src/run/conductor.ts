@@ -6,7 +6,7 @@ import type { Operation } from '../document/operations.ts';
 import { EngineError } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
 import { fingerprintOf } from '../plan/changes.ts';
-import type { Effect, ExecutionEvent, RunStatus } from '../plan/execution.ts';
+import type { Effect, ExecutionEvent, Failure, RunStatus } from '../plan/execution.ts';
 import { Execution } from '../plan/execution.ts';
 import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
@@ -48,8 +48,6 @@ export interface RunResult {
   /** Checkpoints that failed, in the order in which they did. */
   readonly failed: readonly string[];
 }
-
-type Failure = Omit<Extract<ExecutionEvent, { readonly is: 'failed' }>, 'is' | 'name'>;
 
 /** Milliseconds between two reports for people who watch. */
 const reportMs = 200;
@@ -263,7 +261,7 @@ export class Conductor {
       return this.#take({ is: 'returned', name });
     }
     failures.add();
-    await this.#failed(name, { again: ended.isLost, isFinal: ended.isFinal });
+    await this.#failed(name, { again: ended.isLost, isConflict: ended.isConflict, isFinal: ended.isFinal });
   }
 
   async #attempt({ name, job, args, timeout }: Checkpoint, attempt: number): Promise<Ended> {
@@ -312,7 +310,8 @@ export class Conductor {
   /** A checkpoint could not be prepared or committed. */
   async #refused(name: string, error: unknown): Promise<void> {
     if (!this.#explain(name, error)) return;
-    await this.#failed(name, { again: error instanceof EngineError && error.code === 'conflict' });
+    const isConflict = error instanceof EngineError && error.code === 'conflict';
+    await this.#failed(name, { again: isConflict, isConflict });
   }
 
   /** Resources go back at once. Until the next execution, others may write to them. */

@@ -180,9 +180,9 @@ describe('An engine', () => {
     await engine.document.update(
       (change) => void change.insert(change.root, { name: 'counter', fields: { value: 0 } }),
     );
-    for (const name of ['1', '2', '3']) engine.register(name, { job: 'count', parallel: true });
+    for (const name of '12345678') engine.register(name, { job: 'count', parallel: true });
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
-    expect(await engine.document.values('/counter.value')).toEqual([3]);
+    expect(await engine.document.values('/counter.value')).toEqual([8]);
     expect((await engine.errors()).map(({ message }) => message)).toContainEqual(
       expect.stringMatching(/^Somebody else has changed .*\/counter value is 1, and this transaction has written 1$/),
     );

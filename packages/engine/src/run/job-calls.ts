@@ -32,6 +32,7 @@ export type Ended =
       readonly isLost: boolean;
       /** Its node does not answer, so it may still run until its lease has expired. */
       readonly mayRun?: boolean;
+      readonly isConflict?: boolean;
       /** Its error says that a further attempt is pointless. */
       readonly isFinal?: boolean;
       readonly message: string;
@@ -124,7 +125,7 @@ export class JobCalls {
   #failed(lines: LineReader, error: FailureText, mayRun: boolean): Ended {
     this.#complain(lines, error);
     const { isConflict = false, isFinal = false, message } = error;
-    return { is: 'failed', isLost: isConflict, isFinal, mayRun, message, node: lines.node };
+    return { is: 'failed', isLost: isConflict, isConflict, isFinal, mayRun, message, node: lines.node };
   }
 
   /** Waits for the processes of a job that has not returned. False: nobody knows whether they have ended. */
