@@ -10,6 +10,7 @@ import { timeoutOf } from '../timeout.ts';
 import { dial, filesOf, type DialOptions } from './dial.ts';
 import { failureOf, refusalOf, type ApiError } from './errors.ts';
 import type { NatsOptions } from './options.ts';
+import type { Padding } from './padding.ts';
 import { Requests, type Patience } from './requests.ts';
 
 /** One connection of the client, from its login to its end. */
@@ -28,6 +29,12 @@ interface Listener {
   readonly subject: string;
   readonly hear: (message: Msg) => void;
   subscription?: Transport.Subscription;
+}
+
+interface Sending extends Patience {
+  readonly headers?: MsgHdrs;
+  /** That of the stream which stores the message. */
+  readonly padding?: Padding;
 }
 
 /** What happens to a connection. */
@@ -175,12 +182,13 @@ export class NatsConnection {
   }
 
   /** Resolves with the answer, also if that is a status. */
-  request(subject: string, data?: Uint8Array | string, options?: Patience & { headers?: MsgHdrs }): Promise<Msg> {
+  request(subject: string, data?: Uint8Array | string, options?: Sending): Promise<Msg> {
     return new Promise((resolve, reject) => {
       const { client, inbox } = this.#working();
       const id = this.#requests.add(subject, resolve, reject, options);
-      const [reply, headers] = [`${inbox}${id}`, options?.headers];
+      const reply = `${inbox}${id}`;
       try {
+        const headers = options?.padding?.headers(subject, data, options.headers) ?? options?.headers;
         client.publish(subject, data, headers ? { reply, headers } : { reply });
       } catch (error) {
         this.#requests.take(id)?.reject(failureOf(error));
@@ -192,11 +200,7 @@ export class NatsConnection {
    * Resolves with the sequence of the message when its stream has stored it. Speaks to JetStream itself, because the function
    * of its client takes twice the processor time.
    */
-  async store(
-    subject: string,
-    data?: Uint8Array | string,
-    options?: Patience & { headers?: MsgHdrs },
-  ): Promise<number> {
+  async store(subject: string, data?: Uint8Array | string, options?: Sending): Promise<number> {
     return acknowledgementIn(await this.request(subject, data, options), subject).seq;
   }
 
@@ -204,7 +208,7 @@ export class NatsConnection {
   async storeNew(
     subject: string,
     data: Uint8Array,
-    options: Patience & { headers: MsgHdrs },
+    options: Sending & { headers: MsgHdrs },
   ): Promise<number | undefined> {
     const { seq, duplicate } = acknowledgementIn(await this.request(subject, data, options), subject);
     return duplicate ? undefined : seq;

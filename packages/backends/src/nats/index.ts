@@ -4,6 +4,7 @@ export { Leader } from './leader.ts';
 export { factsOf, Messages } from './messages.ts';
 export type { Newest, StoredMessage } from './messages.ts';
 export { aStreamName, jetStreamRules, natsRules } from './options.ts';
+export { Padding, paddingIn } from './padding.ts';
 export { ReplicaCheck } from './replica-check.ts';
 export { consumersOf, hasLeader, stateOf, streamsOf, subjectsOf } from './state.ts';
 export { haveStream, riskOf, roomIn } from './streams.ts';

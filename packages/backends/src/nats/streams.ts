@@ -4,6 +4,7 @@ import type { NatsConnection } from './connection.ts';
 import { isAnswer } from './errors.ts';
 import { Leader } from './leader.ts';
 import type { JetStreamOptions } from './options.ts';
+import type { Padding } from './padding.ts';
 
 /** A stream as a feature needs it. */
 export interface WantedStream extends JetStreamOptions {
@@ -12,6 +13,8 @@ export interface WantedStream extends JetStreamOptions {
   readonly fits?: (config: StreamConfig) => boolean;
   /** Ends the sentence "The stream X exists and …" for one that is not. */
   readonly otherwise: string;
+  /** Is fitted to the stream whenever that is found or made. */
+  readonly padding: Padding;
 }
 
 /**
@@ -32,6 +35,7 @@ export async function haveStream(nats: NatsConnection, wanted: WantedStream): Pr
     .catch((error: unknown) => (isAnswer(error, 'nameInUse') ? find() : Promise.reject(error)));
   if (!stream.config.subjects?.includes(subjects[0]) || fits?.(stream.config) === false)
     throw new BackendError('refused', `the stream ${name} exists and ${otherwise}`);
+  wanted.padding.fit(stream);
   // Outside a cluster, some versions store any number without keeping to it.
   const kept = nats.isInCluster || stream.cluster?.name ? stream.config.num_replicas : 1;
   if (kept >= replicas) return stream;

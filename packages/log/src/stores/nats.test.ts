@@ -24,6 +24,39 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
     again: () => natsLogs({ servers: [server.url], stream: `T${places}` }),
   });
 
+  it('keeps every acknowledged entry of writers that fill its budget, again and again', async () => {
+    const [stream, report] = [`T${(places += 1)}`, vi.fn<(text: string) => void>()];
+    const open = async () => {
+      const store = await natsLogs({ servers: [server.url], stream, budget: 4_000, report });
+      onTestFinished(() => store.close());
+      return store;
+    };
+    const stores = [await open(), await open(), await open()];
+    const counts = [0, 0, 0];
+    for (let round = 0; round < 5; round += 1) {
+      const fill = stores.map(async (store, n) => {
+        const log = store.open(`log${n}`);
+        for (let size = 300 + 17 * round + n; size > 0; size -= 60)
+          await log.append([new Uint8Array(size)]).then(
+            (position) => (counts[n] = position),
+            (error: unknown) => expect(String(error)).toContain('maximum bytes exceeded'),
+          );
+      });
+      await Promise.all(fill);
+      const { state } = await manage([server], ({ streams }) => streams.info(stream));
+      expect(state.messages).toBe(counts.reduce((sum, count) => sum + count));
+      await stores[round % 3]?.remove(`log${round % 3}`);
+      counts[round % 3] = 0;
+    }
+    await open();
+    expect(report).not.toHaveBeenCalled();
+    await manage([server], ({ streams }) => streams.purge(stream));
+    const earlier = await connect({ servers: server.url });
+    await earlier.request(`${stream}.a`, 'unpadded').finally(() => earlier.close());
+    await open();
+    expect(report).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('from an earlier release'));
+  });
+
   bundledSuite({ describe, it }, 'natsLogs', {
     open: () => natsLogs({ servers: [server.url], stream: `T${(places += 1)}` }),
   });

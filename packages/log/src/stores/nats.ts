@@ -9,6 +9,7 @@ import {
   Messages,
   NatsConnection,
   natsRules,
+  Padding,
   ReplicaCheck,
   riskOf,
   roomIn,
@@ -116,13 +117,14 @@ export async function natsLogs(options: NatsLogsOptions = {}): Promise<LogStore>
       config.max_age === 0 &&
       config.republish !== undefined,
     otherwise: 'holds no logs: give another name as "stream"',
+    padding: new Padding(Buffer.byteLength(`${stream}.=owner-${tokenOf('')}`)),
   };
   let nats: NatsConnection | undefined;
   try {
     nats = await NatsConnection.open('nats log', options);
     const found = await haveStream(nats, wanted);
-    const risk = riskOf(found, nats.version);
-    if (risk) report(risk);
+    for (const risk of [riskOf(found, nats.version), wanted.padding.riskOf(found, nats.version)])
+      if (risk) report(risk);
     nats.reportOutages(`The log store "${name}"`, report);
     const { bytes, limit } = roomIn(nats, found, headroom);
     const bound = bytes < 1_000_000 && { maxBytes: bytes, limit };
@@ -447,7 +449,8 @@ class NatsBackend implements LogBackend {
     if (behind > 0 && this.#mayHaveReplicas && this.#nats.version.startsWith('2.9.'))
       headers.set('Nats-Msg-Id', `behind-${behind}`);
     const { leader } = this.#messages;
-    const stored = leader.once(() => this.#nats.storeNew(subject, data, { headers, check: leader.checkStream }));
+    const sending = { headers, padding: this.#wanted.padding, check: leader.checkStream };
+    const stored = leader.once(() => this.#nats.storeNew(subject, data, sending));
     return stored.catch((error: unknown) => (isAnswer(error, 'wrongSequence') ? undefined : this.#mend(error)));
   }
 

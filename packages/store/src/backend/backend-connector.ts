@@ -411,7 +411,7 @@ export function checkConnectorName(name: string): string {
 }
 
 /** Node prints it to stderr, or passes it to listeners of `warning`. */
-function warn(text: string): void {
+export function warn(text: string): void {
   // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
   process.emitWarning(text, 'MusterStoreWarning');
 }

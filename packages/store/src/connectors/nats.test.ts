@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect as connectTo, createServer, type AddressInfo, type Socket } from 'node:net';
 import { jetstreamManager, type JetStreamManager } from '@nats-io/jetstream';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Messages } from '@muster/backends/nats';
 import { mirror } from '../../../backends/src/testing/nats-servers.ts';
 import { holdPort } from '../../../rexi/src/testing/held-port.ts';
@@ -60,6 +60,34 @@ describe.skipIf(lacks('nats-server'))('On a real NATS server', () => {
       },
       faults: { ...proxy.faults, 'is killed': { begin: () => server.kill(), end: revive } },
     },
+  });
+
+  it.each(['file', 'memory'] as const)('keeps every acknowledged object at its budget (%s)', async (storage) => {
+    const [{ stream, servers }, report] = [options(), vi.fn<(text: string) => void>()];
+    const limits = { max_bytes: 3_000, max_msgs_per_subject: 1, max_msg_size: 1_324, discard: 'new' } as const;
+    await manager.streams.add({ name: stream, subjects: [`${stream}.*.*`], storage, ...limits });
+    const open = async () => {
+      const connector = await natsConnector({ servers, stream, report });
+      onTestFinished(() => connector.close());
+      return connector;
+    };
+    const connector = await open();
+    const kept = new Map<string, number>();
+    const isFull = (error: unknown): void => expect(error).toMatchObject({ code: 'full' });
+    for (let round = 0; round < 6; round += 1) {
+      // Those above 300 bytes are several messages.
+      const sizes = Array.from({ length: 12 }, (_, n) => (round * 31 + n * 47) % 400);
+      await Promise.all(sizes.map((size) => connector.put(pattern(size)).then((key) => kept.set(key, size), isFull)));
+      const found = await Promise.all([...kept.keys()].map((key) => connector.get(key)));
+      expect(found.map((bytes) => bytes?.length)).toEqual([...kept.values()]);
+      for (const key of [...kept.keys()].slice(1, 4)) await connector.evict(key).then(() => kept.delete(key));
+    }
+    await open();
+    expect(report).not.toHaveBeenCalled();
+    await manager.streams.purge(stream);
+    await connection.request(`${stream}.a.0`, 'unpadded');
+    await open();
+    expect(report).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('from an earlier release'));
   });
 
   it('splits an object that is larger than a message, and removes all parts when it is evicted', async () => {

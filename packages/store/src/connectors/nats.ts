@@ -8,6 +8,7 @@ import {
   Messages,
   NatsConnection,
   natsRules,
+  Padding,
   ReplicaCheck,
   roomIn,
   type StoredMessage,
@@ -15,7 +16,7 @@ import {
 } from '@muster/backends/nats';
 import { ClusterError, type Rules } from '@muster/base';
 import { settleEach, type Backend } from '../backend/backend.ts';
-import { BackendConnector, namedKeys, type ConnectorSeams } from '../backend/backend-connector.ts';
+import { BackendConnector, namedKeys, warn, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
 import { checkConnector } from '../backend/connector-rules.ts';
 import { WriteOrder } from '../backend/write-order.ts';
@@ -40,6 +41,8 @@ type Headers = ReturnType<NatsConnection['newHeaders']>;
 const messageBytes = 2 ** 20;
 /** What of it is left to the headers. */
 const headerBytes = 1024;
+/** Most bytes of a subject behind the stream's name: an id of 23 and an index of 10, each after a dot. */
+const afterName = 35;
 /** Chunks of one object that are under way. */
 const chunksUnderWay = 8;
 /** What the first message of an object in several has instead of bytes, so that to ask for the object brings none: how many there are, and in how many messages. */
@@ -57,18 +60,21 @@ const idForm = /^[A-Za-z0-9_-]{21}[AQgw]1?$/;
  */
 export async function natsConnector(options: NatsConnectorOptions = {}): Promise<Connector> {
   checkConnector('nats', options, rules);
-  const { name = 'nats', stream = 'MUSTER', replicas = 1, budget, clock, entropy, report } = options;
+  const { name = 'nats', stream = 'MUSTER', replicas = 1, budget, clock, entropy, report = warn } = options;
   const wanted: WantedStream = {
     config: { name: stream, subjects: [`${stream}.*.*`], allow_direct: true, max_msgs_per_subject: 1 },
     replicas,
     budget,
     fits: ({ retention, discard, max_age: age }) => retention === 'limits' && discard === 'new' && age === 0,
     otherwise: 'is none that keeps objects: give another name as "stream"',
+    padding: new Padding(Buffer.byteLength(stream) + afterName),
   };
   let nats: NatsConnection | undefined;
   try {
     nats = await NatsConnection.open('nats connector', options);
     const found = await haveStream(nats, wanted);
+    const risk = wanted.padding.riskOf(found, nats.version);
+    if (risk) report(risk);
     const chunk = Math.min(messageBytes - headerBytes, roomIn(nats, found, headerBytes).bytes);
     const backend = new NatsBackend(nats, new Messages(nats, found), wanted, chunk);
     const { servers, timeout } = nats;
@@ -172,8 +178,9 @@ class NatsBackend implements Backend {
     if (this.#replicas.isDue) await this.#replicas.run();
     signal.throwIfAborted();
     const [chunk, check] = [this.#chunk, this.#messages.leader.checkStream];
+    const sending = { signal, check, padding: this.#wanted.padding };
     const publish = (index: number, data?: Uint8Array, more?: { headers: Headers }): Promise<number> => {
-      const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, signal, check });
+      const send = (): Promise<number> => this.#nats.store(this.#subject(id, index), data, { ...more, ...sending });
       // The late copy of a `set` could replace a later one.
       return isNew ? this.#messages.leader.resending(send, signal) : send();
     };

@@ -38,7 +38,7 @@ export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> 
     `NATS has lost the newest events of "${topic}", as in a power cut. Groups that had not got them miss them. To prevent that, use "replicas" or "sync_interval: always".`,
   );
   for (let last = now.state.last_seq; last < passed;) {
-    const filled = await places.fill(topic, isBounded(now) ? 1 : Math.min(chunk, passed - last));
+    const filled = await places.fill(topic, isBounded(now) ? 1 : Math.min(chunk, passed - last), now);
     await places.removeAll(topic, filled);
     last = Math.max(...filled);
   }

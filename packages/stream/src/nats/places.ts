@@ -6,6 +6,7 @@ import {
   isAnswer,
   isUnheard,
   Leader,
+  Padding,
   streamsOf,
   subjectsOf,
   type NatsConnection,
@@ -22,7 +23,7 @@ import { isRetryable } from '../pause.ts';
 import { checkedGroup } from './checked-group.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
-import { padding } from './padding.ts';
+import { MessageId } from './message-id.ts';
 import { startOf, type StartFacts } from './start.ts';
 
 /** JetStream says times in nanoseconds. */
@@ -39,6 +40,9 @@ export const draftLife = 3_600_000;
 
 /** Records that are removed side by side, where no purge can be used. */
 const dropsAtOnce = 256;
+
+/** Bytes in the subject of a record up to which `Padding` protects others from it. Each record then takes about 300 bytes, or a multiple. */
+const longestRecord = 256;
 
 /** The name under which objects wait for a reader that removes them. No producer has it, so they count as abandoned drafts. */
 const spent = '=spent';
@@ -96,6 +100,7 @@ export class Places {
   readonly #nats: Nats;
   readonly #kept: Kept;
   readonly #owners = new KeyOwners();
+  readonly #recordPadding = new Padding(longestRecord);
   readonly #checkRegistry: () => Promise<unknown>;
 
   readonly #only: string | undefined;
@@ -189,6 +194,7 @@ export class Places {
 
   haveProducers(): Promise<StreamInfo> {
     return this.#haveStream(
+      this.#recordPadding,
       { name: this.#registry, subjects: [`${this.#nats.prefix}.producers.>`], max_msgs_per_subject: 1 },
       // It has no consumers, so with `interest` it would keep no record, and no topic would end.
       {
@@ -200,7 +206,7 @@ export class Places {
 
   async haveTopic(topic: string): Promise<StreamInfo> {
     await this.claim(topic);
-    const stream = await this.#haveStream({
+    const stream = await this.#haveStream(this.#paddingOf(topic), {
       ...ownedBy(topic),
       name: this.stream(topic),
       subjects: [`${this.#nats.prefix}.events.${this.#token(topic)}.*`],
@@ -302,30 +308,33 @@ export class Places {
     topic: string,
     messages: readonly Message[],
     producer: string,
-    { config }: StreamInfo,
+    stream: StreamInfo,
   ): Promise<readonly number[]> {
     const [value, object] = [this.subject(topic, false), this.subject(topic, true)];
+    const padding = this.#paddingOf(topic).fit(stream);
     return this.#nats.call((connection) =>
       Promise.all(
-        messages.map(({ hasObject, bytes, number }) => {
-          const [subject, lines] = [hasObject ? object : value, `NATS/1.0\r\nNats-Msg-Id: ${producer}.${number}\r\n`];
-          const sizes = {
-            bytes: lines.length + 2 + bytes.length,
-            subject: subject.length,
-            longestSubject: object.length,
-          };
-          return connection.store(subject, bytes, {
-            headers: new WrittenHeaders(`${lines}${padding(config, sizes)}\r\n`) as never,
-          });
-        }),
+        messages.map(({ hasObject, bytes, number }) =>
+          connection.store(hasObject ? object : value, bytes, {
+            headers: new MessageId(`${producer}.${number}`) as never,
+            padding,
+          }),
+        ),
       ),
     );
   }
 
   /** Stores messages that are no events. Resolves with their places. */
-  fill(topic: string, length: number): Promise<readonly number[]> {
+  fill(topic: string, length: number, stream: StreamInfo): Promise<readonly number[]> {
     const subject = `${this.#nats.prefix}.events.${this.#token(topic)}.filler`;
-    return this.#nats.call((connection) => Promise.all(Array.from({ length }, () => connection.store(subject))));
+    const padding = this.#paddingOf(topic).fit(stream);
+    return this.#nats.call((connection) =>
+      Promise.all(Array.from({ length }, () => connection.store(subject, '', { padding }))),
+    );
+  }
+
+  #paddingOf(topic: string): Padding {
+    return new Padding(this.subject(topic, true).length);
   }
 
   async removeGroup(topic: string, group: string): Promise<void> {
@@ -562,21 +571,35 @@ export class Places {
 
   /** Stores a message in the stream of producers, which the server may have lost. */
   async #store(subject: string, data?: Uint8Array | string, headers?: MsgHdrs): Promise<number> {
+    const padding = this.#recordPadding;
+    // The commands for operators have not looked at the stream yet.
+    if (!padding.isFitted) await this.haveProducers();
+    if (padding.isTooLong(subject, this.#nats.connection.version))
+      this.#nats.warn(
+        `The NATS stream ${this.#registry} gets subjects above ${longestRecord} bytes, for which nats-server 2.9 can delete its oldest record when it is full. Give topics, groups and producers shorter names.`,
+      );
     const store = (): Promise<number> =>
       this.#nats.call((connection) =>
-        connection.store(subject, data, { ...(headers && { headers }), check: this.#checkRegistry }),
+        connection.store(subject, data, { ...(headers && { headers }), padding, check: this.#checkRegistry }),
       );
     return store().catch((error: unknown) =>
       isUnheard(error) || isAnswer(error, 'noStream') ? this.haveProducers().then(store) : Promise.reject(error),
     );
   }
 
-  #haveStream(config: WantedStream['config'], check?: Pick<WantedStream, 'fits' | 'otherwise'>): Promise<StreamInfo> {
+  async #haveStream(
+    padding: Padding,
+    config: WantedStream['config'],
+    check?: Pick<WantedStream, 'fits' | 'otherwise'>,
+  ): Promise<StreamInfo> {
     const { replicas, budget, storage = 'file' } = this.#kept;
     const otherwise = 'has other subjects: choose another "prefix"';
-    return this.#nats.call((connection) =>
-      haveStream(connection, { config: { ...config, storage }, replicas, budget, otherwise, ...check }),
+    const stream = await this.#nats.call((connection) =>
+      haveStream(connection, { config: { ...config, storage }, replicas, budget, otherwise, padding, ...check }),
     );
+    const risk = padding.riskOf(stream, this.#nats.connection.version);
+    if (risk) this.#nats.warn(risk);
+    return stream;
   }
 
   /** Undefined if there is no such thing. @throws ClusterError */
@@ -590,19 +613,6 @@ export class Places {
         isAnswer(error, 'noStream', 'noConsumer', 'noMessage') ? undefined : Promise.reject(error),
       ),
     );
-  }
-}
-
-/** Headers as they travel: the client's own take longer. */
-class WrittenHeaders {
-  readonly #text: string;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  encode(): Uint8Array {
-    return Buffer.from(this.#text, 'latin1');
   }
 }
 

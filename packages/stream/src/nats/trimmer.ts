@@ -1,10 +1,10 @@
+import { paddingIn } from '@muster/backends/nats';
 import type { ConsumerInfo, StreamInfo } from '@nats-io/jetstream';
 import { ClusterError, wallClock, type Timer } from '@muster/base';
 import type { Keep } from '../brokers.ts';
 import type { Nats } from './connection.ts';
 import type { Held } from './held.ts';
 import { labelOf } from './label.ts';
-import { padHeader, padLine } from './padding.ts';
 import { positionOf, timeOf, waitingFor, type Places, type Stored, type Survey } from './places.ts';
 
 /** Removes the objects of deleted messages. */
@@ -214,8 +214,7 @@ export class Trimmer {
       for (const message of messages) {
         // Another process may have deleted a missing one, whose bytes are in the excess.
         if (message === undefined || (excess <= 0 && !isOld(message.time.getTime()))) break;
-        const pad = message.header.get(padHeader).length;
-        excess -= message.data.length + message.subject.length + overhead + (pad && padLine + pad);
+        excess -= message.data.length + message.subject.length + overhead + paddingIn(message.header);
         expired.push(message.seq);
       }
       await this.#delete(expired, remove);
