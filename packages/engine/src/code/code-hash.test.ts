@@ -38,6 +38,18 @@ describe('The code of a checkpoint has changed with', () => {
     ['a computed key', `const k = «"x"|"y"»; ${a('return [{ [k]: 1 }]')}`],
     ['a member that it uses', `const s = { db: { port: «1|2» } }; ${a('const { db } = s')}`],
     ['a member that a method uses', `const s = { n: «1|2», f() { return this.n } }; ${a('s.f()')}`],
+    [
+      'a member that an assigned method uses',
+      `const s = {}; s.f = function () { this.g() }; s.g = () => «1|2»; ${a('s.f()')}`,
+    ],
+    [
+      'the work of a wrapper that is named checkpoint',
+      `const checkpoint = (t, f) => base(f); export const a = checkpoint(title, () => «1|2»)`,
+    ],
+    ['an option of such a wrapper', `export const a = checkpoint(work, { table: '«x|y»' })`],
+    ['an argument of a method that is named checkpoint', a(`db.checkpoint(name, '«PASSIVE|TRUNCATE»')`)],
+    ['what a switch decides on', `let n; switch («1|2») { case 1: n = 1 } ${a('return n')}`],
+    ['the default of a member', `const { n = «1|2» } = process.env; ${a('return n')}`],
     ['a member that is spread in', `const b = { n: «1|2» }, s = { ...b }; ${a('s.n')}`],
     ['a member that is set later', `const s = {}; s.n = «1|2»; ${a('s.n')}`],
     ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
@@ -112,6 +124,12 @@ describe('The code of a checkpoint has not changed with', () => {
       `${a('return 1')} export const r = defineRun((e) => e.register('a'«|, { retry: 2 }»));`,
     ],
     ['its settings', 'export const a = checkpoint(() => 1«|, { lane: "slow", version: 2 }»)'],
+    [
+      'its settings under another name',
+      `import { checkpoint as step } from 'muster'; export const a = step(() => 1«|, { ...s, version: 2 }»)`,
+    ],
+    ['another variable beside one with a default', `const { m = 1, n«|, k = 2» } = process.env; ${a('return m + n')}`],
+    ['another method that uses its object', `const s = { n: 1«|, f() { return this.n }» }; ${a('s.n')}`],
     ['an import that it does not use', `import { rm«|, cp» } from '«fs|node:fs»'; ${a('rm()')}`],
     [
       'a variable that has the name of one of its own',

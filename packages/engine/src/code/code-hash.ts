@@ -55,6 +55,8 @@ class Walk {
   readonly #found: Map<Syntax, { readonly at: number; readonly module: Module }> = new Map();
   /** Variables that are being followed: they may refer to each other. */
   readonly #open: Set<string> = new Set();
+  /** Those whose `this` was followed. */
+  readonly #methods: Set<Syntax> = new Set();
 
   constructor(code: Code) {
     this.#code = code;
@@ -128,6 +130,12 @@ class Walk {
     const isNamed =
       name === exported && !module.isCommonJs && path.length > 0 && origins.some(({ at }) => at.length > 0);
     for (const origin of origins) if (!isNamed || origin.at.length > 0) this.#origin(module, origin, path);
+    // A method that is assigned, as in `exports.up = function () { this.sql() }`.
+    for (const { at, value } of origins) {
+      if (at.length !== 1 || 'is' in value || value.type !== 'FunctionExpression' || this.#methods.has(value)) continue;
+      this.#methods.add(value);
+      for (const member of new Set(membersOfThis(value))) this.#variable(module, name, [member]);
+    }
     this.#open.delete(key);
   }
 
@@ -147,7 +155,8 @@ class Walk {
       calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object' ? (node.arguments ?? []) : [];
     if (frozen !== undefined) return this.#value(module, frozen, path);
     const [key, ...rest] = path;
-    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || usesThis(node))
+    const needsOthers = node.properties?.some((property) => keyOf(property) === key && usesThis(property));
+    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers === true)
       return (this.#add(module, node), false);
     for (const property of node.properties ?? []) {
       const name = keyOf(property);
@@ -165,6 +174,11 @@ class Walk {
     const own = new Set(declaredWithin(node));
     this.#parts.push(textOf(node, (name) => own.has(name) || module.originsOf(name).length > 0));
   }
+}
+
+function membersOfThis(node: Syntax): string[] {
+  const key = node.object?.type === 'ThisExpression' ? keyOf(node) : undefined;
+  return key === undefined ? childrenOf(node).flatMap(membersOfThis) : [key];
 }
 
 function usesThis(node: Syntax): boolean {

@@ -1,6 +1,6 @@
 /** Where the variables and exports of a module get their values from. */
 import type { Loaders, Reference } from './references.ts';
-import { declaredIn, isLoader, membersOf, namesIn, referenceOf, referencesIn } from './references.ts';
+import { declaredIn, isLoader, namesIn, referenceOf, referencesIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, isFunction, keyOf, nameOf } from './syntax.ts';
 
@@ -85,11 +85,11 @@ export class Module {
   #declare(statement: Syntax, heads: readonly Syntax[]): void {
     for (const declarator of statement.declarations ?? [statement]) {
       const { id, init } = declarator;
-      const members = membersOf(id);
       for (const name of namesIn(id)) {
-        const key = members?.get(name);
+        const { key, fallback = [] } = memberIn(id, name) ?? {};
         const isPlain = init !== undefined && (key !== undefined || id?.type === 'Identifier');
-        this.#add(name, isPlain ? init : declarator, { heads, takes: key === undefined ? [] : [key] });
+        const more = { heads: [...heads, ...fallback], takes: key === undefined ? [] : [key] };
+        this.#add(name, isPlain ? init : declarator, more);
       }
     }
   }
@@ -117,7 +117,7 @@ export class Module {
     else if (callee && isFunction(callee) && first?.operator === '||') this.#change(first.left, node, heads);
     // A file of a bundle that is loaded when it is needed.
     else if (first && /^__esm(?:Min)?$/.test(calledBy(node))) this.#changes(bodyOf(first), heads);
-    const head = /^For(?:In|Of)/.test(type) ? right : node.test;
+    const head = /^For(?:In|Of)/.test(type) ? right : (node.test ?? node.discriminant);
     const around = head === undefined ? heads : [...heads, head];
     const children = childrenOf(node);
     const locals =
@@ -148,6 +148,16 @@ export class Module {
       this.#add(exported, value ?? whole, { at: path.slice(1), heads });
     else this.#add(this.isCommonJs && name === 'exports' ? exported : name, value ?? whole, { at: path, heads });
   }
+}
+
+/** What a variable takes in a pattern like `{ key: name = fallback }`. The other variables of the pattern do not count. */
+function memberIn(pattern: Syntax | undefined, name: string): { key?: string; fallback: Syntax[] } | undefined {
+  for (const property of pattern?.properties ?? []) {
+    const [key, value] = [keyOf(property), property.value as Syntax | undefined];
+    if (key !== undefined && (value?.left ?? value)?.name === name)
+      return { key, fallback: value?.right === undefined ? [] : [value.right] };
+  }
+  return undefined;
 }
 
 /** The value of a property with this descriptor. Undefined: it takes more than an expression. */

@@ -20,6 +20,7 @@ export interface Syntax {
   readonly argument?: Syntax;
   readonly callee?: Syntax;
   readonly declaration?: Syntax;
+  readonly discriminant?: Syntax;
   readonly exported?: Syntax;
   readonly expression?: Syntax;
   readonly id?: Syntax;
@@ -49,7 +50,8 @@ export function parse(path: string, source: string): readonly Syntax[] | undefin
     Parser.extend(tsPlugin({ jsx: path.endsWith('x') })).parse(text, { ...asModule, locations: true });
   for (const read of /\.[cm]?tsx?$/.test(path) ? [typed] : [...plainly, typed]) {
     try {
-      return childrenOf(essence(read()) as Syntax);
+      const program = read() as Syntax;
+      return childrenOf(essence(program, aliasesIn(program)) as Syntax);
     } catch {
       // The next way may fit.
     }
@@ -68,12 +70,12 @@ const wrappers = /^(?:TS(?:As|Satisfies|NonNull|Instantiation)Expression|TSTypeA
 const nothing = /^(?:EmptyStatement|TS(?:InterfaceDeclaration|TypeAliasDeclaration|Declare\w+|IndexSignature))$/;
 
 /** Stored hashes depend on this form. So it has no property that is false or empty, which a later parser may add. */
-function essence(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(essence).filter((item) => item !== undefined);
+function essence(value: unknown, aliases: readonly string[]): unknown {
+  if (Array.isArray(value)) return value.map((item) => essence(item, aliases)).filter((item) => item !== undefined);
   if (typeof value !== 'object' || value === null) return value;
   const node = value as Readonly<Record<string, unknown>>;
   const type = String(node['type']);
-  if (wrappers.test(type)) return essence(node['expression']);
+  if (wrappers.test(type)) return essence(node['expression'], aliases);
   if (nothing.test(type) || node['declare'] === true || [node['importKind'], node['exportKind']].includes('type'))
     return undefined;
   if (type === 'Literal') return { type, value: node['regex'] ?? node['value'] };
@@ -82,19 +84,34 @@ function essence(value: unknown): unknown {
   const entries = Object.keys(node)
     .filter((key) => !ignored.has(key))
     .toSorted()
-    .map((key) => [key, essence(node[key])] as const)
+    .map((key) => [key, essence(node[key], aliases)] as const)
     .filter(([, part]) => (Array.isArray(part) ? part.length > 0 : Boolean(part)));
-  return withoutSettings(Object.fromEntries(entries) as unknown as Syntax);
+  return withoutSettings(Object.fromEntries(entries) as unknown as Syntax, aliases);
 }
 
 /** The quotes of a key are a matter of style, and the limits of a checkpoint are no part of its work. */
-function withoutSettings(node: Syntax): Syntax {
+function withoutSettings(node: Syntax, aliases: readonly string[]): Syntax {
   if (node.key !== undefined && node.computed !== true)
     return { ...node, key: { type: 'Key', name: keyOf(node) ?? '' } };
   if (node.type !== 'CallExpression') return node;
   // Bundlers number the names that several files import.
-  const isCheckpoint = /^checkpoint(?:\$?\d+)?$/.test(calledBy(node));
-  return isCheckpoint ? { ...node, arguments: node.arguments?.slice(0, 1) ?? [] } : node;
+  const isNamed = /^checkpoint(?:\$?\d+)?$/.test(calledBy(node)) || aliases.includes(node.callee?.name ?? '');
+  const [work, settings, more] = node.arguments ?? [];
+  if (!isNamed || work === undefined || settings === undefined || more !== undefined) return node;
+  // A function of the project may have the same name, as in `checkpoint('Migrate', work)`.
+  const isSettings =
+    !/Literal|Function/.test(settings.type) &&
+    (settings.properties ?? []).every((property) => settingNames.test(keyOf(property) ?? 'lane'));
+  return isSettings && !/Literal|Object/.test(work.type) ? { ...node, arguments: [work] } : node;
+}
+
+const settingNames = /^(?:lane|limits|check|version)$/;
+
+/** The names under which a file imports `checkpoint`. */
+function aliasesIn(program: Syntax): string[] {
+  return childrenOf(program)
+    .flatMap(({ specifiers = [] }) => specifiers)
+    .flatMap(({ imported, local }) => (imported?.name === 'checkpoint' ? (local?.name ?? []) : []));
 }
 
 /** The name of the function or method that a call calls. Empty: it has none, or this is no call. */

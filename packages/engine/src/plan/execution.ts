@@ -47,7 +47,7 @@ export interface ExecutionOptions {
 }
 
 /** Maximum number of repetitions after a lost node, or a conflict with somebody outside of the run. */
-const mostRepetitions = 3;
+export const mostRepetitions: number = 3;
 
 interface Step {
   state: StepState;

@@ -102,7 +102,7 @@ export class Registrations {
       insertBefore === undefined ? this.#list.length : this.#list.findIndex(([other]) => other === insertBefore);
     if (after?.some((other) => this.#list.findIndex(([known]) => known === other) >= at))
       throw bad(`"${name}" cannot wait for a checkpoint behind "${insertBefore}"`);
-    this.#list = this.#list.toSpliced(at, 0, [name, { ...options }]);
+    this.#list = this.#list.toSpliced(at, 0, [name, copyOf({ ...options })]);
   }
 
   get size(): number {
@@ -178,6 +178,17 @@ function disturbance(one: Checkpoint, other: Checkpoint): string | undefined {
   if (both !== undefined) return `both write ${both}`;
   const read = shared(one.writes, other.reads) ?? shared(one.reads, other.writes);
   return read === undefined ? undefined : `one reads ${read}, and the other writes it`;
+}
+
+/** Of plain objects and lists, which a loop may fill anew for each checkpoint. All else stays what it is. */
+export function copyOf<T>(value: T, copies: Map<unknown, unknown> = new Map()): T {
+  if (typeof value !== 'object' || value === null) return value;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return value;
+  if (copies.has(value)) return copies.get(value) as T;
+  const copy = (Array.isArray(value) ? value.slice() : { ...value }) as Record<string, unknown>;
+  copies.set(value, copy);
+  for (const key of Object.keys(copy)) copy[key] = copyOf(copy[key], copies);
+  return copy as T;
 }
 
 export function bad(detail: string): EngineError {

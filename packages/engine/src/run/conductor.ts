@@ -7,15 +7,17 @@ import { EngineError } from '../errors.ts';
 import type { CodePrint, Completed } from '../plan/changes.ts';
 import { fingerprintOf } from '../plan/changes.ts';
 import type { Effect, ExecutionEvent, Failure, RunStatus } from '../plan/execution.ts';
-import { Execution } from '../plan/execution.ts';
+import { Execution, mostRepetitions } from '../plan/execution.ts';
 import type { Plan } from '../plan/plan.ts';
 import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import type { Outcome, RunOrder } from './attempt.ts';
+import { textOf } from './failure.ts';
 import type { Ended, EngineCluster } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, StepView, Taken } from './live-run.ts';
+import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
 import { RunLog } from './run-log.ts';
 import type { ResourceOptions } from './records.ts';
@@ -40,7 +42,7 @@ export interface ConductorOptions {
   readonly stopOnError: boolean;
   readonly concurrency: number;
   readonly onStep: (step: StepView, percent: number) => void;
-  readonly onLines: (lines: readonly LogLine[]) => void;
+  readonly onLine: (line: LogLine) => void;
 }
 
 export interface RunResult {
@@ -74,6 +76,7 @@ export class Conductor {
   /** Until when a job may still run on a node that does not answer. */
   #mayRunUntil: number;
   #timer: Timer | undefined;
+  #hasListenerFailed: boolean = false;
   readonly #end: Promise<RunResult>;
   #resolve: (result: RunResult) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
@@ -110,7 +113,7 @@ export class Conductor {
   /** Records that the execution has begun. */
   async begin(): Promise<void> {
     const { owner, isDryRun, plan, renewed, resources, onStep } = this.#options;
-    for (const step of this.#steps.values()) onStep(step, this.#progress.percent);
+    for (const step of this.#steps.values()) this.#tell(step.name, () => onStep(step, this.#progress.percent));
     if (!isDryRun) await owner.note([{ is: 'status', status: 'running', renewed, resources: [...resources] }]);
     else if (this.#hasCopy) await owner.rehearse(plan.kept);
   }
@@ -171,14 +174,17 @@ export class Conductor {
   async #must(job: string, checkpoint: string, args: unknown, needsValue: boolean = false): Promise<unknown> {
     const { clock } = this.#options;
     const { signal } = this.#cancel;
-    // Two jobs must never change the same thing.
-    const left = this.#mayRunUntil - clock.now();
-    if (left > 0) await pause(left, { clock, signal, holdsProcess: true });
-    signal.throwIfAborted();
-    const ended = await this.#call(job, checkpoint, { args, attempt: 1, signal, dropsValue: !needsValue });
-    if (ended.is === 'done') return ended.outcome.value;
-    signal.throwIfAborted();
-    throw new EngineError('failed', { detail: `${checkpoint}: ${ended.message}` });
+    for (let attempt = 1; ; attempt += 1) {
+      // Two jobs must never change the same thing.
+      const left = this.#mayRunUntil - clock.now();
+      if (left > 0) await pause(left, { clock, signal, holdsProcess: true });
+      signal.throwIfAborted();
+      const ended = await this.#call(job, checkpoint, { args, attempt, signal, dropsValue: !needsValue });
+      if (ended.is === 'done') return ended.outcome.value;
+      signal.throwIfAborted();
+      if (!ended.isLost || attempt > mostRepetitions)
+        throw new EngineError('failed', { detail: `${checkpoint}: ${ended.message}` });
+    }
   }
 
   async #call(
@@ -343,8 +349,26 @@ export class Conductor {
   }
 
   #write(lines: readonly LogLine[]): void {
-    const { onLines, isDryRun } = this.#options;
-    onLines(this.#log.add(isDryRun ? lines.map((line) => ({ ...line, isDryRun })) : lines));
+    const { onLine, isDryRun } = this.#options;
+    const kept = this.#log.add(isDryRun ? lines.map((line) => ({ ...line, isDryRun })) : lines);
+    for (const line of kept) this.#tell(line.checkpoint, () => onLine(line));
+  }
+
+  /** The error of a listener must not count as one of the checkpoint, which may be completed. */
+  #tell(checkpoint: string, tell: () => void): void {
+    try {
+      tell();
+    } catch (error) {
+      if (this.#hasListenerFailed) return;
+      this.#hasListenerFailed = true;
+      const { message, stack } = textOf(error, formsOf(this.#options.secrets));
+      this.#complain(checkpoint, {
+        level: 'warn',
+        message: `A listener of the execution has thrown: ${message}`,
+        fields: { stack },
+        todo: 'Correct the listener. The run goes on.',
+      });
+    }
   }
 
   #show(name: string, change: Partial<StepView>): void {
@@ -354,7 +378,7 @@ export class Conductor {
     if (state === step.state && Object.keys(change).length === 0) return;
     const next = { ...step, ...change, state };
     this.#steps.set(name, next);
-    this.#options.onStep(next, this.#progress.take(name, next.percent));
+    this.#tell(name, () => this.#options.onStep(next, this.#progress.take(name, next.percent)));
     this.#timer ??= this.#options.clock.after(reportMs, () => void this.#report());
   }
 

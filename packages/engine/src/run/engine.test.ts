@@ -447,3 +447,76 @@ describe('A process that has asked for a run', () => {
     expect((await handle.done).status).toBe('completed');
   });
 });
+
+it.each(['step', 'progress', 'line'] as const)(
+  'A listener of %s that throws undoes and stops nothing',
+  async (event) => {
+    const { disk, open } = world();
+    const engine = open().register('1', writes('1', 'a')).register('2', writes('2', 'a'));
+    const handle = engine.execute();
+    handle.on(event, () => {
+      throw new Error('no bar');
+    });
+    expect([(await handle.done).status, disk['a'], handle.percent]).toEqual(['completed', '12', 100]);
+    const warnings = await engine.log({ level: 'warn' });
+    expect(warnings.map(({ message }) => message)).toEqual(['A listener of the execution has thrown: no bar']);
+  },
+);
+
+it('A checkpoint gets its arguments as they were when it was registered', async () => {
+  const { said, open } = world();
+  const engine = open();
+  const args = { text: '' };
+  for (args.text of ['1', '2']) engine.register(args.text, { job: 'say', args });
+  await engine.execute().done;
+  expect(said).toEqual(['1', '2']);
+});
+
+it.each(['keep', 'unsay', 'restore'])('The job %s of a way back runs again if its executor is lost', async (job) => {
+  const { cluster, disk } = world();
+  const losses = new Set([job]);
+  const call: EngineCluster['call'] = async (name, args, options) => {
+    if (losses.delete(name)) throw new ClusterError('executor_lost', 'it has died');
+    return cluster.call(name, args, options);
+  };
+  const engine = new Engine({ ...cluster, call }, { run: 'test' })
+    .resource('a', { snapshot: 'keep', restore: 'restore', args: { file: 'a' } })
+    .register('1', { ...writes('1', 'a'), compensate: 'unsay' });
+  expect((await engine.execute().done).status).toBe('completed');
+  await engine.execute({ backTo: '1' }).done;
+  expect([disk['a'], losses.size]).toEqual(['', 0]);
+});
+
+it('A checkpoint that is marked as done is no longer shown as failed', async () => {
+  const engine = world().open().register('refuse', { args: {} });
+  await engine.execute().done;
+  await engine.markDone('refuse');
+  expect(await engine.overview()).toMatchObject({ status: 'completed', view: undefined });
+});
+
+it('A run goes on although no message can carry all of its arguments and tokens', async () => {
+  const { cluster, disk, said } = world();
+  const small = (answer: unknown): unknown => {
+    if (JSON.stringify(answer).length > 12_000) throw new ClusterError('not_serializable', 'it is too large');
+    return answer;
+  };
+  const actor: EngineCluster['actor'] = (kind, key) => ({
+    call: async (...call) => small(await cluster.actor(kind, key).call(...call)),
+    async *stream(...call) {
+      for await (const row of cluster.actor(kind, key).stream(...call)) yield small(row);
+    },
+  });
+  disk['a'] = 'x'.repeat(5_000);
+  const engine = new Engine({ ...cluster, actor }, { run: 'test' });
+  engine.resource('a', { snapshot: 'keep', restore: 'restore', discard: 'discard', args: { file: 'a' } });
+  for (const text of ['1', '2', '3', '4']) engine.register(text, writes(text, 'a'));
+  await engine.execute().done;
+  expect((await engine.plan({ from: '3' })).undo).toEqual(['4', '3']);
+  for await (const { completed } of engine.follow()) {
+    expect([completed.length, completed]).toEqual([4, (await engine.overview()).completed]);
+    break;
+  }
+  await engine.execute({ backTo: '2' }).done;
+  await engine.remove();
+  expect([disk['a'].slice(5_000), said.length]).toEqual(['1', 4]);
+});

@@ -18,7 +18,7 @@ import type { RunStatus } from '../plan/execution.ts';
 import type { Plan, Planning, PlanOptions, StartingPoint } from '../plan/plan.ts';
 import { planOf, startingPoints } from '../plan/plan.ts';
 import type { CheckpointOptions } from '../plan/registration.ts';
-import { aName, bad, Registrations } from '../plan/registration.ts';
+import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
 import { amendment } from './amendment.ts';
 import type { RunResult } from './conductor.ts';
 import { Conductor } from './conductor.ts';
@@ -132,7 +132,7 @@ export class Engine extends Run {
     checkOptions(options, resourceRules, { of: `the resource "${name}"` });
     for (const job of ['snapshot', 'restore'] as const)
       if (!aText.holds(options[job])) throw bad(`the resource "${name}" needs \`${job}\`, the name of a checkpoint`);
-    this.#resources.set(name, { ...options });
+    this.#resources.set(name, copyOf({ ...options }));
     return this;
   }
 
@@ -179,8 +179,11 @@ export class Engine extends Run {
     try {
       const survey = await this.#survey(taken);
       const { step, renewed, status } = amendment(survey, taken, name, completes);
-      if (step !== undefined)
+      if (step !== undefined) {
         await owner.complete({ draft: { id: `done ${name}`, from: 0, operations: [] }, step, lines: [] });
+        // The report of the last execution shows it as failed or waiting.
+        await owner.report(undefined);
+      }
       await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed }]);
       if (status !== taken.status) await this.#list(status);
     } finally {
@@ -240,9 +243,7 @@ export class Engine extends Run {
         ...{ codeOf: survey.codeOf, missing: survey.missing, renewed: survey.changes.renewed },
         checkpoints: new Map(survey.checkpoints.map((checkpoint) => [checkpoint.name, checkpoint])),
         onStep: (step, percent) => handle.tell(step, percent),
-        onLines: (lines) => {
-          for (const line of lines) handle.emit('line', line);
-        },
+        onLine: (line) => void handle.emit('line', line),
       });
       if (confirm !== undefined && !isDryRun && plan.undo.length + plan.clean.length > 0) {
         const cancelled = new Promise<false>((resolve) => void onAbort(signal, () => resolve(false)));

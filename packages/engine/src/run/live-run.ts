@@ -6,7 +6,7 @@ import type { RunStatus, StepState } from '../plan/execution.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { Level } from './lines.ts';
 import type { KeptRun } from './kept-run.ts';
-import type { CompletedStep, Leftovers, RunEvent, Tokens } from './records.ts';
+import type { CompletedStep, Leftovers, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
@@ -120,6 +120,11 @@ export class LiveRun {
     return { fence, completed, leftovers, tokens, first, node, status, mayRun, isRemoved };
   }
 
+  snapshots(): { readonly snapshots: readonly Snapshot[]; readonly resources: Resources } {
+    const { snapshots, resources } = this.state;
+    return { snapshots, resources };
+  }
+
   /** Gives a dry run a document of its own. */
   rehearse(fence: number, kept: number): void {
     this.state.check(fence);
@@ -133,7 +138,7 @@ export class LiveRun {
     throw new EngineError('unavailable', { detail: 'the owner of the run has started again during the dry run' });
   }
 
-  report(fence: number, view: RunView): void {
+  report(fence: number, view: RunView | undefined): void {
     this.state.check(fence);
     if (this.#holder?.isDryRun === true) return;
     this.#view = view;

@@ -5,6 +5,7 @@ import type { Question } from '../document/queries.ts';
 import { readPage } from '../pages.ts';
 import type { LineFilter, RunLine } from './lines.ts';
 import { explained, valueOf } from './reply.ts';
+import { valuesIn } from './rows.ts';
 
 interface Bounds {
   readonly signal?: AbortSignal;
@@ -72,6 +73,22 @@ export class OwnerClient implements DocumentPort {
   async value(handler: string, args?: unknown): Promise<unknown> {
     const answer = await this.call(handler, args);
     return 'again' in answer ? undefined : answer.value;
+  }
+
+  /** For handlers whose answer grows with the arguments and tokens of the run. */
+  async records(handler: 'overview' | 'facts' | 'snapshots'): Promise<unknown> {
+    try {
+      return await this.value(handler);
+    } catch (error) {
+      if (codeOf(error) !== 'not_serializable') throw error;
+      return this.#repeated(async () => {
+        for await (const value of valuesIn(this.#actor.stream('inRows', handler, { timeout: Infinity }))) return value;
+        throw error;
+      }).catch((second: unknown) => {
+        // An owner of an earlier build has no such handler.
+        throw codeOf(second) === 'unknown_job' ? error : second;
+      });
+    }
   }
 
   /** All lines that the filter lets through, in as many messages as they need. */

@@ -7,7 +7,8 @@ import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { explained, valueOf } from './reply.ts';
+import { explained } from './reply.ts';
+import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
 
@@ -88,7 +89,7 @@ export class Ownership {
     await this.#client.commit(draft);
   }
 
-  async report(view: RunView): Promise<void> {
+  async report(view: RunView | undefined): Promise<void> {
     await this.#client.value('report', { fence: this.#fence, view });
   }
 
@@ -107,12 +108,11 @@ export class Ownership {
       const known = this.#fence === 0 ? { isForced } : { fence: this.#fence };
       try {
         let isFirst = true;
-        for await (const row of this.#client.stream('hold', { by, isDryRun, ...known } satisfies Holding, signal)) {
-          const answer = valueOf(row);
-          if ('again' in answer) continue;
-          if (!isFirst) onOrder?.(answer.value as Order);
+        const holding: Holding = { by, isDryRun, inRows: true, ...known };
+        for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
+          if (!isFirst) onOrder?.(value as Order);
           else {
-            const first = answer.value as Taken;
+            const first = value as Taken;
             this.#fence = first.fence;
             taken(first);
           }

@@ -28,7 +28,7 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
       throw new EngineError('unavailable', {
         detail: 'its node has an earlier version of Muster, which cannot remove runs',
       });
-    const kept = (await client.value('snapshots')) as {
+    const kept = (await client.records('snapshots')) as {
       readonly snapshots: readonly Snapshot[];
       readonly resources: Resources;
     };

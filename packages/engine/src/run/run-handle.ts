@@ -70,9 +70,9 @@ export class RunHandle extends EventEmitter<RunEvents> {
   /** For the engine: a checkpoint has changed. */
   tell(step: StepView, percent: number): void {
     this.#steps.set(step.name, step);
-    this.emit('step', step);
-    if (percent === this.#percent) return;
+    const isNew = percent !== this.#percent;
     this.#percent = percent;
-    this.emit('progress', percent);
+    this.emit('step', step);
+    if (isNew) this.emit('progress', this.#percent);
   }
 }

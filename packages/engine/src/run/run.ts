@@ -8,7 +8,7 @@ import type { Facts, Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
 import { remove } from './removal.ts';
-import { valueOf } from './reply.ts';
+import { valuesIn } from './rows.ts';
 import type { ListedRun, Resources } from './records.ts';
 
 export interface RunOptions {
@@ -100,7 +100,7 @@ export class Run {
 
   protected async facts(): Promise<Facts & { readonly fence?: number }> {
     try {
-      return (await this.client.value('facts')) as Facts;
+      return (await this.client.records('facts')) as Facts;
     } catch (error) {
       // An owner of an earlier release has no such handler.
       if (!(error instanceof EngineError && error.cause instanceof ClusterError)) throw error;
@@ -110,14 +110,18 @@ export class Run {
 
   /** The state of the run now. Its status is `unknown` if nobody has executed it. */
   async overview(): Promise<Overview> {
-    return (await this.client.value('overview')) as Overview;
+    return (await this.client.records('overview')) as Overview;
   }
 
   /** The same, each time when it has changed. */
   async *follow(signal: AbortSignal = new AbortController().signal): AsyncGenerator<Overview> {
-    for await (const row of this.client.stream('follow', undefined, signal)) {
-      const answer = valueOf(row);
-      if ('value' in answer) yield answer.value as Overview;
+    const follow = (inRows?: true) =>
+      valuesIn(this.client.stream('follow', inRows, signal)) as AsyncGenerator<Overview>;
+    try {
+      yield* follow();
+    } catch (error) {
+      if (!(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
+      yield* follow(true);
     }
   }
 

@@ -9,6 +9,7 @@ import { linesAtOnce } from './lines.ts';
 import type { Order, RunView } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { reply } from './reply.ts';
+import { rowsOf } from './rows.ts';
 import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
 
 /** The arguments of `complete`. */
@@ -27,6 +28,8 @@ export interface Holding {
   readonly isForced?: boolean | undefined;
   /** Processes of earlier releases do not say that. */
   readonly isDryRun?: boolean | undefined;
+  /** The caller can put facts together from rows. */
+  readonly inRows?: boolean | undefined;
 }
 
 type Context = MessageContext<RunEvent>;
@@ -42,7 +45,7 @@ export const runs: Actor = actor({
   durable: true,
   isolation: 'shared',
   throws: 'reply',
-  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'follow', 'lines', 'tail'],
+  concurrent: ['ask', 'askInRows', 'watch', 'hold', 'report', 'overview', 'facts', 'inRows', 'follow', 'lines', 'tail'],
   init: (key) => new LiveRun(key),
   apply: (run: LiveRun, event: RunEvent) => run.apply(event),
   snapshot: (run) => run.state.keep(),
@@ -111,7 +114,7 @@ export const runs: Actor = actor({
         if (noted.length > 0) ctx.record(...noted);
       }),
 
-    async *hold(run: LiveRun, { by, fence, isForced = false, isDryRun }: Holding, ctx: Context) {
+    async *hold(run: LiveRun, { by, fence, isForced = false, isDryRun, inRows }: Holding, ctx: Context) {
       const isBack = fence !== undefined && fence === run.state.fence;
       const checked = reply(() => {
         if (fence !== undefined) run.state.check(fence);
@@ -125,11 +128,14 @@ export const runs: Actor = actor({
       const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
         if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
       });
-      for await (const row of rows)
-        yield row.is === 'value' ? { is: 'value', value: row.value ?? run.facts(ctx.node) } : row;
+      for await (const row of rows) {
+        if (row.is !== 'value' || row.value !== undefined) yield row;
+        else if (inRows === true) yield* rowsOf(run.facts(ctx.node));
+        else yield reply(() => run.facts(ctx.node));
+      }
     },
 
-    report: async (run: LiveRun, { fence, view }: { fence: number; view: RunView }) =>
+    report: async (run: LiveRun, { fence, view }: { fence: number; view: RunView | undefined }) =>
       reply(() => run.report(fence, view)),
 
     order: async (run: LiveRun, order: Order) => reply(() => run.order(order)),
@@ -138,7 +144,12 @@ export const runs: Actor = actor({
 
     facts: async (run: LiveRun, _: undefined, ctx: Context) => reply(() => run.facts(ctx.node)),
 
-    snapshots: async ({ state: { snapshots, resources } }: LiveRun) => reply(() => ({ snapshots, resources })),
+    snapshots: async (run: LiveRun) => reply(() => run.snapshots()),
+
+    /** The answer of one of those three, if no message can carry it. */
+    async *inRows(run: LiveRun, handler: 'overview' | 'facts' | 'snapshots', ctx: Context) {
+      yield* rowsOf(handler === 'facts' ? run.facts(ctx.node) : run[handler]());
+    },
 
     remove: async ({ state }: LiveRun, { fence }: { fence: number }, ctx: Context) =>
       reply(() => {
@@ -148,10 +159,10 @@ export const runs: Actor = actor({
         ctx.delete();
       }),
 
-    async *follow(run: LiveRun, _: undefined, { signal }: Context) {
+    async *follow(run: LiveRun, inRows: true | undefined, { signal }: Context) {
       while (!signal.aborted) {
         const { count } = run.wakeUp;
-        yield reply(() => run.overview());
+        yield* inRows ? rowsOf(run.overview()) : [reply(() => run.overview())];
         if (count === run.wakeUp.count) await run.wakeUp.next(signal);
       }
     },
