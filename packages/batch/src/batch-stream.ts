@@ -22,7 +22,7 @@ export interface StreamSource {
   claim(signal: AbortSignal): Promise<Claim | undefined>;
   get(meta: BatchMeta, bounds?: CallBounds): Promise<Record<string, Column>>;
   readonly remaining: Remaining;
-  watch(): Watch;
+  watch(meta: BatchMeta): Watch;
 }
 
 /** Some rows with their cells. */
@@ -97,20 +97,26 @@ export class BatchStream implements AsyncIterable<BatchPart> {
         if (read === undefined) return;
         const { claim } = read;
         const count = BatchMeta.count(read.meta);
+        /** The rows from a place on, behind the last part that has lost some. */
+        let whole = { meta: read.meta, from: 0 };
         for (let at = 0; at < count; at += size) {
           await turn();
           let part = partOf(read, at, size);
           if (read.changes.touches(part.meta)) part = await this.#again(claim, part.meta, over.signal);
           mustGoOn(signal);
           if (over.signal.aborted) return;
-          if (part.meta.rows.length === 0) continue;
+          const [given, end] = [BatchMeta.count(part.meta), Math.min(count, at + size)];
+          if (given < end - at) whole = { meta: BatchMeta.slice(read.meta, end), from: end };
+          if (given === 0) continue;
           const meta = handedOut(part.meta, taskOf(claim));
           inHand = { claim, meta };
           yield { meta, columns: part.columns };
           inHand = undefined;
           // The loop does not wait for these. If one fails, the last acknowledgement has its rows.
           if (at + size < count) acks.push(claim.ack(meta).catch(() => undefined));
-          await this.#seen.add(read.meta, Math.min(count, at + size));
+          await (given < end - at
+            ? this.#seen.add(BatchMeta.slice(meta), given)
+            : this.#seen.add(whole.meta, end - whole.from));
         }
         await Promise.all([...acks.splice(0), claim.ack()]);
         read.end();
@@ -147,7 +153,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
     const claim = await claiming;
     if (claim === undefined) return undefined;
     const renewal = renew(claim, this.#source);
-    const changes = this.#source.watch();
+    const changes = this.#source.watch(claim.meta);
     const end = (): void => (renewal.end(), changes.end(), endOf(claim).resolve());
     try {
       if (isRetry(claim)) {

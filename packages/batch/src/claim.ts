@@ -5,7 +5,7 @@ import { countOf, eachOf, type Runs } from './catalog/runs.ts';
 import type { Column, Columns } from './columns/column.ts';
 import { BatchError, reasonOf } from './errors.ts';
 import type { CallBounds, CatalogLink } from './link.ts';
-import { BatchMeta, ownMeta } from './meta.ts';
+import { BatchMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
 import { rowFigures } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
@@ -87,7 +87,7 @@ export class Claim {
 
   /** Reads the cells. @throws BatchError */
   async get(bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return await this.#parts.storage.getCurrent(ownMeta(this.meta), boundsIn('get', bounds));
+    return await this.#parts.storage.getCurrent(this.meta, boundsIn('get', bounds));
   }
 
   /**

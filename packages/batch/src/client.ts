@@ -6,7 +6,7 @@ import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
 import { BatchError, reasonOf } from './errors.ts';
 import { CatalogLink, type CallBounds } from './link.ts';
-import { ownMeta, type BatchMeta } from './meta.ts';
+import type { BatchMeta } from './meta.ts';
 import {
   boundsIn,
   checkCall,
@@ -132,7 +132,7 @@ export class BatchClient {
 
   /** Reads the cells of rows. @throws BatchError `gone`, `storage` */
   async get(meta: BatchMeta, bounds: CallBounds = {}): Promise<Record<string, Column>> {
-    return await this.#storage.getCurrent(ownMeta(meta), boundsIn('get', bounds));
+    return await this.#storage.getCurrent(meta, boundsIn('get', bounds));
   }
 
   /** The rows that have these columns, without consuming them. Default: all rows that have all columns. */
@@ -140,7 +140,8 @@ export class BatchClient {
     this.#check('list', options, { rules: listRules });
     const { partition = this.#partition, ...bounds } = options;
     const call = { op: 'locate', partition, columns: maybeNames(columns) } as const;
-    return handedOut({ partition, ...(await this.#link.ask(call, bounds)) });
+    const current = this.#storage.changed.asking();
+    return current(handedOut({ partition, ...(await this.#link.ask(call, bounds)) }));
   }
 
   /** Removes rows, or only some columns of them. Default: all rows of the partition. Their tokens can be used again. */
@@ -224,12 +225,14 @@ export class BatchClient {
     const wanted = { partition, task, columns, count, lease, ...(hasOthers && { hasOthers }) } as const;
     const isDrawn = sampler !== undefined || step !== undefined;
     const drawn = { ...wanted, sampler: sampler ?? inOrder, step: step?.toString(), ranks, rank, ...bounds };
+    const current = storage.changed.asking();
     const claiming = isDrawn
       ? draw(link, storage, drawn)
       : link.wait({ op: 'claim', ...wanted, least, key: link.newKey(), spares: true }, bounds);
     const claimed = await claiming.catch(storage.changed.ifGone(partition));
     if (claimed === 'over') return undefined;
     const claim = new Claim({ partition, task, claimed, rank, step: drawn.step, link, storage });
+    current(claim.meta);
     rowFigures.claimed(partition, task, claim.count);
     return claim;
   }
@@ -255,14 +258,15 @@ export class BatchClient {
       signal,
       claim: (own) => this.#claim(names, claimed, { ...rest, lease, signal: own }, prefetch > 0),
       get: (meta, bounds) => this.#storage.getData(meta, bounds),
-      watch: () => this.#storage.changed.watch(),
+      watch: (meta) => this.#storage.changed.watch(meta),
       remaining: (meta) => this.#storage.remaining(meta),
     });
   }
 
   /** The next rows of a task, without taking them. */
   async peek(task: string, count: number, partition: string = this.#partition): Promise<BatchMeta> {
-    return handedOut({ partition, ...(await this.#link.ask({ op: 'peek', partition, task, count })) });
+    const current = this.#storage.changed.asking();
+    return current(handedOut({ partition, ...(await this.#link.ask({ op: 'peek', partition, task, count })) }));
   }
 
   /** Lets a task see rows again that it has done or set aside. Default: all. */

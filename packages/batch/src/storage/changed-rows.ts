@@ -1,4 +1,4 @@
-import type { Runs } from '../catalog/runs.ts';
+import { eachOf, type Runs } from '../catalog/runs.ts';
 import { BatchError } from '../errors.ts';
 import type { BatchMeta } from '../meta.ts';
 
@@ -7,40 +7,102 @@ const kept = 1_000;
 
 type Span = readonly [first: number, end: number];
 
-function spanOf(rows: Runs | undefined, known: Span = [Infinity, 0]): Span {
-  if (rows === undefined) return [0, Infinity];
-  let [first, end] = known;
-  for (let at = 0; at < rows.length; at += 2) {
-    first = Math.min(first, rows[at] as number);
-    end = Math.max(end, (rows[at] as number) + (rows[at + 1] as number));
+/** Default: all. */
+function spanOf(runs: Runs | undefined): Span {
+  if (runs === undefined) return [0, Infinity];
+  let [first, end] = [Infinity, 0];
+  for (let at = 0; at < runs.length; at += 2) {
+    first = Math.min(first, runs[at] as number);
+    end = Math.max(end, (runs[at] as number) + (runs[at + 1] as number));
   }
   return [first, end];
 }
 
+const overlap = (one: Span, other: Span): boolean => one[0] < other[1] && other[0] < one[1];
+
+const hasBlockIn = ({ columns }: BatchMeta, [first, end]: Span): boolean =>
+  columns.some(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block >= first && block < end));
+
 const keyOf = (partition: string, column?: string): string => JSON.stringify([partition, column]);
 
-/** What has changed since some rows were read. */
+/** Where there were changes, and the number of the last one. */
+interface Changes {
+  readonly span: Span;
+  readonly last: number;
+}
+
+function joined(one: Changes | undefined, other: Changes): Changes {
+  if (one === undefined) return other;
+  const span = [Math.min(one.span[0], other.span[0]), Math.max(one.span[1], other.span[1])] as const;
+  return { span, last: Math.max(one.last, other.last) };
+}
+
+class ChangesByKey {
+  readonly #newer: Map<string, Changes> = new Map();
+  #older: Changes | undefined;
+
+  add(key: string, changes: Changes): void {
+    const all = joined(this.#newer.get(key), changes);
+    this.#newer.delete(key);
+    this.#newer.set(key, all);
+    for (const [oldest, known] of this.#newer) {
+      if (this.#newer.size <= kept) break;
+      this.#newer.delete(oldest);
+      this.#older = joined(this.#older, known);
+    }
+  }
+
+  after(count: number, keys: readonly string[]): Span[] {
+    const all = [this.#older, ...keys.map((key) => this.#newer.get(key))];
+    return all.flatMap((changes) => (changes !== undefined && changes.last > count ? [changes.span] : []));
+  }
+}
+
+/** Which of some rows have changed since they were read. */
 export interface Watch {
   touches(meta: BatchMeta): boolean;
   end(): void;
 }
 
+interface Change {
+  readonly partition: string;
+  readonly rows?: Runs | undefined;
+  readonly columns?: readonly string[] | undefined;
+  readonly written?: Runs | undefined;
+}
+
 /** Between which rows a client knows of removed or replaced cells. A block keeps such cells as long as it has others. */
 export class ChangedRows {
-  readonly #spans: Map<string, Span> = new Map();
+  readonly #rows: ChangesByKey = new ChangesByKey();
+  /** Of the partitions that it has emptied. */
+  readonly #blocks: ChangesByKey = new ChangesByKey();
+  readonly #watches: Set<(change: Change) => void> = new Set();
+  /** How many changes there were when each of these was asked for. */
+  readonly #asked: WeakMap<BatchMeta, number> = new WeakMap();
+  #count = 0;
 
-  /** The partitions that it has emptied, each with the block behind its last one. */
-  readonly #ends: Map<string, number> = new Map();
+  /** Call it before the catalog is asked, and its result with the answer. The changes so far do not touch that. */
+  asking(): (meta: BatchMeta) => BatchMeta {
+    const count = this.#count;
+    return (meta) => (this.#asked.set(meta, count), meta);
+  }
 
-  #olderSpan: Span = [Infinity, 0];
-  #olderEnd = 0;
-  readonly #watches: Set<ChangedRows> = new Set();
-
-  /** Knows only the changes from now on. */
-  watch(): Watch {
-    const own = new ChangedRows();
-    this.#watches.add(own);
-    return { touches: (meta) => own.touches(meta), end: () => void this.#watches.delete(own) };
+  /** Knows the changes to these cells from now on, row by row. */
+  watch(meta: BatchMeta): Watch {
+    const [span, changed] = [spanOf(meta.rows), new Set<number>()];
+    let own: ReadonlySet<number> | undefined;
+    const hear = ({ partition, rows = meta.rows, columns, written }: Change): void => {
+      if (partition !== meta.partition || !overlap(span, spanOf(rows))) return;
+      if (columns !== undefined && !meta.columns.some(({ name }) => columns.includes(name))) return;
+      if (written !== undefined && hasBlockIn(meta, spanOf(written))) return; // The claim has overtaken the put's answer.
+      own ??= new Set(eachOf(meta.rows));
+      for (const row of eachOf(rows)) if (own.has(row)) changed.add(row);
+    };
+    this.#watches.add(hear);
+    return {
+      touches: ({ rows }) => changed.size > 0 && [...eachOf(rows)].some((row) => changed.has(row)),
+      end: () => void this.#watches.delete(hear),
+    };
   }
 
   /** For `catch`: notes these rows if the error says that some are gone. Default: all rows. */
@@ -54,40 +116,24 @@ export class ChangedRows {
   /** All rows were removed, with these blocks. There are none while a checkpoint holds them. */
   empty(partition: string, blocks: Runs): void {
     if (blocks.length === 0) return this.add(partition);
-    for (const watch of this.#watches) watch.empty(partition, blocks);
-    this.#ends.delete(partition);
-    this.#ends.set(partition, spanOf(blocks)[1]);
-    for (const [oldest, end] of this.#ends) {
-      if (this.#ends.size <= kept) break;
-      this.#ends.delete(oldest);
-      this.#olderEnd = Math.max(this.#olderEnd, end);
-    }
+    for (const hear of this.#watches) hear({ partition });
+    this.#blocks.add(partition, { span: [0, spanOf(blocks)[1]], last: (this.#count += 1) });
   }
 
-  /** Default: all rows, and all columns. */
-  add(partition: string, rows?: Runs, columns?: readonly string[]): void {
+  /** After the catalog has made a change. Default: all rows, and all columns. `written`: the blocks of the new cells. */
+  add(partition: string, rows?: Runs, columns?: readonly string[], written?: Runs): void {
     if (rows?.length === 0) return;
-    for (const watch of this.#watches) watch.add(partition, rows, columns);
-    for (const key of columns?.map((name) => keyOf(partition, name)) ?? [keyOf(partition)]) {
-      const span = spanOf(rows, this.#spans.get(key));
-      this.#spans.delete(key);
-      this.#spans.set(key, span);
-    }
-    for (const [oldest, [first, end]] of this.#spans) {
-      if (this.#spans.size <= kept) break;
-      this.#spans.delete(oldest);
-      this.#olderSpan = spanOf([first, end - first], this.#olderSpan);
-    }
+    for (const hear of this.#watches) hear({ partition, rows, columns, written });
+    const changes = { span: spanOf(rows), last: (this.#count += 1) };
+    for (const name of columns ?? [undefined]) this.#rows.add(keyOf(partition, name), changes);
   }
 
   /** Whether the places of these cells may be out of date. */
-  touches({ partition, rows, columns }: BatchMeta): boolean {
-    const last = Math.max(this.#olderEnd, this.#ends.get(partition) ?? 0);
-    if (last > 0 && columns.some(({ blocks }) => blocks.some((block, at) => at % 2 === 0 && block < last))) return true;
-    if (this.#spans.size === 0) return false;
-    const [first, end] = spanOf(rows);
-    const names = [undefined, ...columns.map(({ name }) => name)];
-    const spans = [this.#olderSpan, ...names.map((name) => this.#spans.get(keyOf(partition, name)))];
-    return spans.some((span) => span !== undefined && span[0] < end && first < span[1]);
+  touches(meta: BatchMeta): boolean {
+    const [{ partition, rows, columns }, count] = [meta, this.#asked.get(meta) ?? 0];
+    if (count === this.#count) return false;
+    if (this.#blocks.after(count, [partition]).some((span) => hasBlockIn(meta, span))) return true;
+    const [own, keys] = [spanOf(rows), [keyOf(partition), ...columns.map(({ name }) => keyOf(partition, name))]];
+    return this.#rows.after(count, keys).some((span) => overlap(span, own));
   }
 }

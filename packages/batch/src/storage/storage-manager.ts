@@ -6,7 +6,7 @@ import { gathered } from '../columns/gather.ts';
 import { typeOf } from '../columns/source-type.ts';
 import { BatchError, reasonOf, wasRestored } from '../errors.ts';
 import type { CallBounds, CatalogLink } from '../link.ts';
-import type { BatchMeta } from '../meta.ts';
+import { ownMeta, type BatchMeta } from '../meta.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { readCheckpoint, writeCheckpoint, type CheckpointFacts } from './checkpoint.ts';
 import { shakeHands } from './handshake.ts';
@@ -137,7 +137,8 @@ export class StorageManager {
 
   /** Stores columns and returns where they are. Either all of it becomes visible or nothing. @throws BatchError */
   async putData(columns: Columns, target: PutTarget): Promise<BatchMeta> {
-    return handedOut((await this.putOnce(columns, target)).meta);
+    const current = this.changed.asking();
+    return current(handedOut((await this.putOnce(columns, target)).meta));
   }
 
   /** The same, and whether the rows are those of an earlier put with this token, which stay as they are. */
@@ -210,13 +211,12 @@ export class StorageManager {
       const writer = existing && { claim, task, step, check };
       return { meta: await this.#refilled(packed, meta, writer), isRepeated: true };
     }
-    if (existing !== undefined)
-      this.changed.add(
-        partition,
-        existing,
-        forms.map(({ name }) => name),
-      );
-    const { earlier, notes } = await this.#publish(blocks, { ...begun, claim, task, step, acks, check }, bounds);
+    const publishing = this.#publish(blocks, { ...begun, claim, task, step, acks, check }, bounds);
+    // Also after a failure, which may be a lost answer.
+    const { earlier, notes } = await publishing.finally(() => {
+      const names = forms.map(({ name }) => name);
+      if (existing !== undefined) this.changed.add(partition, existing, names, [begun.block, blocks.length]);
+    });
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
@@ -328,8 +328,9 @@ export class StorageManager {
   }
 
   /** The same for a `meta` that may be older than what this client knows to be removed or replaced. */
-  async getCurrent(meta: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
-    const isDoubtful = this.changed.touches(meta);
+  async getCurrent(given: BatchMeta, bounds: CallBounds): Promise<Record<string, Column>> {
+    const meta = ownMeta(given);
+    const isDoubtful = this.changed.touches(given);
     return this.getData(
       isDoubtful ? await this.#locate(meta.partition, meta.rows, meta.columns, bounds) : meta,
       bounds,
