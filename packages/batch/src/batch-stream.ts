@@ -1,6 +1,16 @@
 import { onAbort, type Clock } from '@muster/base';
 import type { ColumnForm } from './catalog/ops.ts';
-import { beginRetry, isRetry, releaseGone, renew, Suspects, taskOf, turns, withoutGone, type Claim } from './claim.ts';
+import {
+  beginRetry,
+  holderOf,
+  isRetry,
+  releaseGone,
+  renew,
+  Suspects,
+  turns,
+  withoutGone,
+  type Claim,
+} from './claim.ts';
 import { fitted, type Column } from './columns/column.ts';
 import { typeOf, withForm, withType } from './columns/source-type.ts';
 import { BatchError } from './errors.ts';
@@ -108,7 +118,7 @@ export class BatchStream implements AsyncIterable<BatchPart> {
           const [given, end] = [BatchMeta.count(part.meta), Math.min(count, at + size)];
           if (given < end - at) whole = { meta: BatchMeta.slice(read.meta, end), from: end };
           if (given === 0) continue;
-          const meta = handedOut(part.meta, taskOf(claim));
+          const meta = handedOut(part.meta, holderOf(claim));
           inHand = { claim, meta };
           yield { meta, columns: part.columns };
           inHand = undefined;

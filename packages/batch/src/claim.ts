@@ -9,7 +9,7 @@ import { BatchMeta } from './meta.ts';
 import { boundsIn } from './options.ts';
 import { rowFigures } from './row-figures.ts';
 import type { Remaining } from './seen-rows.ts';
-import { handedOut, isOptions, originOf, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
+import { handedOut, isOptions, originOf, rowsIn, runsFrom, type Holder, type SomeRows } from './some-rows.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
 /** The partition that some rows name, if they do. */
@@ -39,9 +39,9 @@ export class Suspects {
   }
 }
 
-/** The task of a claim, or of rows that came from one. */
-export const taskOf = (rows: SomeRows | undefined): string | undefined =>
-  originOf(rows instanceof Claim ? rows.meta : rows)?.task;
+/** Of a claim, or of rows that came from one. */
+export const holderOf = (rows: SomeRows | undefined): Holder | undefined =>
+  originOf(rows instanceof Claim ? rows.meta : rows)?.holder;
 
 const partsOf = new WeakMap<Claim, ClaimParts>();
 
@@ -70,7 +70,7 @@ export class Claim {
     this.id = claim;
     this.meta = handedOut(
       { partition: parts.partition, rows: [...rows], columns, ...(notes && { notes }) },
-      parts.task,
+      { task: parts.task, claim },
     );
     this.#parts = parts;
     partsOf.set(this, parts);

@@ -1,7 +1,7 @@
 import { isInteger, isObject, shown, systemClock } from '@muster/base';
 import type { CatalogStatus, TaskStatus } from './catalog/ops.ts';
 import { BatchStream } from './batch-stream.ts';
-import { Claim, partitionOf, taskOf } from './claim.ts';
+import { Claim, holderOf, partitionOf } from './claim.ts';
 import { formFor, type Column, type Columns } from './columns/column.ts';
 import { KeyedRows } from './keyed-rows.ts';
 import { BatchError, reasonOf } from './errors.ts';
@@ -109,7 +109,8 @@ export class BatchClient {
   async put(columns: Columns, options: BatchPutOptions = {}): Promise<BatchMeta> {
     this.#check('put', options, { rules: putRules });
     const { rows, room, partition = partitionOf(rows) ?? room?.partition ?? this.#partition, ...rest } = options;
-    const target = { partition, rows: rows && runsFrom(rows), room: room?.id, task: taskOf(rows), ...rest };
+    const { task, claim: lentBy } = holderOf(rows) ?? {};
+    const target = { partition, rows: rows && runsFrom(rows), room: room?.id, task, lentBy, ...rest };
     return await this.#storage.putData(columns, target);
   }
 

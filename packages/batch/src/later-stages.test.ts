@@ -2,7 +2,7 @@ import { systemClock } from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '@muster/store';
 import { expect, it } from 'vitest';
-import { BatchClient, BatchMeta, groupsOf, memoryCatalog, toArrow, type Sampler } from './index.ts';
+import { BatchClient, BatchMeta, groupsOf, memoryCatalog, toArrow, type Claim, type Sampler } from './index.ts';
 import { connectorBlocks } from './storage/connector-blocks.ts';
 
 const open = () => BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
@@ -131,4 +131,25 @@ it('Metas with different columns are not joined, in either order', async () => {
 it('Cells that Arrow cannot hold are refused', async () => {
   await expect(toArrow({ text: [['\u{1F600}'.slice(0, 1)]] })).rejects.toThrow('surrogate');
   await expect(toArrow({ map: [new Map([[null, 1]])] })).rejects.toThrow('null as a key');
+});
+
+it('A put with the rows of a claim is refused after its lease, also with a part of its meta', async () => {
+  const clock = virtualClock();
+  await using batches = await BatchClient.open({
+    catalog: memoryCatalog({ clock }),
+    storage: { kind: 'memory' },
+    clock,
+  });
+  await batches.put({ x: [0] });
+  await batches.finish();
+  const late = (await batches.claim(['x'], 1, { task: 't', lease: 100 })) as Claim;
+  clock.advance(200);
+  const parts: BatchMeta[] = [];
+  for await (const { meta } of batches.stream(['x'], { task: 't' })) parts.push(meta);
+  await batches.reset('t');
+  await batches.put({ y: ['good'] }, { rows: BatchMeta.concat(parts) });
+  const { meta } = late;
+  for (const rows of [late, meta, BatchMeta.rows(meta), BatchMeta.concat([BatchMeta.slice(meta)])])
+    await expect(batches.put({ y: ['late'] }, { rows })).rejects.toMatchObject({ code: 'expired' });
+  expect(await batches.get(await batches.list(['y']))).toEqual({ y: ['good'] });
 });

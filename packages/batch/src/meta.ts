@@ -80,7 +80,7 @@ export const BatchMeta = {
 
   /** The rows, in order. */
   rows: (meta: BatchMeta): number[] =>
-    numbersFor([...eachOf(checked(meta, ['rows']).rows)], meta.partition, originOf(meta)?.task),
+    numbersFor([...eachOf(checked(meta, ['rows']).rows)], meta.partition, originOf(meta)?.holder),
 
   /** Row numbers as a meta has them: `[first, count, …]`. */
   runs(rows: Iterable<number>): Runs {
@@ -94,7 +94,7 @@ export const BatchMeta = {
   slice(meta: BatchMeta, start: number = 0, end: number = Infinity): BatchMeta {
     const [from, to] = [placeIn(checked(meta), start), placeIn(meta, end)];
     const columns = meta.columns.map((column) => ({ ...column, blocks: slicePlaces(column.blocks, from, to) }));
-    return handedOut({ ...meta, rows: sliceRuns(meta.rows, from, to), columns }, originOf(meta)?.task);
+    return handedOut({ ...meta, rows: sliceRuns(meta.rows, from, to), columns }, originOf(meta)?.holder);
   },
 
   /** The same rows with only these columns. @throws BatchError `bad_request` if one is missing */
@@ -127,7 +127,7 @@ export const BatchMeta = {
     });
     return handedOut(
       { ...meta, rows: runsOf(Array.from(order, (at) => rows[at] as number)), columns },
-      originOf(meta)?.task,
+      originOf(meta)?.holder,
     );
   },
 
@@ -146,9 +146,11 @@ export const BatchMeta = {
       const width = whole.every((part) => part.width === column.width) ? column.width : -1;
       return { ...column, width, blocks: placesOf(whole.flatMap(({ blocks }) => [...blocksIn(blocks)])) };
     });
-    const tasks = new Set(metas.map((meta) => originOf(meta)?.task));
+    const [one, ...others] = new Set(metas.map((meta) => originOf(meta)?.holder));
+    const isOneTask = one !== undefined && others.every((other) => other?.task === one.task);
+    const holder = others.length === 0 ? one : isOneTask ? { task: one.task } : undefined;
     const rows = runsOf(metas.flatMap((meta) => [...eachOf(meta.rows)]));
-    return handedOut({ ...first, rows, columns, ...notesOf(metas) }, tasks.size === 1 ? [...tasks][0] : undefined);
+    return handedOut({ ...first, rows, columns, ...notesOf(metas) }, holder);
   },
 
   /** Joins different columns of the same rows. If a column is in several, the last one counts. */

@@ -6,13 +6,18 @@ import { BatchError, unclearRows } from './errors.ts';
 /** Some rows of a claim: row numbers, or what `BatchMeta` functions return. */
 export type SomeRows = Iterable<number> | Pick<Located, 'rows'>;
 
+/** Who has claimed some rows. Rows of several claims have only their task. */
+export interface Holder {
+  readonly task: string;
+  readonly claim?: number;
+}
+
 /** What a list of rows does not say by itself. */
 interface Origin {
   /** `[4, 7]` may be two rows, or seven from row 4 on. */
   readonly areRuns: boolean;
   readonly partition: string | undefined;
-  /** The task that has claimed them. */
-  readonly task: string | undefined;
+  readonly holder: Holder | undefined;
 }
 
 /** Of the lists that callers get. */
@@ -24,12 +29,12 @@ const areRuns = (list: object): boolean => origins.get(list)?.areRuns === true;
 export const originOf = (some: SomeRows | undefined): Origin | undefined =>
   origins.get(some as object) ?? origins.get((some as Located | undefined)?.rows as object);
 
-/** Notes that a caller gets these `rows` as runs. `task`: who has claimed them. */
+/** Notes that a caller gets these `rows` as runs. */
 export function handedOut<Some extends Pick<Located, 'rows'> & { readonly partition?: string }>(
   some: Some,
-  task?: string,
+  holder?: Holder,
 ): Some {
-  origins.set(some.rows, { areRuns: true, partition: some.partition, task });
+  origins.set(some.rows, { areRuns: true, partition: some.partition, holder });
   return counted(some);
 }
 
@@ -44,8 +49,8 @@ const uncounted = new WeakSet<Runs>();
 export const isUncounted = (runs: Runs | undefined): boolean => runs !== undefined && uncounted.has(runs);
 
 /** Notes that a caller gets these row numbers of a task. */
-export function numbersFor(rows: number[], partition: string, task: string | undefined): number[] {
-  origins.set(rows, { areRuns: false, partition, task });
+export function numbersFor(rows: number[], partition: string, holder: Holder | undefined): number[] {
+  origins.set(rows, { areRuns: false, partition, holder });
   return rows;
 }
 

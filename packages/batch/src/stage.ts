@@ -1,5 +1,5 @@
 import { onAbort, shown, Slots, type Clock } from '@muster/base';
-import { beginRetry, isRetry, renew, taskOf, turns, withoutGone, type Claim } from './claim.ts';
+import { beginRetry, holderOf, isRetry, renew, turns, withoutGone, type Claim } from './claim.ts';
 import { pick, lengthOf, type Column, type Columns } from './columns/column.ts';
 import { BatchError } from './errors.ts';
 import { BatchMeta } from './meta.ts';
@@ -165,7 +165,7 @@ export class Stage {
     let made: Columns | void;
     try {
       const result = this.#parts.work(cells, {
-        rows: numbersFor([...rows], meta.partition, taskOf(claim)),
+        rows: numbersFor([...rows], meta.partition, holderOf(claim)),
         drop,
         signal,
       });

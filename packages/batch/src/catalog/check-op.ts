@@ -63,6 +63,7 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
     units: maybe(whole),
     born: maybe(text),
     claim: maybe(positive),
+    lentBy: maybe(positive),
     task: maybe(text),
     step: maybe(text),
     acks: maybe(isSwitch),

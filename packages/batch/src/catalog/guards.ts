@@ -17,10 +17,12 @@ export function checkWriter(catalog: CatalogState, op: Change, now: number): voi
   // A put that has ended is published again if the answer was lost.
   if (op.op !== 'clear' && (op.op !== 'publish' || !catalog.puts.has(op.put))) return;
   if (op.op === 'publish' && op.born !== undefined && op.born !== catalog.born) throw wasRestored();
-  if (op.claim === undefined) return;
-  if (catalog.failed.has(op.claim) || (catalog.claims.get(op.claim)?.until ?? Infinity) <= now)
-    throw new BatchError('expired', `claim ${op.claim}`);
-  if (op.op === 'publish') checkEndedRows(catalog, catalog.puts.get(op.put) as Put, { ...op, claim: op.claim });
+  const claim = op.claim ?? (op.op === 'publish' ? op.lentBy : undefined);
+  if (claim === undefined) return;
+  if (catalog.failed.has(claim) || (catalog.claims.get(claim)?.until ?? Infinity) <= now)
+    throw new BatchError('expired', `claim ${claim}`);
+  if (op.op === 'publish' && op.claim !== undefined)
+    checkEndedRows(catalog, catalog.puts.get(op.put) as Put, { ...op, claim: op.claim });
 }
 
 /**

@@ -108,6 +108,8 @@ export type Change =
       readonly born?: string | undefined;
       /** The claim whose lease must not be over. */
       readonly claim?: number | undefined;
+      /** In place of `claim`: one of which only the lease counts. */
+      readonly lentBy?: number | undefined;
       /** The task of that claim, which may have been reset. Without a claim, it only says who writes these columns. */
       readonly task?: string | undefined;
       /** The step of that claim, whose rows another rank may have given back. */

@@ -45,3 +45,11 @@ it('A removal that cannot delete the list fails with `storage`, and the next one
   await batches.removeCheckpoint(storage, 'last');
   expect(objects.size).toBe(0);
 });
+
+it('A storage that throws when it is read fails a list and a removal with `storage`', async () => {
+  const { batches, storage } = await lab(() => undefined);
+  const cause = new Error('busy');
+  const failing = { ...storage, getMany: () => Promise.reject(cause) };
+  await expect(batches.checkpoints(failing)).rejects.toMatchObject({ code: 'storage', cause });
+  await expect(batches.removeCheckpoint(failing, 'last')).rejects.toMatchObject({ code: 'storage', cause });
+});

@@ -1,7 +1,16 @@
 import { pause, systemClock, type Clock } from '@muster/base';
-import { BatchError, reasonOf } from '../errors.ts';
 import { newPrefix, type BlockStore } from './block-store.ts';
-import { copiesIn, hashOf, isDamage, manifestOf, readObject, valueOf, writeObject, type Manifest } from './manifest.ts';
+import {
+  asStorageError,
+  copiesIn,
+  hashOf,
+  isDamage,
+  manifestOf,
+  readObject,
+  valueOf,
+  writeObject,
+  type Manifest,
+} from './manifest.ts';
 
 /** Storages cannot list, so one object has the names of all checkpoints. Its own is too long to be one of them. */
 const index = 'checkpoints'.padEnd(84, '-');
@@ -102,9 +111,7 @@ export function removeCheckpoint(storage: BlockStore, name: string, clock: Clock
 
 /** @throws BatchError `storage` */
 async function erase(storage: BlockStore, names: readonly string[]): Promise<void> {
-  const replies = await storage.deleteMany(names.map((name) => ({ name }))).catch((cause: unknown) => {
-    throw new BatchError('storage', reasonOf(cause), { cause });
-  });
+  const replies = await storage.deleteMany(names.map((name) => ({ name }))).catch(asStorageError);
   for (const reply of replies) valueOf(reply);
 }
 

@@ -89,8 +89,13 @@ export function valueOf<T>(reply: Reply<T> | undefined): T | undefined {
   return reply?.value;
 }
 
+/** For `catch`, since a caller's own storage may throw in place of a reply. @throws BatchError */
+export function asStorageError(cause: unknown): never {
+  throw cause instanceof BatchError ? cause : new BatchError('storage', reasonOf(cause), { cause });
+}
+
 export async function readObject(storage: BlockStore, name: string): Promise<Uint8Array | undefined> {
-  return valueOf((await storage.getMany([{ name }]))[0]);
+  return valueOf((await storage.getMany([{ name }]).catch(asStorageError))[0]);
 }
 
 /** What the units that answer have under this name. None if the storage has no units. */
@@ -106,7 +111,7 @@ export async function writeObject(
   bytes: Uint8Array,
   replaces = true,
 ): Promise<void> {
-  const note = valueOf((await storage.putMany([{ name, bytes, replaces }]))[0]);
+  const note = valueOf((await storage.putMany([{ name, bytes, replaces }]).catch(asStorageError))[0]);
   if (note === undefined || (await readObject(storage, name).catch(() => undefined)) !== undefined) return;
   await storage.deleteMany([{ name, note }]).catch(() => undefined);
   throw new BatchError(

@@ -33,6 +33,8 @@ export interface PutTarget extends CallBounds {
   readonly room?: number | undefined;
   /** The number of the claim that has the rows. After its lease, the put is refused. */
   readonly claim?: number | undefined;
+  /** In place of `claim`: one of which only the lease counts. */
+  readonly lentBy?: number | undefined;
   /** The task and the step of that claim. A task without a claim only says who writes these columns. */
   readonly task?: string | undefined;
   readonly step?: string | undefined;
@@ -180,6 +182,7 @@ export class StorageManager {
       isKey = false,
       room,
       claim,
+      lentBy,
       task,
       step,
       acks,
@@ -208,10 +211,10 @@ export class StorageManager {
     if (begun.put === 0) {
       mustBeSame(token, existing, begun.rows);
       const meta = await this.#locate(partition, existing ?? begun.rows, forms);
-      const writer = existing && { claim, task, step, check };
+      const writer = existing && { claim, lentBy, task, step, check };
       return { meta: await this.#refilled(packed, meta, writer), isRepeated: true };
     }
-    const publishing = this.#publish(blocks, { ...begun, claim, task, step, acks, check }, bounds);
+    const publishing = this.#publish(blocks, { ...begun, claim, lentBy, task, step, acks, check }, bounds);
     // Also after a failure, which may be a lost answer.
     const { earlier, notes } = await publishing.finally(() => {
       const names = forms.map(({ name }) => name);
@@ -265,7 +268,15 @@ export class StorageManager {
   /** Writes blocks and makes them visible. `earlier`: the rows of the put that had the same token, if there was one. */
   async #publish(
     blocks: readonly Block[],
-    { claim, task, step, acks, check, ...begun }: Begun & Pick<PutTarget, 'claim' | 'task' | 'step' | 'acks' | 'check'>,
+    {
+      claim,
+      lentBy,
+      task,
+      step,
+      acks,
+      check,
+      ...begun
+    }: Begun & Pick<PutTarget, 'claim' | 'lentBy' | 'task' | 'step' | 'acks' | 'check'>,
     bounds: CallBounds,
   ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
     for (;;) {
@@ -282,6 +293,7 @@ export class StorageManager {
           units,
           born,
           claim,
+          lentBy,
           task,
           step,
           acks,
