@@ -43,7 +43,23 @@ const typeForm = new RegExp(`^([${typeLetters}]+(\\.[${typeLetters}]+)*)?$`, 'u'
 const isName = (name: unknown): name is string => typeof name === 'string' && nameForm.test(name);
 const isRecord = (value: unknown): value is Fields => isObject(value);
 
-export function checkName(name: string): void {
+export function wrongValue(rule: string, value: unknown): EngineError {
+  const got = value instanceof Promise ? 'a promise, so an `await` is missing' : shown(value);
+  return new EngineError('bad_options', { detail: `${rule}; got ${got}` });
+}
+
+/** What these hold is in none of their keys, so it would be lost. */
+function hidesContent(value: unknown): boolean {
+  return value instanceof Promise || value instanceof Map || value instanceof Set;
+}
+
+export function checkFields(fields: unknown): void {
+  if (typeof fields !== 'object' || fields === null || hidesContent(fields))
+    throw wrongValue('fields must be an object such as { port: 80 }', fields);
+}
+
+export function checkName(name: unknown): void {
+  if (typeof name !== 'string') throw wrongValue('a name must be a text', name);
   if (!nameForm.test(name))
     throw new EngineError('bad_options', {
       detail: `the name ${JSON.stringify(name)} must have at most 256 characters, and no control characters`,
@@ -53,8 +69,9 @@ export function checkName(name: string): void {
 /** `isAnyName`: it is for no document. @throws EngineError `bad_options` */
 export function levelOf(node: unknown, isAnyName: boolean = false): Level {
   if (Array.isArray(node)) return isNested(node) ? imported('', node) : imported('', { value: node });
-  if (!isRecord(node)) throw new EngineError('bad_options', { detail: `a node must be an object; got ${shown(node)}` });
+  if (!isRecord(node) || hidesContent(node)) throw wrongValue('a node must be an object', node);
   const { type = '', name: given = '', fields = {}, children = [], ...rest } = node;
+  if (isRecord(fields)) checkFields(fields);
   const name = typeof given === 'number' ? String(given) : given;
   // A node that was read is copied without its place.
   const isRead =

@@ -6,7 +6,7 @@ import type { Path, Step } from './paths.ts';
 import { nameIn, parsePath, withPaths } from './paths.ts';
 import type { NodeRecord, Tree } from './tree.ts';
 import { childrenIn, childrenNamed, pathIn, recordIn, revisionOf, rootId, subtreeIn, waysUp } from './tree.ts';
-import { own, storedName } from './values.ts';
+import { isPlain, own, storedName } from './values.ts';
 
 /** Selects nodes below another one. */
 export interface Filter {
@@ -119,7 +119,7 @@ function substituted(tree: Tree, text: string, options: TextOptions, mayRead: Ma
   const known = new Map<string, string>();
   const searches: Searches = new Map();
   const textOf = (path: string): string => {
-    const texts = valuesOf(tree, path, mayRead, searches).map((value) => String(value));
+    const texts = valuesOf(tree, path, mayRead, searches).map((value) => asText(value, path));
     if (texts.length === 0) throw new EngineError('not_found', { detail: `%{${nameIn(path)}} has no value` });
     return texts.map((each) => (quote ? JSON.stringify(each) : each)).join(separator);
   };
@@ -128,6 +128,14 @@ function substituted(tree: Tree, text: string, options: TextOptions, mayRead: Ma
     known.set(path, result);
     return result;
   });
+}
+
+function asText(value: unknown, path: string): string {
+  if ([value].flat(Infinity).some((each) => isPlain(each) || each instanceof Map || each instanceof Set))
+    throw new EngineError('bad_options', {
+      detail: `%{${nameIn(path)}} holds an object, which has no text; read it with \`values\``,
+    });
+  return String(value);
 }
 
 /** The nodes below others by name, for a question with many paths such as `//name`. `undefined`: it was searched once. */

@@ -1,4 +1,5 @@
 import { EngineError } from '../errors.ts';
+import { wrongValue } from './new-node.ts';
 import { strictPath, withPaths } from './paths.ts';
 import type { DocumentNode, Filter, Question, TextOptions } from './queries.ts';
 import { page } from './queries.ts';
@@ -8,7 +9,9 @@ import { rootId, volatileId } from './tree.ts';
 export type NodeRef = string | { readonly id: string };
 
 export function idOf(ref: NodeRef): string {
-  return typeof ref === 'string' ? ref : ref.id;
+  const id = typeof ref === 'string' ? ref : (ref as { readonly id?: unknown } | undefined)?.id;
+  if (typeof id !== 'string') throw wrongValue('a node or its id is needed', ref);
+  return id;
 }
 
 /** Reads nodes of a document. Each call sees one revision, whatever the size of the document. */

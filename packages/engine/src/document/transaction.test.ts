@@ -173,3 +173,39 @@ describe('A transaction', () => {
     expect(change.draft().operations).toMatchObject([{ fields: { a: 1, b: 1, c: 1 } }]);
   });
 });
+
+describe('A transaction', () => {
+  const promise = Promise.resolve({ name: 'b' }) as never;
+
+  it.each<[string, (change: Transaction, id: string) => unknown, string]>([
+    ['a promise as the node to change', (change) => change.set(promise, {}), '`await` is missing'],
+    ['a promise as the node to read', (change) => change.get(promise), '`await` is missing'],
+    ['a promise as fields', (change, id) => change.set(id, promise), '`await` is missing'],
+    ['a promise as a child', (change, id) => change.insert(id, { children: [promise] }), '`await` is missing'],
+    ['a list as a place', (change, id) => change.insert(change.root, {}, { before: [{ id }] as never }), 'its id'],
+    ['a Map as fields', (change, id) => change.insert(id, { fields: new Map([['a', 1]]) as never }), 'Fields must'],
+    ['a text as fields', (change, id) => change.set(id, 'port' as never), 'Fields must'],
+    ['a missing name', (change, id) => change.rename(id, undefined as never), 'A name must'],
+    ['an object in a text', (change, id) => (change.set(id, { b: [{}] }), change.substitute('%{/a.b}')), 'no text'],
+  ])('refuses %s', async (_, act, message) => {
+    await expect(new Document().update(async (change) => act(change, await change.ensure('/a')))).rejects.toThrow(
+      message,
+    );
+  });
+
+  it('finds a node by the number that it was renamed to', async () => {
+    const document = new Document();
+    await document.update(async (change) => change.rename(await change.ensure('/a'), 5 as never));
+    expect(await document.values('/5.name')).toEqual(['5']);
+  });
+
+  it('changes a node once for all fields that it sets between insertions', async () => {
+    const document = new Document();
+    const change = document.begin();
+    for (const name of ['a', 'b', 'c']) change.set(change.root, { [name]: change.insert(change.root, { name }) });
+    expect(change.draft().operations).toHaveLength(4);
+    change.set(change.root, { a: undefined });
+    await change.commit();
+    expect(Object.keys((await document.one('/')).fields)).toEqual(['b', 'c']);
+  });
+});

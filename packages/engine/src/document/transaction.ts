@@ -1,8 +1,8 @@
 import { valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { Level, NewNode } from './new-node.ts';
-import { checkLevel, checkName, levelOf, rootType } from './new-node.ts';
-import type { Operation } from './operations.ts';
+import { checkFields, checkLevel, checkName, levelOf, rootType } from './new-node.ts';
+import type { Assign, Operation } from './operations.ts';
 import type { Draft } from './owner.ts';
 import { nameIn } from './paths.ts';
 import type { DocumentPort, OwnerReply } from './port.ts';
@@ -55,8 +55,8 @@ export class Transaction extends Reader {
   readonly #operations: Operation[];
   /** Number of operations that the owner has received. */
   #told: number = 0;
-  /** Number of operations that may have left this object, and so must stay as they are. */
-  #sealed: number;
+  /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
+  readonly #sets: Map<string, Assign> = new Map();
   #size: Size = { bytes: 0, items: 0, levels: 0 };
   readonly #readings: Readings = new Readings();
   /** Ids that `ensure` has found, by parent and name. */
@@ -72,7 +72,6 @@ export class Transaction extends Reader {
   constructor(seams: TransactionSeams, before: readonly Operation[] = []) {
     super();
     this.#operations = [...before];
-    this.#sealed = before.length;
     this.#seams = seams;
     this.id = seams.newId();
   }
@@ -116,12 +115,14 @@ export class Transaction extends Reader {
    * conflict.
    */
   set(node: NodeRef, fields: Fields): void {
+    checkFields(fields);
     this.#do({ do: 'set', id: idOf(node), fields, since: sinceOf(node) });
   }
 
   rename(node: NodeRef, name: string): void {
-    checkName(name);
-    this.#do({ do: 'set', id: idOf(node), name, fields: {}, since: sinceOf(node) });
+    const text = typeof name === 'number' ? String(name) : name;
+    checkName(text);
+    this.#do({ do: 'set', id: idOf(node), name: text, fields: {}, since: sinceOf(node) });
   }
 
   /** Moves a node with all below it. */
@@ -208,7 +209,7 @@ export class Transaction extends Reader {
     // The size is a lower bound, so much of the room stays free.
     const room = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
     const read = hasReadings ? this.#readings.pack(room) : undefined;
-    this.#sealed = this.#operations.length;
+    this.#sets.clear();
     const operations = this.#operations.slice(from);
     return { id: this.id, base: this.#base, from, operations, ...(scope && { scope }), ...(read && { read }) };
   }
@@ -255,8 +256,8 @@ export class Transaction extends Reader {
   #do(operation: Operation): void {
     const size = { ...this.#size };
     const next = this.#copied(operation, size);
-    const last = this.#operations.length > this.#sealed ? this.#operations.at(-1) : undefined;
-    if (last?.do !== 'set' || next.do !== 'set' || last.id !== next.id || last.since !== next.since || 'name' in next)
+    const last = this.#sets.get(next.id);
+    if (last === undefined || next.do !== 'set' || last.since !== next.since || 'name' in next)
       return this.#add([next], size);
     // The owner copies all fields of a node for each operation, so a loop over many fields becomes one.
     this.#check();
@@ -270,7 +271,11 @@ export class Transaction extends Reader {
     for (const operation of operations) {
       this.#operations.push(operation);
       if (operation.do === 'insert') this.#ensured.delete(`${operation.place.parent}/${operation.name}`);
-      else if (operation.do !== 'set' || operation.name !== undefined) this.#ensured.clear();
+      else if (operation.do !== 'set' || operation.name !== undefined) {
+        this.#ensured.clear();
+        this.#sets.clear();
+      }
+      if (operation.do === 'set') this.#sets.set(operation.id, operation);
     }
   }
 

@@ -12,7 +12,7 @@ const value = fc.oneof(
   fc.constant(null),
   fc.array(text),
   fc.constantFrom('\u0001\r', '\ud800\uffff', Number.NaN, -0, 1n, undefined, new Date(0), Buffer.from('a')),
-  fc.constantFrom([], ['a ', ''], ['a', '']),
+  fc.constantFrom([], ['a ', ''], ['a', ''], [' '], ['', ' '], [' a']),
   fc.constantFrom([new Map([[1, new Set(['a'])]])], { at: new Float32Array([1.5]) }),
 );
 const { tree } = fc.letrec<{ tree: NewNode }>((tie) => ({
@@ -45,6 +45,9 @@ describe('A tree as XML', () => {
     '<project>\n  <version>1.4.0</version>\n</project>',
     '<p text="attribute">one <b>two</b> three</p>',
     '<p>Hello <b>dear</b> <i>reader</i></p>',
+    '<p>Press\n<b>Enter</b>\n<i>now</i></p>',
+    '<p>un<b><i>do</i></b>ne</p>',
+    '<p>a<b> x </b>c<b><i>d</i> <i>e</i></b><b> </b>f</p>',
     '<outline text="News"/>',
     '<größe xmlns:x="urn:x" x:für="ü" __proto__="a"/>',
   ])('is written as it was read: %s', (xml) => {

@@ -31,28 +31,31 @@ const mostIndents = 32;
  */
 export function toXml(node: NewNode): string {
   const texts: string[] = [];
-  const open: Generator<string | Level, void>[] = [written(levelOf(node, true), 0)];
+  const open = [written(levelOf(node, true), 0, false)];
   for (let element = open.at(-1); element !== undefined; element = open.at(-1)) {
     const { value } = element.next();
     if (value === undefined) open.pop();
     else if (typeof value === 'string') texts.push(value);
-    else checkLevel(open.push(written(value, open.length)));
+    else checkLevel(open.push(written(value.child, open.length, value.isInText)));
   }
   return texts.join('');
 }
 
-/** The texts of an element, with its children in their places. */
-function* written({ type, name, fields, children }: Level, depth: number): Generator<string | Level, void> {
+type Piece = string | { readonly child: Level; readonly isInText: boolean };
+
+/** The texts of an element, with its children in their places. `isInText`: an element above it has text. */
+function* written({ type, name, fields, children }: Level, depth: number, isInText: boolean): Generator<Piece, void> {
   const isTag = nameForm.test(type) && type !== plainTag && type !== fieldTag;
   const tag = isTag ? type : plainTag;
   const text = own(fields, 'text');
   const given = own(fields, textParts);
   const wasAttribute = isInner(text) && isDeepStrictEqual(given, []);
   const hasText = isInner(text) && !wasAttribute;
-  const hasParts = hasText && areParts(given, children.length) && given.join('').trim() === text;
+  const whole = hasText ? text : isInText && !Object.hasOwn(fields, 'text') ? '' : undefined;
+  const hasParts = areParts(given, children.length, isInText) && given.join('').trim() === whole;
   const parts = hasParts ? given : hasText ? [text] : [];
   // White space would become a part of the text.
-  const line = (level: number): string => (hasText ? '' : `\n${'  '.repeat(Math.min(level, mostIndents))}`);
+  const line = (level: number): string => (hasText || isInText ? '' : `\n${'  '.repeat(Math.min(level, mostIndents))}`);
   let head =
     tag + (isTag || type === '' ? '' : attribute('_type', type)) + (name === '' ? '' : attribute('name', name));
   let inner = '';
@@ -63,9 +66,10 @@ function* written({ type, name, fields, children }: Level, depth: number): Gener
       head += attribute(key, value);
     else inner += line(depth + 1) + fieldElement(field, value);
   }
-  if (inner === '' && !hasText && children.length === 0) return yield `<${head}/>`;
+  if (inner === '' && parts.length === 0 && children.length === 0) return yield `<${head}/>`;
   yield `<${head}>${inner}${content(parts[0])}`;
-  for (const [at, child] of children.entries()) yield* [line(depth + 1), child(), content(parts[at + 1])];
+  for (const [at, child] of children.entries())
+    yield* [line(depth + 1), { child: child(), isInText: isInText || hasText }, content(parts[at + 1])];
   yield `${line(depth)}</${tag}>`;
 }
 
@@ -78,15 +82,16 @@ function isInner(value: unknown): value is string {
   return isText(value) && value !== '' && value === value.trim();
 }
 
-function areParts(parts: unknown, children: number): parts is string[] {
-  return Array.isArray(parts) && parts.length === children + 1 && parts.every(isText) && isMixed(parts);
+function areParts(parts: unknown, children: number, isInText: boolean): parts is string[] {
+  return Array.isArray(parts) && parts.length === children + 1 && parts.every(isText) && isMixed(parts, isInText);
 }
 
-/** Whether the text alone would lose something. White space with a line break is only layout; other space parts words. */
-function isMixed([first = '', ...rest]: readonly string[]): boolean {
+/** Whether the text alone would lose something. White space parts words, except at the ends of the outermost text. */
+function isMixed([first = '', ...rest]: readonly string[], isInText: boolean): boolean {
+  if (isInText) return first !== first.trim() || rest.some((part) => part !== '');
   if (rest.length === 0) return false;
   const between = [first.slice(first.trimEnd().length), ...rest.slice(0, -1)];
-  return rest.some((part) => part.trim() !== '') || between.some((space) => space !== '' && !space.includes('\n'));
+  return rest.some((part) => part.trim() !== '') || between.some((space) => space !== '');
 }
 
 function fieldElement(field: string, value: unknown): string {
@@ -143,10 +148,11 @@ export function fromXml(xml: string | Uint8Array): NewNode {
   const { top, plain } = parsedXml(xml);
   if (top.nodeName === fieldTag) throw wrongXml(`<${fieldTag}> must be inside of a node`);
   const root = nodeOf(top, plain);
-  const waiting: [Element, Read, level: number][] = [[top, root, 1]];
-  for (const [element, { fields, children }, level] of waiting) {
+  const waiting: [Element, Read, level: number, isInText: boolean][] = [[top, root, 1, false]];
+  for (const [element, { fields, children }, level, isInText] of waiting) {
     checkLevel(level);
     const parts: string[] = [];
+    const below: [Element, Read][] = [];
     let part = '';
     for (const child of element.childNodes) {
       if (child.nodeType === textNode || child.nodeType === dataNode) part += plain(child.nodeValue ?? '');
@@ -156,20 +162,22 @@ export function fromXml(xml: string | Uint8Array): NewNode {
       else {
         const node = nodeOf(inner, plain);
         children.push(node);
-        waiting.push([inner, node, level + 1]);
+        below.push([inner, node]);
         parts.push(part);
         part = '';
       }
     }
     parts.push(part);
     const text = parts.join('').trim();
+    for (const [inner, node] of below) waiting.push([inner, node, level + 1, isInText || text !== '']);
     if (text === '') {
+      if (isInText && !Object.hasOwn(fields, 'text') && isMixed(parts, true)) fields[textParts] = parts;
       if (isInner(fields['text']) && !Object.hasOwn(fields, textParts)) fields[textParts] = [];
       continue;
     }
     if (Object.hasOwn(fields, 'text')) fields[textAttribute] = fields['text'];
     fields['text'] = text;
-    if (isMixed(parts)) fields[textParts] = parts;
+    if (isMixed(parts, isInText)) fields[textParts] = parts;
   }
   return root;
 }

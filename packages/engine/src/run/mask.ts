@@ -25,6 +25,7 @@ function inUrls(value: string): string[] {
     ...[
       usual,
       encodeURI(value),
+      new URL(`http://host/x${value}x`).href.slice('http://host/x'.length, -1),
       url.password,
       url.search.slice(1),
       String(new URLSearchParams({ '': value })).slice(1),

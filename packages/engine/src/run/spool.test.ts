@@ -141,3 +141,8 @@ describe('The text of an error', () => {
     });
   });
 });
+
+it('A secret is recognized in the path of a URL', () => {
+  const secret = 'a{b^c/d e';
+  expect(formsOf({ secret })).toContain(new URL(`http://host/${secret}`).pathname.slice(1));
+});
