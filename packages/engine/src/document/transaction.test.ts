@@ -209,3 +209,11 @@ describe('A transaction', () => {
     expect(Object.keys((await document.one('/')).fields)).toEqual(['b', 'c']);
   });
 });
+
+it('A transaction has no result while an `ensure` of it is under way', async () => {
+  const change = new Document().begin();
+  const ensured = change.ensure('/a');
+  expect(() => change.draft(true)).toThrow('`await` is missing');
+  await ensured;
+  expect(change.draft(true).operations).toHaveLength(1);
+});

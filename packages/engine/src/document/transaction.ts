@@ -63,6 +63,8 @@ export class Transaction extends Reader {
   readonly #ensured: Map<string, string> = new Map();
   /** Calls of `ensure` take turns, or two would make the same node. */
   #ensuring: Promise<unknown> = Promise.resolve();
+  /** Number of those calls that have not ended. */
+  #unfinished: number = 0;
   #base: number | undefined;
   /** The owner has lost that revision, so later answers are of another one. */
   #hasMoved: boolean = false;
@@ -154,7 +156,8 @@ export class Transaction extends Reader {
       return id;
     });
     this.#ensuring = ensured.catch(() => undefined);
-    return await ensured;
+    this.#unfinished += 1;
+    return await ensured.finally(() => (this.#unfinished -= 1));
   }
 
   async #child(parent: string, name: string, type: string, path: string): Promise<string> {
@@ -200,6 +203,10 @@ export class Transaction extends Reader {
 
   /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
+    if (this.#unfinished > 0)
+      throw new EngineError('bad_options', {
+        detail: 'the transaction ended before its `ensure`, so an `await` is missing; `forEach` awaits nothing',
+      });
     return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
   }
 
