@@ -36,8 +36,10 @@ async function install(folder: string, name: string): Promise<void> {
 /** Puts what the package depends on beside it. */
 function linkDependencies(folder: string, ...more: string[]): void {
   const { dependencies } = packageOf() as { dependencies: object };
-  for (const name of [...Object.keys(dependencies), ...more])
+  for (const name of [...Object.keys(dependencies), ...more]) {
+    mkdirSync(join(folder, name, '..'), { recursive: true });
     symlinkSync(join(root, 'node_modules', name), join(folder, name));
+  }
 }
 
 beforeAll(async () => {
