@@ -22,6 +22,7 @@ it.each([
   ['password=secret,host', 'password=***'],
   ['redis://host?auth=secret', 'redis://host?auth=***'],
   ['redis://a:secret;password=x@host', 'redis://***;password=***'],
+  ['a:secret&token=x@host:6379', '***&token=***'],
   ['ann@example.com', 'ann@example.com'],
 ])('The refused address %j is shown as %j', (url, text) => {
   expect(check({ url })).toThrow(`got "${text}".`);

@@ -103,6 +103,7 @@ export function withoutSecrets(text: string): string {
   const hidden = name && `${name}***`;
   // The setting may be a part of a password in the login, whose beginning would show.
   if (value.includes('@') && text.includes('://')) return front.replace(/(:\/\/).*/s, '$1***') + hidden;
+  if (value.includes('@') && /:(?!\d+$)[^:]*$/.test(front)) return `***${hidden}`;
   return front.replace(login, '$1***@') + hidden;
 }
 
