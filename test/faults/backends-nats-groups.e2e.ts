@@ -32,6 +32,9 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
       if (count < 2) await reader.acknowledge(found);
     }
     await reader.close();
+    // This group has got nothing yet, and starts behind the last event that the other has got.
+    await producer.send('t', 'lost unread');
+    await (await events.subscribe('t', { group: 'idle', from: { position: '5' } })).close();
     await server.kill('SIGTERM');
     rmSync(messages, { recursive: true });
     cpSync(copy, messages, { recursive: true });
@@ -42,12 +45,14 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
       for await (const event of consumer) got.push(await event.get());
       return got;
     };
-    // The second group is not beyond the end, so it meets the fillers.
-    const consumers = ['g', 'new'].map((group) => StreamConsumer.open({ subscriber: later.events, topic: 't', group }));
+    // The last group is not beyond the end, so it meets the fillers.
+    const consumers = ['g', 'idle', 'new'].map((group) =>
+      StreamConsumer.open({ subscriber: later.events, topic: 't', group }),
+    );
     const reading = Promise.all((await Promise.all(consumers)).map(read));
     for (const value of ['a', 'b', 'c']) await producer.send('t', value);
     await producer.close();
-    expect((await reading).map(String)).toEqual(['a,b,c', 'a,b,c']);
+    expect((await reading).map(String)).toEqual(['a,b,c', 'a,b,c', 'a,b,c']);
     expect(await manage([server], ({ streams }) => streams.info('muster-events-t=2edead')).catch(() => 'none')).toBe(
       'none',
     );
@@ -67,6 +72,7 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
     await expect(subscribe('b', { max_deliver: 5 })).rejects.toThrow('max_deliver of 5');
     await expect(subscribe('c', { headers_only: true })).rejects.toThrow('headers_only');
     await expect(subscribe('d', { filter_subject: 'muster.events.t.value' })).rejects.toThrow('the filter');
+    await expect(subscribe('m', { mem_storage: true })).rejects.toThrow('mem_storage');
     await subscribe('e', { filter_subject: 'muster.events.t.*', inactive_threshold: 3_600e9 });
     expect(said).toEqual([expect.stringContaining('inactive_threshold')]);
   });

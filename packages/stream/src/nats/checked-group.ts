@@ -2,8 +2,11 @@ import type { ConsumerConfig, ConsumerInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 
 /** An operator may have made or edited the consumer of a group. @throws ClusterError `bad_options` */
-export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo): ConsumerInfo {
-  const [setting, which] = [lossySettingOf(consumer.config), `${consumer.name} of the stream ${consumer.stream_name}`];
+export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, isInMemory: boolean): ConsumerInfo {
+  const [setting, which] = [
+    lossySettingOf(consumer.config, isInMemory),
+    `${consumer.name} of the stream ${consumer.stream_name}`,
+  ];
   if (setting)
     throw nats.failure(
       'refused',
@@ -17,11 +20,13 @@ export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo):
   return consumer;
 }
 
-function lossySettingOf(config: ConsumerConfig): string | undefined {
+function lossySettingOf(config: ConsumerConfig, isInMemory: boolean): string | undefined {
   const { ack_policy: policy, max_deliver: most = -1, filter_subject: one, filter_subjects: filters = [] } = config;
   if (policy !== 'explicit') return `the ack_policy "${policy}" in place of "explicit"`;
   if (most > 0) return `a max_deliver of ${most}`;
   if (config.headers_only) return 'headers_only';
+  // A restart would remove the group and leave its topic, whose events nobody then needs.
+  if (config.mem_storage && !isInMemory) return 'mem_storage';
   const filter = [one, ...filters].find((each) => each && !/[*>]$/.test(each));
   return filter && `the filter ${filter}`;
 }

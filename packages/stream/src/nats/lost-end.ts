@@ -29,7 +29,7 @@ export async function fillLostEnd(at: Topic, stream: StreamInfo): Promise<void> 
     if (isRetryable(error)) throw error;
     return nats.warnOfRefusal(error);
   });
-  const passed = Math.max(0, ...(consumers ?? []).map(lastSeenBy));
+  const passed = Math.max(0, ...(consumers ?? []).map((one) => lastSeenBy(one, nats.connection.version)));
   if (passed <= stream.state.last_seq) return;
   // Usually, another producer has sent something meanwhile.
   const now = await places.info(topic);
@@ -55,7 +55,8 @@ async function consumersAt({ nats, places, topic, known }: Topic): Promise<reado
   return (await Promise.all(asking)).filter((one) => one !== undefined);
 }
 
-/** A start that a user has asked for may be anywhere. */
-function lastSeenBy({ delivered, config }: ConsumerInfo): number {
-  return delivered.consumer_seq === 0 && config.opt_start_seq ? 0 : delivered.stream_seq;
+/** A start that a user has asked for may be anywhere. Only of 2.9 is it known that it moves such a start back to the end of the stream. */
+function lastSeenBy({ delivered, config }: ConsumerInfo, version: string): number {
+  const isAtAskedStart = delivered.consumer_seq === 0 && config.opt_start_seq;
+  return isAtAskedStart && !version.startsWith('2.9.') ? 0 : delivered.stream_seq;
 }

@@ -254,7 +254,7 @@ export class Places {
     await this.claim(topic, group);
     const name = this.group(topic, group);
     const known = isTemporary ? undefined : await this.consumer(topic, group);
-    if (known) return checkedGroup(this.#nats, group, known);
+    if (known) return checkedGroup(this.#nats, group, known, this.#kept.storage === 'memory');
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     const start = await startOf(from, this.#startFacts(topic));
