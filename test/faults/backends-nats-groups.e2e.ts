@@ -29,7 +29,7 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
     for (let count = 0; count < 3; count += 1) {
       const found = (await reader.read(1)) ?? [];
       // The last one is still in work.
-      if (count < 2) await reader.acknowledge(found);
+      if (count < 2) await reader.acknowledge?.(found);
     }
     await reader.close();
     // This group has got nothing yet, and starts behind the last event that the other has got.
@@ -62,7 +62,7 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
   it('refuses a group whose consumer would miss events, and warns of one that expires', async () => {
     const server = await natsServer();
     const { events, said } = await open(server.url);
-    await events.open('t');
+    await events.open('t', {});
     const subscribe = async (group: string, config: Partial<ConsumerConfig>): Promise<unknown> => {
       const whole = { durable_name: group, ack_policy: 'explicit', ...config } as const;
       await manage([server], ({ consumers }) => consumers.add('muster-events-t', whole));
