@@ -1,10 +1,10 @@
-import { ClusterError } from '@muster/base';
+import * as base from '@muster/base';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it, vi } from 'vitest';
 import { OwnerClient } from './owner-client.ts';
 
-const tooLarge = new ClusterError('not_serializable', 'The result is too large.');
-const lost = new ClusterError('executor_lost', 'The owner was lost.');
+const tooLarge = new base.ClusterError('not_serializable', 'The result is too large.');
+const lost = new base.ClusterError('executor_lost', 'The owner was lost.');
 const question = { is: 'values', path: '/*.text' } as const;
 
 /** An owner whose answers fit in no message. Each of its streams has the next list of rows, and throws an error among them. */
@@ -23,7 +23,7 @@ it('A large list is read from its start again if its owner is lost halfway', asy
 });
 
 it('A large list fails for its size if an earlier build owns the document', async () => {
-  await expect(ownerWith([new ClusterError('unknown_job', 'No such job.')]).ask(question)).rejects.toBe(tooLarge);
+  await expect(ownerWith([new base.ClusterError('unknown_job', 'No such job.')]).ask(question)).rejects.toBe(tooLarge);
 });
 
 it('A watcher gets each change once if an earlier build takes over in the middle of a step', async () => {
@@ -33,18 +33,12 @@ it('A watcher gets each change once if an earlier build takes over in the middle
 });
 
 it('A process stays alive while it waits to ask a lost owner again', async () => {
-  // Node lists only the timers that keep the process alive.
-  const timers = (): number => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
   const clock = virtualClock();
-  const after = clock.after.bind(clock);
-  const counts: number[] = [];
+  const pause = vi.spyOn(base, 'pause');
   const call = vi.fn<() => Promise<unknown>>().mockRejectedValueOnce(lost).mockResolvedValue({ is: 'value' });
-  vi.spyOn(clock, 'after').mockImplementation((ms, run) => {
-    counts.push(timers());
-    queueMicrotask(run);
-    return after(ms, () => undefined);
-  });
-  const before = timers();
-  await new OwnerClient({ actor: () => ({ call, stream: async function* () {} }) }, 'r', clock).value('facts');
-  expect(counts).toEqual([before + 1]);
+  const asking = new OwnerClient({ actor: () => ({ call, stream: async function* () {} }) }, 'r', clock).value('facts');
+  await clock.pass(50);
+  await asking;
+  const waits = pause.mock.calls.filter(([, options]) => options.clock === clock);
+  expect(waits.map(([, options]) => options.holdsProcess)).toEqual([true]);
 });
