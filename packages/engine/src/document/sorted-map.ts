@@ -63,10 +63,15 @@ export function removeIn<V>(map: SortedMap<V>, key: string): SortedMap<V> {
 
 /** The entries with `from` <= key < `to`, in order. */
 export function* rangeIn<V>(map: SortedMap<V>, from: string, to: string): Generator<readonly [string, V]> {
-  if (map === undefined) return;
-  if (from < map.key) yield* rangeIn(map.left, from, to);
-  if (from <= map.key && map.key < to) yield [map.key, map.value];
-  if (map.key < to) yield* rangeIn(map.right, from, to);
+  // With recursion, each entry would pass through one generator for each level above it.
+  const waiting: Branch<V>[] = [];
+  for (let at = map; ;) {
+    for (; at !== undefined; at = at.key < from ? at.right : at.left) if (at.key >= from) waiting.push(at);
+    const next = waiting.pop();
+    if (next === undefined || next.key >= to) return;
+    yield [next.key, next.value];
+    at = next.right;
+  }
 }
 
 /** The last entry with `from` <= key < `to`. */

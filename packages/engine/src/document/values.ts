@@ -25,6 +25,7 @@ export function givenName(field: string): string {
 
 /** A flat copy of stored fields, with the names that users gave. */
 export function givenFields(fields: Fields): Fields {
+  if (!Object.keys(fields).some((field) => field.startsWith('\0'))) return { ...fields };
   return Object.fromEntries(Object.entries(fields).map(([field, value]) => [givenName(field), value]));
 }
 

@@ -51,7 +51,7 @@ export interface RunResult {
   readonly failed: readonly string[];
 }
 
-/** Milliseconds between two reports for people who watch. */
+/** The least milliseconds between two reports for people who watch. */
 const reportMs = 200;
 
 export class Conductor {
@@ -379,7 +379,8 @@ export class Conductor {
     const next = { ...step, ...change, state };
     this.#steps.set(name, next);
     this.#tell(name, () => this.#options.onStep(next, this.#progress.take(name, next.percent)));
-    this.#timer ??= this.#options.clock.after(reportMs, () => void this.#report());
+    // A report lists all steps, so its share of the time would grow with their number.
+    this.#timer ??= this.#options.clock.after(Math.max(reportMs, this.#steps.size), () => void this.#report());
   }
 
   /** For people who watch from elsewhere; if it is lost, the next one says all of it. */

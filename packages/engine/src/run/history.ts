@@ -18,6 +18,7 @@ type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'updates'
 
 export class History {
   #points: Point[] = [];
+  readonly #names: Set<string> = new Set();
   /** The document before the checkpoint that was undone last, until the document has gone back. */
   #back: Tree | undefined;
   /** What others have written since then. They were told that it is stored, so it must outlast going back. */
@@ -64,11 +65,12 @@ export class History {
   }
 
   has(name: string): boolean {
-    return this.#points.some(({ step }) => step.name === name);
+    return this.#names.has(name);
   }
 
   add(step: CompletedStep, before: Tree, tree: Tree): void {
     this.#points.push({ step, before, tree });
+    this.#names.add(step.name);
   }
 
   renew(renewed: readonly Completed[]): void {
@@ -80,7 +82,9 @@ export class History {
   }
 
   undo(): void {
-    this.#back = this.#points.pop()?.before;
+    const point = this.#points.pop();
+    if (point !== undefined) this.#names.delete(point.step.name);
+    this.#back = point?.before;
   }
 
   updated(operations: readonly Placed[]): void {

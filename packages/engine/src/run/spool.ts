@@ -138,6 +138,7 @@ export class Spool {
   async takeLeft(): Promise<void> {
     const { run, fence } = this.#attempt;
     const dir = dirname(this.path);
+    if (!fs.existsSync(dir)) return;
     for (const name of quietly(() => fs.readdirSync(dir)) ?? []) {
       const found = join(dir, name);
       if (!name.startsWith(hashOf(run))) {
