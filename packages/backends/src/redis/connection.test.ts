@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { createServer } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '@muster/base';
 import { addressOf, command, RedisLab, untilSays, userFor } from '../testing/redis-servers.ts';
@@ -16,6 +19,24 @@ describe.skipIf(lacks('redis-server'))('A connection to Redis', () => {
       onTestFinished(() => redis.close());
       expect(String(await redis.send('', ['ACL', 'WHOAMI']))).toBe('ann');
     }
+  });
+
+  it('names its host when it begins TLS, by which a proxy finds the server', async () => {
+    const names: string[] = [];
+    const proxy = createServer({ SNICallback: (name, done) => (names.push(name), done(new Error('unknown'))) });
+    onTestFinished(() => void proxy.close());
+    await once(proxy.listen(0, 'localhost'), 'listening');
+    const url = `rediss://localhost:${(proxy.address() as AddressInfo).port}`;
+    for (const options of [{ url }, { url, tls: { servername: 'other.test' } }])
+      await expect(RedisConnection.open(options, { kind: 'test' })).rejects.toMatchObject({ code: 'unreachable' });
+    expect(names).toEqual(['localhost', 'other.test']);
+  });
+
+  it('says where the login of sentinels belongs when they refuse one', async () => {
+    // It refuses before it says whether it is a sentinel.
+    const { url } = await new RedisLab('redis-server').server();
+    const options = { sentinel: { name: 'main', addresses: [url.replace('//', '//ann:wrong@')] } };
+    await expect(RedisConnection.open(options, { kind: 'test' })).rejects.toThrow('sentinel.addresses');
   });
 
   it('warns once that its sentinel has begun to refuse it, and goes on at the primary', async () => {

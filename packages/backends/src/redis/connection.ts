@@ -105,7 +105,12 @@ export class RedisConnection {
   async warnIfUnsafe(expires: boolean): Promise<void> {
     const { servers, user } = this.#shared;
     const socket = this.#socket(servers.topology.addressOf(''));
-    const questions = ['INFO memory', 'INFO persistence', 'CONFIG GET appendfsync'];
+    const questions = [
+      'INFO memory',
+      'INFO persistence',
+      'CONFIG GET appendfsync',
+      'CONFIG GET no-appendfsync-on-rewrite',
+    ];
     const info = await Promise.all(questions.map((words) => socket.send(words.split(' ')).catch(() => '')));
     const risks = risksIn(info.join('\n'), expires);
     if (risks.length === 0) return;

@@ -1,5 +1,5 @@
 /**
- * How a server's settings can lose what it has acknowledged, by its answers to INFO and to CONFIG GET appendfsync. `expires`: the
+ * How a server's settings can lose what it has acknowledged, by its answers to INFO and to CONFIG GET. `expires`: the
  * feature needs keys with a time limit.
  */
 export function risksIn(info: string, expires: boolean): string[] {
@@ -12,5 +12,8 @@ export function risksIn(info: string, expires: boolean): string[] {
   return [
     ...(evicts ? [`may evict it (maxmemory-policy is ${policy}; set noeviction)`] : []),
     ...(unsaved ? [unsaved] : []),
+    ...(/^no-appendfsync-on-rewrite,yes$/m.test(info)
+      ? ['flushes no write while it saves in the background (set no-appendfsync-on-rewrite no)']
+      : []),
   ];
 }

@@ -1,8 +1,10 @@
+import { isIP } from 'node:net';
 import { onAbort, withoutSecrets, type Clock, type Timer } from '@muster/base';
 import type * as Redis from '@redis/client';
 import { BackendError } from '../backend-error.ts';
 import { reasonOf } from '../reason.ts';
 import { tlsMistakeIn } from '../tls.ts';
+import type { RedisOptions } from './options.ts';
 import { Refusal } from './refusals.ts';
 
 export type Argument = string | Buffer;
@@ -25,7 +27,7 @@ export interface SocketOptions {
   readonly url: string;
   /** Options of the client: user, password, database. */
   readonly login: object;
-  readonly tls: object | undefined;
+  readonly tls: RedisOptions['tls'];
   /** Milliseconds for connecting, and of silence after which it takes no more requests. */
   readonly timeout: number;
   /** Milliseconds for which requests then still wait for their answers. */
@@ -80,7 +82,7 @@ export class RedisSocket {
     const settings: object = {
       url,
       ...login,
-      socket: { ...tls, connectTimeout: timeout, reconnectStrategy: false, signal: this.#ending.signal },
+      socket: { ...named(url, tls), connectTimeout: timeout, reconnectStrategy: false, signal: this.#ending.signal },
       disableOfflineQueue: true,
       // With these, the client would move to another server by itself.
       maintNotifications: 'disabled',
@@ -310,4 +312,11 @@ export class RedisSocket {
     if (cause instanceof TimeoutError || cause instanceof ConnectionTimeoutError) return this.#silent();
     return this.#reason ?? this.#unreachable(cause);
   }
+}
+
+/** Node tells the server no name unless it is given one, and proxies choose the server and its certificate by that. */
+function named(url: string, tls: RedisOptions['tls']): RedisOptions['tls'] {
+  if (tls?.servername !== undefined || !/^rediss:/i.test(url)) return tls;
+  const { hostname } = new URL(url);
+  return hostname.startsWith('[') || isIP(hostname) ? tls : { ...tls, servername: hostname };
 }

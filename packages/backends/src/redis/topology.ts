@@ -1,6 +1,7 @@
 import { withoutSecrets, type Clock } from '@muster/base';
 import { BackendError } from '../backend-error.ts';
 import type { RedisOptions } from './options.ts';
+import { isRefusal } from './refusals.ts';
 import { slotCount, slotOf } from './slot.ts';
 import type { Argument } from './socket.ts';
 
@@ -75,7 +76,11 @@ class Sentinels implements Topology {
 
   open(): Promise<void> {
     this.#asked = this.#asking.clock.now();
-    return firstOf(this.#addresses.map((address) => this.#ask(address)));
+    return firstOf(this.#addresses.map((address) => this.#ask(address))).catch((cause: unknown) => {
+      if (!isRefusal(cause, 'NOAUTH', 'WRONGPASS')) throw cause;
+      const text = `a sentinel refuses the login, which for sentinels belongs into sentinel.addresses: ${cause.detail}`;
+      throw new BackendError('denied', text, { cause });
+    });
   }
 
   addressOf(): string {

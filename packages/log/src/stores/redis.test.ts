@@ -140,6 +140,10 @@ describe.skipIf(lacks('redis-server'))('On a real Redis', () => {
     await command(safe, 'CONFIG', 'SET', 'appendfsync', 'everysec');
     await opened({ url: safe.url, report });
     expect(reports.slice(1)).toEqual([expect.stringMatching(/appendfsync is everysec; set always/)]);
+    await command(safe, 'CONFIG', 'SET', 'appendfsync', 'always');
+    await command(safe, 'CONFIG', 'SET', 'no-appendfsync-on-rewrite', 'yes');
+    await opened({ url: safe.url, report });
+    expect(reports.slice(2)).toEqual([expect.stringContaining('no-appendfsync-on-rewrite')]);
   });
 
   it('keeps apart names that are the same in UTF-8, and gives the first what an earlier build stored', async () => {
