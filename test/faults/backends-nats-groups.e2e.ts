@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { manage, natsServer } from '../../packages/backends/src/testing/nats-servers.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 import { StreamConsumer, StreamProducer } from '../../packages/stream/src/index.ts';
+import { checkedGroup } from '../../packages/stream/src/nats/checked-group.ts';
 import { jetStream } from '../../packages/stream/src/nats/index.ts';
 
 async function open(url: string) {
@@ -75,6 +76,33 @@ describe.skipIf(lacks('nats-server'))('A JetStream event system', { timeout: 60_
     await expect(subscribe('m', { mem_storage: true })).rejects.toThrow('mem_storage');
     await subscribe('e', { filter_subject: 'muster.events.t.*', inactive_threshold: 3_600e9 });
     expect(said).toEqual([expect.stringContaining('inactive_threshold')]);
+  });
+
+  it('names deny_delete when it keeps events from being deleted', async () => {
+    const server = await natsServer();
+    const config = { name: 'muster-events-t', subjects: ['muster.events.t.*'], deny_delete: true };
+    await manage([server], ({ streams }) => streams.add(config));
+    const { events, said } = await open(server.url);
+    const producer = new StreamProducer({ publisher: events });
+    await producer.send('t', 'unread');
+    await producer.close();
+    // Its last pass deletes what no group needs.
+    await (await events.subscribe('t')).close();
+    await expect.poll(() => said, { timeout: 30_000 }).toEqual([expect.stringContaining('deny_delete')]);
+  });
+
+  it('refuses a group whose consumer has fewer replicas than are asked for', () => {
+    const nats = { failure: (_: string, detail: string) => new Error(detail) } as never;
+    const check = (replicas: number) => () =>
+      checkedGroup(nats, 'g', { config: { ack_policy: 'explicit', num_replicas: replicas } } as never, { replicas: 3 });
+    expect(check(1)).toThrow('1 of the 3 replicas');
+    for (const enough of [0, 3]) expect(check(enough)).not.toThrow();
+  });
+
+  it('refuses several addresses in one text, without showing their logins', async () => {
+    const opening = jetStream({ servers: ['nats://ann:secret@127.0.0.1:0,nats://ann:secret@127.0.0.1:0'] });
+    await expect(opening).rejects.toThrow('a list of addresses');
+    await expect(opening).rejects.not.toThrow('secret');
   });
 
   it('warns of a stream for its producers that forgets the ends of topics', async () => {

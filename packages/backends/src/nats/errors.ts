@@ -15,6 +15,8 @@ const meanings = {
   tooManyPending: [10_121],
 } as const;
 
+/** It has the same number as the answer that a message is gone already. */
+const deleteDenied = 'message delete not permitted';
 const accountFull = 10_002;
 const uncounted = 'nats-server 2.9.10 counts trimmed logs and evicted objects until it restarts';
 /** No room in the server or the stream. */
@@ -42,8 +44,8 @@ export interface ApiError {
 
 /** Whether JetStream has answered with one of these errors. */
 export function isAnswer(error: unknown, ...some: readonly (keyof typeof meanings)[]): boolean {
-  const { code } = innermost(error) as { readonly code?: unknown };
-  return some.some((meaning) => (meanings[meaning] as readonly unknown[]).includes(code));
+  const { code, message } = innermost(error) as { readonly code?: unknown; readonly message?: unknown };
+  return message !== deleteDenied && some.some((meaning) => (meanings[meaning] as readonly unknown[]).includes(code));
 }
 
 /** Whether nobody has listened: JetStream is off or still starting, or the stream is missing or has no leader. */
@@ -63,6 +65,7 @@ export function failureOf(cause: unknown): BackendError {
   if (typeof status === 'number') {
     const todo = advice[Number(code)];
     if (code === accountFull) return failure('full', `${message} (${uncounted})`);
+    if (message === deleteDenied) return failure('denied', `${message}: make the stream anew without deny_delete`);
     if (message === 'insufficient resources')
       return failure('full', `${message} (the server has reached max_file_store or max_memory_store)`);
     return todo ? failure('refused', `${message}: ${todo}`) : failure(kindOf(Number(code), status, message), message);

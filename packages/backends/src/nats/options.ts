@@ -53,7 +53,8 @@ export function partsOf(address: string): { scheme: string; login: string | unde
 }
 
 function isAddress(value: unknown): boolean {
-  if (typeof value !== 'string') return false;
+  // Of several addresses in one text, all but the last would count as its login.
+  if (typeof value !== 'string' || /,\s*(nats|tls):\/\//i.test(value)) return false;
   const { scheme, host } = partsOf(value);
   return host !== '' && !['ws', 'wss'].includes(scheme) && URL.canParse(`nats://${host}`);
 }
@@ -72,7 +73,7 @@ const tlsRules: Readonly<Record<string, Rule>> = {
 export const natsRules: Rules<NatsOptions> = {
   servers: {
     holds: (value) => Array.isArray(value) && value.length > 0 && value.every(isAddress),
-    is: 'a list of addresses',
+    is: 'a list of addresses, one in each text',
   },
   user: aText,
   password: aSecret,

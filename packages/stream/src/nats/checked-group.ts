@@ -1,10 +1,16 @@
+import type { JetStreamOptions } from '@muster/backends';
 import type { ConsumerConfig, ConsumerInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 
+/** How the streams are kept. */
+export interface Kept extends JetStreamOptions {
+  readonly storage?: 'file' | 'memory' | undefined;
+}
+
 /** An operator may have made or edited the consumer of a group. @throws ClusterError `bad_options` */
-export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, isInMemory: boolean): ConsumerInfo {
+export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, kept: Kept): ConsumerInfo {
   const [setting, which] = [
-    lossySettingOf(consumer.config, isInMemory),
+    lossySettingOf(consumer.config, kept),
     `${consumer.name} of the stream ${consumer.stream_name}`,
   ];
   if (setting)
@@ -20,13 +26,16 @@ export function checkedGroup(nats: Nats, group: string, consumer: ConsumerInfo, 
   return consumer;
 }
 
-function lossySettingOf(config: ConsumerConfig, isInMemory: boolean): string | undefined {
+function lossySettingOf(config: ConsumerConfig, { storage, replicas = 1 }: Kept): string | undefined {
   const { ack_policy: policy, max_deliver: most = -1, filter_subject: one, filter_subjects: filters = [] } = config;
   if (policy !== 'explicit') return `the ack_policy "${policy}" in place of "explicit"`;
   if (most > 0) return `a max_deliver of ${most}`;
   if (config.headers_only) return 'headers_only';
   // A restart would remove the group and leave its topic, whose events nobody then needs.
-  if (config.mem_storage && !isInMemory) return 'mem_storage';
+  if (config.mem_storage && storage !== 'memory') return 'mem_storage';
+  // With 0, it has as many as its stream.
+  if (config.num_replicas && config.num_replicas < replicas)
+    return `${config.num_replicas} of the ${replicas} replicas`;
   const filter = [one, ...filters].find((each) => each && !/[*>]$/.test(each));
   return filter && `the filter ${filter}`;
 }

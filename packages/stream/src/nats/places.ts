@@ -1,4 +1,4 @@
-import { reasonOf, type JetStreamOptions } from '@muster/backends';
+import { reasonOf } from '@muster/backends';
 import {
   consumersOf,
   hasLeader,
@@ -20,7 +20,7 @@ import type { Delivery, Draft, From, Message } from '../events.ts';
 import { keysIn } from '../frame.ts';
 import { KeyOwners } from '../key-owners.ts';
 import { isRetryable } from '../pause.ts';
-import { checkedGroup } from './checked-group.ts';
+import { checkedGroup, type Kept } from './checked-group.ts';
 import { labelled, labelOf } from './label.ts';
 import { sharesToken, tokenOf, type Nats } from './connection.ts';
 import { MessageId } from './message-id.ts';
@@ -66,11 +66,6 @@ export function isLog(stream: StreamInfo | undefined): boolean {
 /** Whether the stream refuses messages when it is full. */
 export function isBounded({ config }: StreamInfo): boolean {
   return config.discard === 'new' && (config.max_bytes > 0 || config.max_msgs > 0);
-}
-
-/** How the streams are kept. */
-interface Kept extends JetStreamOptions {
-  readonly storage?: 'file' | 'memory' | undefined;
 }
 
 interface Forgotten {
@@ -254,7 +249,7 @@ export class Places {
     await this.claim(topic, group);
     const name = this.group(topic, group);
     const known = isTemporary ? undefined : await this.consumer(topic, group);
-    if (known) return checkedGroup(this.#nats, group, known, this.#kept.storage === 'memory');
+    if (known) return checkedGroup(this.#nats, group, known, this.#kept);
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
     const start = await startOf(from, this.#startFacts(topic));
