@@ -25,7 +25,11 @@ describe('A mistake in the options of a connector is reported before anything is
     ['redis', { url: 'http://127.0.0.1:1' }, 'url must be an address such as redis://'],
     ['redis', { cluster: 'redis://127.0.0.1:1' }, 'cluster must be a list of addresses'],
     ['redis', { ttl: 0 }, 'ttl must be a whole number of milliseconds above 0; got 0'],
-    ['nats', { servers: 'nats://127.0.0.1:1' }, 'servers must be a list of addresses; got "nats://127.0.0.1:1"'],
+    [
+      'nats',
+      { servers: 'nats://127.0.0.1:1' },
+      'servers must be a list of addresses, one in each text; got "nats://127.0.0.1:1"',
+    ],
     ['nats', { stream: 'a.b' }, 'stream must be a text without spaces'],
     ['s3', { ...bucket, endpoint: '127.0.0.1:9000' }, 'endpoint must be an address such as https://'],
     ['s3', { ...bucket, timeout: -1 }, 'timeout must be a whole number of milliseconds above 0; got -1'],
