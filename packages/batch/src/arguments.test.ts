@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
-import { expect, it } from 'vitest';
+import { ValueCodec } from '@muster/rexi';
+import { describe, expect, it } from 'vitest';
 import * as batch from './index.ts';
 import {
   balanced,
@@ -208,6 +209,51 @@ it('A key that is read while it is deleted has its cells or is missing', async (
     expect([undefined, { v: 1 }]).toContainEqual(await keys.get('a'));
     await deleting;
   }
+});
+
+describe('If no message holds the places of all cells', () => {
+  const codec = new ValueCodec({ limits: { items: 200 } });
+  const scattered = async (): Promise<BatchClient> => {
+    const inner = memoryCatalog();
+    const call: typeof inner.call = async (handler, args, bounds) => {
+      codec.pack(args);
+      const answer = await inner.call(handler, args, bounds);
+      codec.pack(answer);
+      return answer;
+    };
+    const batches = await BatchClient.open({ catalog: { call }, storage: { kind: 'memory' } });
+    for (let row = 0; row < 110; row += 1) await batches.put({ n: [row], group: ['same'] });
+    return batches;
+  };
+
+  it('rows are listed and read all the same, also after some were replaced', async () => {
+    const batches = await scattered();
+    const all = await batches.list(['n']);
+    await batches.put({ n: [-1] }, { rows: [109] });
+    expect(await batches.get(all)).toEqual({ n: [...Array.from({ length: 109 }).keys(), -1] });
+  });
+
+  it('a sampler still gets a few rows', async () => {
+    const claim = await (await scattered()).claim(['n', 'group'], 2, { task: 't', sampler: groupsOf('group', 2) });
+    expect((await claim?.get())?.['n']).toEqual([0, 1]);
+  });
+
+  it('a call that names too many rows is refused, and not worth repeating', async () => {
+    const everyOther = Array.from({ length: 110 }, (_, at) => 2 * at);
+    await expect((await scattered()).clear(everyOther)).rejects.toMatchObject({
+      code: 'bad_request',
+      retryable: false,
+    });
+  });
+});
+
+it('A refusal shows the name or the number that does not fit', async () => {
+  const batches = await BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
+  await expect(batches.put({ a: [1], b: [1], c: [1], '': [1] })).rejects.toThrow('1 to 1,000; got ""');
+  await expect(batches.keys().get('x'.repeat(997))).rejects.toThrow('a key has up to 996');
+  await batches.keys().set('x'.repeat(996), { a: 1 });
+  await batches.open({ schema: { vector: 'Float32Array[]' } });
+  await expect(batches.put({ vector: [[0.5, 0.1]] })).rejects.toThrow('cannot hold 0.1');
 });
 
 it('Keys are listed in pieces if no message holds them all', async () => {

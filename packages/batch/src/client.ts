@@ -34,7 +34,7 @@ import { draw, inOrder } from './samplers/draw.ts';
 import type { CheckpointFacts } from './storage/checkpoint.ts';
 import { listCheckpoints, removeCheckpoint, type ListedCheckpoint } from './storage/checkpoint-list.ts';
 import { Stage, type StageCounts, type StageWork } from './stage.ts';
-import { readSetAside, readStatus, retrySetAside } from './status.ts';
+import { readSetAside, readStatus, readWhole, retrySetAside } from './status.ts';
 import { handedOut, mustNameRows, rowsIn, runsFrom, type SomeRows } from './some-rows.ts';
 import { Room } from './room.ts';
 import { rowFigures } from './row-figures.ts';
@@ -142,7 +142,7 @@ export class BatchClient {
     const { partition = this.#partition, ...bounds } = options;
     const call = { op: 'locate', partition, columns: maybeNames(columns) } as const;
     const current = this.#storage.changed.asking();
-    return current(handedOut({ partition, ...(await this.#link.ask(call, bounds)) }));
+    return current(handedOut({ partition, ...(await readWhole(this.#link, call, bounds)) }));
   }
 
   /** Removes rows, or only some columns of them. Default: all rows of the partition. Their tokens can be used again. */

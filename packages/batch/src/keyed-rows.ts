@@ -8,7 +8,7 @@ import { BatchError } from './errors.ts';
 import type { CatalogLink } from './link.ts';
 import { maybeNames } from './options.ts';
 import { isOptions } from './some-rows.ts';
-import { readKeys } from './status.ts';
+import { readWhole } from './status.ts';
 import type { StorageManager } from './storage/storage-manager.ts';
 
 /** The cells of one row. */
@@ -116,7 +116,7 @@ export class KeyedRows {
   /** All keys with their tags. */
   async list(): Promise<Map<string, unknown>> {
     const { link, partition } = this.#parts;
-    const all = await readKeys(link, { op: 'keys', partition, prefix });
+    const all = await readWhole(link, { op: 'keys', partition, prefix });
     return new Map(all.map(({ token, tags }) => [token.slice(prefix.length), copyOf(tags)]));
   }
 

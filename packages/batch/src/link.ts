@@ -254,6 +254,12 @@ export class CatalogLink {
 
   async #mayRepeat(error: unknown, until: number, attempt: number): Promise<void> {
     if (error instanceof BatchError) throw error;
+    if (isUnsendable(error))
+      throw new BatchError(
+        'bad_request',
+        `${error.text.replace(/\.$/, '')}; if it is too large, take fewer rows at a time`,
+        { cause: error },
+      );
     const isPassing = error instanceof ClusterError && passing.has(error.code);
     const delay = backoffDelay(backoff, attempt);
     if (!isPassing || this.clock.now() + delay > until)
@@ -320,12 +326,15 @@ export class CatalogLink {
 
   /** If calls or their answers cannot travel together, they are sent again in smaller groups, so that each fails only by itself. */
   #failed(sent: readonly Queued[], error: unknown): void {
-    if (sent.length === 1 || !(error instanceof ClusterError && error.code === 'not_serializable'))
-      return sent.forEach(({ reject }) => reject(error));
+    if (sent.length === 1 || !isUnsendable(error)) return sent.forEach(({ reject }) => reject(error));
     this.#most = Math.ceil(sent.length / 2);
     this.#queue.unshift(...sent.map((call) => ({ ...call, op: again(call.op) })));
   }
 }
+
+/** Whether a call or its answer is too large for a message, or has a value that cannot travel. */
+export const isUnsendable = (error: unknown): error is ClusterError =>
+  error instanceof ClusterError && error.code === 'not_serializable';
 
 /** Gives back what a call has got after its caller has left. */
 function undoOf({ op }: Op, answer: unknown): Op | undefined {

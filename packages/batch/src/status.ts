@@ -1,11 +1,11 @@
-import { ClusterError } from '@muster/base';
-import type { CatalogStatus, Keyed, Question, TaskStatus } from './catalog/ops.ts';
+import type { CatalogStatus, Question, ResultOf, StatePiece, TaskStatus } from './catalog/ops.ts';
 import { runsOf } from './catalog/runs.ts';
 import { values } from './columns/column.ts';
 import { BatchError } from './errors.ts';
-import type { CallBounds, CatalogLink } from './link.ts';
+import { isUnsendable, type CallBounds, type CatalogLink } from './link.ts';
 
-type Keys = Extract<Question, { op: 'keys' }>;
+type Listing = Extract<Question, { op: 'keys' | 'locate' }>;
+type Whole<Call extends Listing> = Exclude<ResultOf<Call>, StatePiece>;
 
 /** Tries for an answer in pieces, whose catalog may restart meanwhile. */
 const tries = 3;
@@ -13,7 +13,7 @@ const tries = 3;
 /** Reads an answer that may be larger than a message. Catalogs of earlier builds give their status at once. */
 async function piecesOf(
   link: CatalogLink,
-  call: { readonly op: 'state' | 'status' } | Keys,
+  call: { readonly op: 'state' | 'status' } | Listing,
   bounds: CallBounds,
 ): Promise<unknown> {
   const key = link.newKey();
@@ -42,14 +42,19 @@ export async function readStatus(link: CatalogLink, bounds: CallBounds = {}): Pr
   return Buffer.isBuffer(answer) ? (JSON.parse(answer.toString()) as CatalogStatus) : (answer as CatalogStatus);
 }
 
-/** All keys of a partition, also if they are more than a message holds. */
-export async function readKeys(link: CatalogLink, call: Keys): Promise<readonly Keyed[]> {
+/** Keys, or the places of cells, also if they are more than a message holds. */
+export async function readWhole<Call extends Listing>(
+  link: CatalogLink,
+  call: Call,
+  bounds: CallBounds = {},
+  patience: number | undefined = bounds.timeout,
+): Promise<Whole<Call>> {
   try {
-    return (await link.ask(call)) as readonly Keyed[];
+    return (await link.ask(call, bounds, patience)) as Whole<Call>;
   } catch (error) {
-    const { cause } = error as Error;
-    if (!(cause instanceof ClusterError && cause.code === 'not_serializable')) throw error;
-    return values.unpack((await piecesOf(link, call, {})) as Buffer) as Keyed[];
+    if (!isUnsendable((error as Error).cause)) throw error;
+    const answer = await piecesOf(link, call, bounds);
+    return (Buffer.isBuffer(answer) ? values.unpack(answer) : answer) as Whole<Call>;
   }
 }
 

@@ -227,8 +227,8 @@ export class Catalog implements CatalogState {
     if (op.op === 'unused') return { blocks: this.heldUntil > this.now ? [] : this.blocks.unused(op.blocks) };
     // A question changes nothing: a partition that nobody has used stays unknown.
     const partition = this.partitions.get(op.partition) ?? new Partition(op.partition);
-    if (op.op === 'keys' && op.from !== undefined)
-      return this.#pieces.read(op, () => values.pack(partition.keys(op.prefix, op.tokens)));
+    if ((op.op === 'keys' || op.op === 'locate') && op.from !== undefined)
+      return this.#pieces.read(op, () => values.pack(this.#answer({ ...op, from: undefined }, now)));
     if (op.op === 'keys') return partition.keys(op.prefix, op.tokens);
     if (op.op === 'draw') return drawFrom(this, partition, op);
     if (op.op === 'peek') {

@@ -143,7 +143,14 @@ const rules: { readonly [Name in Op['op']]: Readonly<Record<string, Holds>> } = 
   tag: { partition: text, key: text },
   forget: { partition: text, token: text, ifGone: maybe(isSwitch) },
   keys: { partition: text, prefix: isText, tokens: maybe(listOf(text)), from: maybe(whole), key: maybe(whole) },
-  locate: { partition: text, rows: maybe(isRuns), columns: maybe(listOf(text)), skipsGone: maybe(isSwitch) },
+  locate: {
+    partition: text,
+    rows: maybe(isRuns),
+    columns: maybe(listOf(text)),
+    skipsGone: maybe(isSwitch),
+    from: maybe(whole),
+    key: maybe(whole),
+  },
   peek: { partition: text, task: text, count: positive },
   blocks: { from: whole, count: positive },
   unused: { blocks: isRuns },
@@ -162,6 +169,13 @@ function written(value: unknown): string {
   }
 }
 
+/** Says which name of a text, or of a list of names or columns, is empty or too long. */
+function badNameIn(value: unknown): string {
+  const names = [value].flat().map((each) => (isObject(each) ? (each as { name?: unknown }).name : each));
+  const bad = names.find((name) => isText(name) && !text(name));
+  return bad === undefined ? '' : `; a key has up to 996 characters, and a name or token 1 to 1,000; got ${shown(bad)}`;
+}
+
 /** Refuses calls that would spoil the catalog. @throws BatchError `bad_request` */
 export function checkOp(op: unknown): asserts op is Op {
   const name = isObject(op) ? (op as { op?: unknown }).op : undefined;
@@ -174,5 +188,8 @@ export function checkOp(op: unknown): asserts op is Op {
       throw new BatchError('bad_request', `a ${field} cannot be named "__proto__"; choose another name`);
   for (const [field, holds] of Object.entries(rules[name as Op['op']]))
     if (!holds(values[field]))
-      throw new BatchError('bad_request', `${field} of ${name} cannot be ${written(values[field])}`);
+      throw new BatchError(
+        'bad_request',
+        `${field} of ${name} cannot be ${written(values[field])}${badNameIn(values[field])}`,
+      );
 }

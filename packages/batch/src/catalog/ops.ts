@@ -286,6 +286,9 @@ export type Question =
       readonly columns?: readonly string[] | undefined;
       /** Rows that were removed are left out. */
       readonly skipsGone?: boolean | undefined;
+      /** With these, the answer comes in pieces, as that of `state`. */
+      readonly from?: number | undefined;
+      readonly key?: number | undefined;
     }
   | { readonly op: 'peek'; readonly partition: string; readonly task: string; readonly count: number }
   | {

@@ -292,12 +292,12 @@ export class Partition {
     }
   }
 
-  /** What a sampler chooses from: at most `count` rows. */
-  drawable(task: Task, count: number, notes: ReadonlyMap<number, string>): Omit<Drawn, 'isOver'> {
+  /** What a sampler chooses from: at most `count` rows. It asks for the places of the cells that it reads. */
+  drawable(task: Task, count: number): Omit<Drawn, 'isOver'> {
     const { version, offers: seen, state, isStateOld } = task;
-    const rows = this.locate(task.peek(count), task.columns, notes);
+    const rows = task.peek(count);
     const last = [...task.failures.keys()].filter((row) => task.isReady(row) && this.isLast(task, row));
-    return { ...rows, version, seen, last, ...(state !== undefined && { state, isStateOld }) };
+    return { rows, columns: [], version, seen, last, ...(state !== undefined && { state, isStateOld }) };
   }
 
   /** Counts the rows of pages that came from a snapshot. */

@@ -20,9 +20,8 @@ export function drawFrom(
   if (task === undefined) throw new BatchError('bad_request', `"${partition.name}" has no task "${op.task}"`);
   if (hasShare(state, task, op)) return shareOf(state, partition, task, op.step ?? '', op.rank);
   if (state.mustWait(op)) return 'empty';
-  const { notes } = state.blocks;
-  if (isBehind(state, op)) return { ...partition.drawable(task, 0, notes), isOver: false, isBehind: true };
-  return { ...partition.drawable(task, op.count, notes), isOver: state.hasNoMore(op) };
+  if (isBehind(state, op)) return { ...partition.drawable(task, 0), isOver: false, isBehind: true };
+  return { ...partition.drawable(task, op.count), isOver: state.hasNoMore(op) };
 }
 
 /** Claims the rows that a sampler has chosen, for all ranks. */

@@ -4,6 +4,7 @@ import { copyOf, formFor, type Column } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import type { CatalogLink, WaitBounds } from '../link.ts';
 import type { BatchMeta } from '../meta.ts';
+import { readWhole } from '../status.ts';
 import type { StorageManager } from '../storage/storage-manager.ts';
 import { chooseFewest, chooseLast, chooseNext, type Sampler } from './sampler.ts';
 
@@ -83,7 +84,9 @@ export async function draw(
     const rows = [...eachOf(drawn.rows)];
     const names = sampler.columns ?? [];
     const located =
-      names.length === 0 ? undefined : await ask({ op: 'locate', partition, rows: drawn.rows, columns: names });
+      names.length === 0
+        ? undefined
+        : await readWhole(link, { op: 'locate', partition, rows: drawn.rows, columns: names }, { signal }, timeout);
     const cells = located === undefined || rows.length === 0 ? {} : await cellsOf({ partition, ...located });
     if (cells === undefined) continue;
     const hasMore = rows.length === most;

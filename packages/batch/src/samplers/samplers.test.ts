@@ -33,6 +33,22 @@ describe('A claim with a sampler', () => {
     ]);
   });
 
+  it('counts a length that is missing as none', async () => {
+    const batches = await lab();
+    await batches.put({ length: Float64Array.of(NaN, 100, 100, 1) });
+    const options = { task: 'train', sampler: balanced({ by: 'length' }), step: 1, ranks: 2, rank: 0 };
+    expect(await cellsOf(await batches.claim(['length'], 4, options), 'length')).toEqual([100, 1]);
+  });
+
+  it('groups objects whatever the order of their keys, and null with undefined', async () => {
+    const batches = await lab();
+    const prompt = [[{ role: 'user', text: 'a' }], null, [{ text: 'b', role: 'user' }], [{ text: 'a', role: 'user' }]];
+    await batches.put({ prompt: [...prompt, undefined] });
+    await batches.finish();
+    const claim = await batches.claim(['prompt'], 4, { task: 'train', sampler: groupsOf('prompt', 2) });
+    expect([...(claim ?? [])]).toEqual([0, 3, 1, 4]);
+  });
+
   it('splits no group between ranks', async () => {
     const batches = await lab();
     const length = Float64Array.of(150, 20, 60, 50, 50, 60, 50);

@@ -4,12 +4,21 @@ import { BatchError } from '../errors.ts';
 import { checkCall } from '../options.ts';
 import type { Sampler } from './sampler.ts';
 
+/** A cell without what differs between sources of one value: the order of keys, and undefined for null. */
+function canonical(cell: unknown): unknown {
+  if (typeof cell !== 'object' || cell === null) return cell ?? null;
+  if (Array.isArray(cell)) return cell.map(canonical);
+  if (Object.prototype.toString.call(cell) !== '[object Object]') return cell;
+  const entries = Object.entries(cell).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return Object.fromEntries(entries.map(([key, value]) => [key, canonical(value)]));
+}
+
 /** The places of rows by what a column says, in the order in which groups appear. */
 function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
   const groups = new Map<unknown, number[]>();
   const same = interner();
   for (let at = 0; at < by.length; at += 1) {
-    const key = same(by[at]);
+    const key = same(canonical(by[at]));
     const places = groups.get(key);
     if (places === undefined) groups.set(key, [at]);
     else places.push(at);
@@ -44,7 +53,7 @@ export function groupsOf(by: string, size: number): Sampler<never> {
 }
 
 export interface BalancedOptions {
-  /** A column of numbers: the length or the cost of each row. */
+  /** A column of numbers: the length or the cost of each row. Null and NaN count as 0. */
   readonly by: string;
   /** A column that says which rows stay together. Default: each row is on its own. */
   readonly group?: string | undefined;
@@ -68,7 +77,7 @@ export function balanced(options: BalancedOptions): Sampler<never> {
       let left = count;
       for (const places of grouped(ids).values()) {
         if (places.length > left) continue;
-        groups.push({ places, length: places.reduce((sum, at) => sum + Number(lengths[at]), 0) });
+        groups.push({ places, length: places.reduce((sum, at) => sum + (Number(lengths[at]) || 0), 0) });
         left -= places.length;
       }
       if (groups.length === 0)

@@ -44,7 +44,9 @@ export function layoutOf(
   const wanted = known.find((form) => form.name === name && form.type !== own.type);
   const fit = wanted && fitted(wanted, column);
   if (wanted !== undefined && fit === undefined && own.type === 'value') {
-    const cell = (column as readonly unknown[]).find((one) => fitted(wanted, [one]) === undefined);
+    let cell = (column as readonly unknown[]).find((one) => fitted(wanted, [one]) === undefined);
+    if (Array.isArray(cell) && wanted.type.endsWith('[]'))
+      cell = cell.find((one) => fitted(wanted, [[one]]) === undefined);
     throw new BatchError('schema', `"${name}" has the type ${wanted.type}, which cannot hold ${shown(cell)}`);
   }
   if (wanted === undefined || fit === undefined) return { form: own, stored: own, column };

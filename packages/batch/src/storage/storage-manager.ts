@@ -18,6 +18,7 @@ import { BlockCache } from './block-cache.ts';
 import { ChangedRows } from './changed-rows.ts';
 import { rowFigures } from '../row-figures.ts';
 import { handedOut } from '../some-rows.ts';
+import { readWhole } from '../status.ts';
 
 export interface PutTarget extends CallBounds {
   readonly partition: string;
@@ -533,7 +534,7 @@ export class StorageManager {
     const names = columns.map(({ name }) => name);
     return handedOut({
       partition,
-      ...(await this.#options.link.ask({ op: 'locate', partition, rows: [...rows], columns: names }, bounds)),
+      ...(await readWhole(this.#options.link, { op: 'locate', partition, rows: [...rows], columns: names }, bounds)),
     });
   }
 
