@@ -252,7 +252,7 @@ export class Places {
     if (known) return checkedGroup(this.#nats, group, known, this.#kept);
     // By default, a temporary consumer of a log lives on one server, and ends with it.
     const replicas = isTemporary ? (await this.info(topic))?.config.num_replicas : undefined;
-    const start = await startOf(from, this.#startFacts(topic));
+    const start = await startOf(from, this.#startFacts(topic, isTemporary));
     const add = (pending: number): Promise<ConsumerInfo | undefined> =>
       this.asked(({ consumers }) =>
         consumers.add(this.stream(topic), {
@@ -278,10 +278,12 @@ export class Places {
     return made;
   }
 
-  #startFacts(topic: string): StartFacts {
+  #startFacts(topic: string, isTemporary: boolean): StartFacts {
+    const { isInCluster, version } = this.#nats.connection;
     const stream = this.stream(topic);
     return {
-      isInCluster: this.#nats.connection.isInCluster,
+      // A backup may be restored in a cluster. After 2.9, a fixed start would take an idle group out of the check of `fillLostEnd`.
+      mayBeCopied: isInCluster || (!isTemporary && version.startsWith('2.9.')),
       state: async () => {
         const info = await this.info(topic);
         if (info && hasLeader(info)) return info.state;

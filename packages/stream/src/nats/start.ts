@@ -4,7 +4,8 @@ import type { From } from '../events.ts';
 
 /** What the leader of a stream says. */
 export interface StartFacts {
-  readonly isInCluster: boolean;
+  /** The consumer has replicas, or may get some. */
+  readonly mayBeCopied: boolean;
   state(): Promise<{ readonly first_seq: number; readonly last_seq: number }>;
   /** When the first message from a place on was stored. */
   timeFrom(place: number): Promise<number | undefined>;
@@ -16,7 +17,7 @@ type Start = Pick<ConsumerConfig, 'deliver_policy' | 'opt_start_seq'>;
 export async function startOf(from: From, stream: StartFacts): Promise<Start> {
   if (from === 'oldest') return { deliver_policy: 'all' };
   // Each replica decides by itself what is new. One that comes later, as with a new disk, would skip all that waits.
-  if (from === 'new') return stream.isInCluster ? at((await stream.state()).last_seq + 1) : { deliver_policy: 'new' };
+  if (from === 'new') return stream.mayBeCopied ? at((await stream.state()).last_seq + 1) : { deliver_policy: 'new' };
   if ('time' in from) return at(await placeOf(from.time.getTime(), stream));
   if (!/^\d{1,15}$/.test(from.position)) throw badPosition(from.position);
   return at(Number(from.position));

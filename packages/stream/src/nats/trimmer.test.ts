@@ -136,6 +136,16 @@ describe.skipIf(lacks('nats-server'))('A topic in JetStream', { timeout: 60_000 
     expect(bytesOf(await take(await events.subscribe('late', { group: 'late' }), 2))).toEqual([4, 5]);
   });
 
+  it('fixes the start of a group on a single server, whose backup may be restored in a cluster', async () => {
+    const events = await open();
+    await events.open('backup', { groups: ['early'] });
+    await events.publish('backup', messages(1, 2), { producer });
+    await events.open('backup', { groups: ['late'] });
+    const { config } = await manager.consumers.info('muster-events-backup', 'late');
+    const isAffected = connection.info?.version.startsWith('2.9.');
+    expect(config.opt_start_seq).toBe(isAffected ? 3 : undefined);
+  });
+
   it('fixes the start of a group in a cluster, also for a member that makes it at the same time', async () => {
     const events = await open();
     await events.open('start', { groups: ['early'] });
