@@ -1,6 +1,6 @@
 import { Packr, Unpackr } from 'msgpackr';
 import { inspect } from 'node:util';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { StoreError } from './errors.ts';
 import { formatObjectKey } from './objects/object-key.ts';
 import { isObjectRef, keyOf, ObjectRef, refHook, type Resolver } from './object-ref.ts';
@@ -125,8 +125,8 @@ describe('the hook for a codec', () => {
   });
 
   it('recognises references of another copy of the package', async () => {
-    vi.resetModules();
-    const copy = await import('./object-ref.ts');
+    const again = './object-ref.ts?copy';
+    const copy = (await import(again)) as { ObjectRef: typeof ObjectRef };
     expect(copy.ObjectRef).not.toBe(ObjectRef);
     expect(refHook(resolver()).encode(new copy.ObjectRef(key))).toBe(key);
   });

@@ -6,24 +6,17 @@ import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
 import type { Terminal } from '../commands/command.ts';
 import { actors } from './actors.ts';
-import { openStore } from './move.ts';
-
-// Test files share their modules, and another one may have loaded these without the mock.
-vi.hoisted(() => vi.resetModules());
-vi.mock('./move.ts');
+import * as move from './move.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'muster-export-'));
-afterAll(() => {
-  rmSync(dir, { recursive: true });
-  vi.resetModules();
-});
+afterAll(() => rmSync(dir, { recursive: true }));
 
 /** Exports three actors. These logs leave the store when the first actor has been read. Returns what is printed. */
 async function exportWhile(file: string, removed: readonly string[]): Promise<string> {
   const store = memoryLogs();
   await store.open('/store').append([Buffer.from('identity')]);
   for (const key of 'abc') await new StoredActors(store).write(`account/${key}`, [Buffer.from([1, 0])]);
-  vi.mocked(openStore).mockResolvedValue(store);
+  vi.spyOn(move, 'openStore').mockResolvedValue(store);
   const read = vi.spyOn(StoredActors.prototype, 'read');
   read.mockImplementationOnce(async (actor) => {
     read.mockRestore();

@@ -1,13 +1,13 @@
+import * as rexi from '@muster/rexi';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NodeProcess } from './node-process.ts';
-
-// Here the sources run, which have no program to start.
-vi.mock(import('@muster/rexi'), async (load) => ({ ...(await load()), ownFile: String }));
 
 afterEach(() => void vi.restoreAllMocks());
 
 describe('a node for which there is no process', () => {
   it('has ended, says why, and leaves no error that nobody catches', async () => {
+    // Here the sources run, which have no program to start.
+    vi.spyOn(rexi, 'ownFile').mockImplementation(String);
     const uncaught = vi.fn();
     process.on('unhandledRejection', uncaught);
     const { execPath } = process;
