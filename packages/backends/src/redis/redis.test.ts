@@ -17,6 +17,7 @@ it.each([
   ['ERR Error running script (call to f_1): @user_script:4: OOM command not allowed, in XADD', 'full'],
   ["ERR The user executing the script can't run this command or subcommand, in XINFO", 'denied'],
   ['UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)', 'unreachable'],
+  ['ERR WAIT cannot be used with replica instances. Please also note that writes are just local', 'unreachable'],
   ["NOGROUP No such key 'muster:{OOM}' or consumer group 'BUSY'", 'refused'],
   ['ERR something new', 'refused'],
 ])('takes "%s" for %s', (message, code) => {

@@ -12,6 +12,8 @@ const words: Readonly<Record<string, readonly [BackendErrorCode, string?]>> = {
   READONLY: ['unreachable'],
   TRYAGAIN: ['unreachable'],
   UNBLOCKED: ['unreachable'],
+  // The primary has become a replica between a write and its WAIT.
+  'WAIT cannot be used with replica': ['unreachable'],
   'max number of clients': ['unreachable', 'raise maxclients'],
   'cluster is down': ['unreachable'],
   'non local key': ['unreachable'],
