@@ -14,6 +14,7 @@ export async function privateDirectory(path: string): Promise<void> {
     if (code !== 'EEXIST') throw refused(path, `cannot be made: ${message}`);
   });
   const found = await lstat(path);
+  if (found.isSymbolicLink()) throw refused(path, 'is a symbolic link; name the directory that it leads to');
   if (!found.isDirectory()) throw refused(path, 'is no directory');
   const isTrusted = found.uid === 0 || found.uid === (ownUser() ?? found.uid);
   if (!isTrusted) throw refused(path, 'belongs to another user; name one of your own');

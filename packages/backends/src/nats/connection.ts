@@ -281,6 +281,9 @@ export class NatsConnection {
     const inbox = `${this.newInbox()}.`;
     try {
       if (this.#isClosed) throw this.#down;
+      // Such a server closes the connection at the first header, without a word.
+      if (this.#library && client.info?.headers === false)
+        throw new BackendError('refused', 'the NATS server takes no headers: turn off its no_header_support');
       void this.#follow(client);
       const manager = await this.#library?.jetstreamManager(client, { timeout: this.timeout, checkAPI: false });
       if (manager) await this.#hearAnswers(client, inbox);

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -7,6 +7,8 @@ import { openConnector } from './open-connector.ts';
 const root = mkdtempSync(join(tmpdir(), 'connector-rules-'));
 const file = join(root, 'file');
 writeFileSync(file, '');
+const link = join(root, 'link');
+symlinkSync(root, link);
 afterAll(() => rmSync(root, { recursive: true }));
 
 const bucket = { endpoint: 'http://127.0.0.1:1', bucket: 'b', accessKeyId: 'a', secretAccessKey: 's' };
@@ -21,6 +23,7 @@ describe('A mistake in the options of a connector is reported before anything is
     ['file', { directory: root, fsync: 'yes' }, 'fsync must be true or false; got "yes"'],
     ['file', { directory: file }, 'is no directory'],
     ['file', { directory: join(file, 'below') }, 'cannot be made: ENOTDIR'],
+    ['lmdb', { directory: link }, 'is a symbolic link'],
     ['lmdb', { directory: root, budget: Number.NaN }, 'budget must be a whole number of bytes above 0; got NaN'],
     ['redis', { url: 'http://127.0.0.1:1' }, 'url must be an address such as redis://'],
     ['redis', { cluster: 'redis://127.0.0.1:1' }, 'cluster must be a list of addresses'],
