@@ -2,7 +2,9 @@ import { pause } from '@muster/base';
 import { ValueCodec } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
-import { CatalogLink, type CallBounds } from './link.ts';
+import { StatePieces } from './catalog/state-pieces.ts';
+import { BatchClient } from './client.ts';
+import { CatalogLink, memoryCatalog, type CallBounds } from './link.ts';
 
 it('Callers that make one call after the other come to share all messages, whenever they began', async () => {
   const clock = virtualClock(1);
@@ -42,4 +44,24 @@ it('Calls that are too large together travel apart, and one that is too large al
   await clock.pass(100);
   expect((await ends).map(({ status }) => status === 'fulfilled')).toEqual(sizes.map((size) => size < 1_000));
   expect(tagged).toEqual(['0', '1', '2', '4', '5']);
+});
+
+it('A list whose answer is too large makes no other call happen twice', async () => {
+  const inner = memoryCatalog();
+  const codec = new ValueCodec({ limits: { items: 60 } });
+  const call: typeof inner.call = async (...args) => codec.unpack(codec.pack(await inner.call(...args)));
+  const batches = await BatchClient.open({ catalog: { call }, storage: { kind: 'memory' } });
+  for (let n = 0; n < 40; n += 1) await batches.put({ n: [n] });
+  await Promise.all([batches.reserve(1), batches.list(), batches.reserve(2)]);
+  expect((await batches.status()).partitions['main']?.writing).toBe(3);
+});
+
+it('Many readers get an answer in pieces at the same time, and those that fall silent are forgotten', () => {
+  const pieces = new StatePieces();
+  const answer = new Uint8Array(2 ** 22 + 1);
+  const read = (key: number, from: number, now: number) => pieces.read({ key, from }, now, () => answer).piece.length;
+  for (let key = 0; key < 20; key += 1) read(key, 0, 0);
+  expect(read(0, 2 ** 22, 0)).toBe(1);
+  read(20, 0, 600_000);
+  expect(() => read(1, 2 ** 22, 600_000)).toThrow('too many read');
 });

@@ -15,6 +15,7 @@ import { Catalog } from './catalog/catalog.ts';
 import { Desk } from './catalog/desk.ts';
 import { isRefused } from './catalog/ops.ts';
 import type { Begun, Claimed, OpOutcome, Op, Refused, Reserved, ResultOf } from './catalog/ops.ts';
+import { isAdding } from './catalog/room.ts';
 import { BatchError } from './errors.ts';
 import { isUncounted } from './some-rows.ts';
 
@@ -281,7 +282,10 @@ export class CatalogLink {
 
   #send(): void {
     if (this.#sent !== undefined || this.#queue.length === 0) return;
-    const sent = this.#queue.splice(0, this.#most);
+    // If an answer is too large, all calls of its message are repeated, and a put or a room would be there twice.
+    const ops = this.#queue.slice(0, this.#most).map(({ op }) => op);
+    const listing = ops.some(isAdding) ? ops.findIndex(isListing) : -1;
+    const sent = this.#queue.splice(0, listing === -1 ? this.#most : Math.max(1, listing));
     if (this.#queue.length === 0) this.#most = mostOps;
     this.#sent = sent;
     if (!this.#isWatching) this.#watch();
@@ -335,6 +339,10 @@ export class CatalogLink {
 /** Whether a call or its answer is too large for a message, or has a value that cannot travel. */
 export const isUnsendable = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && error.code === 'not_serializable';
+
+/** Whether the answer grows with the catalog. */
+const isListing = (op: Op): boolean =>
+  'from' in op || (op.op === 'locate' && op.rows === undefined) || (op.op === 'keys' && op.tokens === undefined);
 
 /** Gives back what a call has got after its caller has left. */
 function undoOf({ op }: Op, answer: unknown): Op | undefined {

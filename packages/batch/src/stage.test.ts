@@ -77,7 +77,7 @@ describe('A stage', () => {
     expect(await last).toMatchObject({ done: 2 });
   });
 
-  it('replaces a column that it reads once, also if it dies before its acknowledgement', async () => {
+  it.each(['n', 'm'])('writes the column %s once, also if it dies right after that', async (name) => {
     const catalog = memoryCatalog();
     let isDying = true;
     const call: CatalogHandle['call'] = (handler, args, options) =>
@@ -85,11 +85,24 @@ describe('A stage', () => {
         ? Promise.reject(new Error('killed'))
         : catalog.call(handler, args, options);
     const { batches, all } = await filled(3, { call });
-    const add = () => batches.stage('add', quiet, (columns) => ({ n: numbers(columns).map((n) => n + 10) }));
-    await expect(add()).rejects.toThrow('killed');
+    const add = (more: number) =>
+      batches.stage('add', quiet, (columns) => ({ [name]: numbers(columns).map((n) => n + more) }));
+    await expect(add(10)).rejects.toThrow('killed');
     isDying = false;
-    await add();
-    expect(await all('n')).toEqual([10, 11, 12]);
+    await add(20);
+    expect(await all(name)).toEqual([10, 11, 12]);
+  });
+
+  it('deletes the cells at once if it writes to rows that go after it', async () => {
+    const storage = await openStorage({ kind: 'memory' });
+    const deleted: unknown[] = [];
+    const deleteMany: typeof storage.deleteMany = (blocks) => (deleted.push(...blocks), storage.deleteMany(blocks));
+    const own = await BatchClient.open({ catalog: memoryCatalog(), storage: { ...storage, deleteMany } });
+    await own.open({ removeAfter: ['last'] });
+    await own.put({ n: [1] });
+    await own.finish();
+    await own.stage('last', quiet, (columns) => ({ m: numbers(columns) }));
+    expect(deleted).toHaveLength(2);
   });
 
   it('works on rows that have failed before without others beside them', async () => {

@@ -185,12 +185,11 @@ export class Stage {
   }
 
   async #save(claim: Claim, { kept, dropped, columns }: Made): Promise<void> {
-    const { partition, columns: read } = claim.meta;
+    const { partition } = claim.meta;
     const { storage } = this.#parts;
     if (kept.length > 0 && Object.keys(columns).length > 0) {
-      // Rows whose input is replaced must not be worked on again.
-      const acks = read.some(({ name }) => Object.hasOwn(columns, name));
-      const target = { partition, rows: BatchMeta.runs(kept), claim: claim.id, acks };
+      // Later stages may use these cells at once, so no second attempt may replace them.
+      const target = { partition, rows: BatchMeta.runs(kept), claim: claim.id, acks: true };
       await storage.putData(columns, target).catch((error: unknown) => {
         throw hasCode(error, 'schema', 'bad_request') ? failedFor(error) : error;
       });

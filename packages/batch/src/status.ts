@@ -26,7 +26,8 @@ async function piecesOf(
       from += answer.piece.length;
       if (from >= answer.size) return Buffer.concat(pieces);
     } catch (error) {
-      if (!(error instanceof BatchError && error.code === 'expired') || tried === tries) throw error;
+      if (!(error instanceof BatchError && error.code === 'expired')) throw error;
+      if (tried === tries) throw new BatchError('unavailable', error.detail, { cause: error });
       [pieces, from, tried] = [[], 0, tried + 1];
     }
   }

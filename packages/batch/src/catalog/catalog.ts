@@ -218,17 +218,17 @@ export class Catalog implements CatalogState {
 
   #answer(op: Question, now: number): ResultOf<Question> {
     if (op.op === 'status' && op.from === undefined) return statusOf(this, now);
-    if (op.op === 'status') return this.#pieces.read(op, () => Buffer.from(JSON.stringify(statusOf(this, now))));
+    if (op.op === 'status') return this.#pieces.read(op, now, () => Buffer.from(JSON.stringify(statusOf(this, now))));
     if (op.op === 'stop') return null;
     if (op.op === 'marked') return this.mark ?? null;
     if (op.op === 'units') return this.units ?? null;
-    if (op.op === 'state') return this.#pieces.read(op, () => values.pack(snapshotOf(this)));
+    if (op.op === 'state') return this.#pieces.read(op, now, () => values.pack(snapshotOf(this)));
     if (op.op === 'blocks') return this.blocks.listed(this.blocks.list(op.from, op.count));
     if (op.op === 'unused') return { blocks: this.heldUntil > this.now ? [] : this.blocks.unused(op.blocks) };
     // A question changes nothing: a partition that nobody has used stays unknown.
     const partition = this.partitions.get(op.partition) ?? new Partition(op.partition);
     if ((op.op === 'keys' || op.op === 'locate') && op.from !== undefined)
-      return this.#pieces.read(op, () => values.pack(this.#answer({ ...op, from: undefined }, now)));
+      return this.#pieces.read(op, now, () => values.pack(this.#answer({ ...op, from: undefined }, now)));
     if (op.op === 'keys') return partition.keys(op.prefix, op.tokens);
     if (op.op === 'draw') return drawFrom(this, partition, op);
     if (op.op === 'peek') {
@@ -289,7 +289,7 @@ export class Catalog implements CatalogState {
   }
 
   /** Makes all cells of a put visible at once. Returns the rows of the put that had the same token before, if there was one. */
-  #publish(op: Extract<Change, { op: 'publish' }>): Runs | null {
+  #publish(op: Extract<Change, { op: 'publish' }>): Runs | BlockList | null {
     const { put: id, blocks: facts, claim = 0, acks, offersAll } = op;
     const put = this.puts.get(id);
     if (put === undefined) {
@@ -312,8 +312,7 @@ export class Catalog implements CatalogState {
     // Any other put is taken for one of the tasks that have its rows.
     const holders = [...partition.tasks.values()].filter((task) => !put.isNew && task.isClaimed(put.rows[0] as number));
     for (const task of writer ? [writer] : holders) for (const column of written) task.writes.add(column);
-    if (acks === true && writer !== undefined) this.#ack({ op: 'ack', claim, rows: put.rows });
-    return null;
+    return acks === true && writer !== undefined ? this.#ack({ op: 'ack', claim, rows: put.rows }) : null;
   }
 
   #place(partition: Partition, put: Put, { columns, start, count, bytes, note }: BlockFacts, block: number): void {

@@ -469,8 +469,11 @@ export interface Results {
   readonly mark: Mark | null;
   readonly marked: Mark | null;
   readonly begin: Begun | 'full';
-  /** Null: the put is visible. A list: the rows of the one that had the same token. Units: the blocks have to be there. */
-  readonly publish: Runs | UnitList | null;
+  /**
+   * Null: the put is visible. Blocks: it is, and its acknowledgement has freed these. A list: the rows of the one that had the same
+   * token. Units: the blocks have to be there.
+   */
+  readonly publish: Runs | BlockList | UnitList | null;
   readonly reserve: Reserved | 'full';
   readonly leave: null;
   readonly abandon: BlockList;

@@ -3,22 +3,34 @@ import type { StatePiece } from './ops.ts';
 
 /** Bytes in one message. */
 const pieceBytes = 4 * 1024 * 1024;
+/** So many readers may have answers of any size. Further ones share `mostBytes` with them. */
+const fewReaders = 4;
+const mostBytes = 256 * 1024 * 1024;
 /** A reader that has died never asks for the rest. */
-const mostReaders = 4;
+const silentMs = 60_000;
 
 /** Answers that may be larger than a message, as they were when their first piece was asked for. */
 export class StatePieces {
-  readonly #unread: Map<number | undefined, Uint8Array> = new Map();
+  readonly #unread: Map<number | undefined, { readonly all: Uint8Array; readonly at: number }> = new Map();
 
-  /** @throws BatchError `expired` if the reader began in an earlier life */
-  read({ from = 0, key }: { from?: number | undefined; key?: number | undefined }, pack: () => Uint8Array): StatePiece {
-    const all = from === 0 ? pack() : this.#unread.get(key);
-    if (all === undefined) throw new BatchError('expired', 'the catalog has restarted while its state was read');
+  /** @throws BatchError `expired` if the reader began in an earlier life, or had to make room */
+  read(
+    { from = 0, key }: { from?: number | undefined; key?: number | undefined },
+    now: number,
+    pack: () => Uint8Array,
+  ): StatePiece {
+    const all = from === 0 ? pack() : this.#unread.get(key)?.all;
+    if (all === undefined)
+      throw new BatchError('expired', 'the catalog has restarted, or too many read large answers at once');
     const end = Math.min(all.length, from + pieceBytes);
     if (end === all.length) this.#unread.delete(key);
-    else this.#unread.set(key, all);
-    const [oldest] = this.#unread.keys();
-    if (this.#unread.size > mostReaders) this.#unread.delete(oldest);
+    else this.#unread.set(key, { all, at: now });
+    let bytes = [...this.#unread.values()].reduce((sum, each) => sum + each.all.length, 0);
+    for (const [reader, { all: own, at }] of this.#unread)
+      if (now - at > silentMs || (this.#unread.size > fewReaders && bytes > mostBytes)) {
+        this.#unread.delete(reader);
+        bytes -= own.length;
+      }
     return { piece: all.subarray(from, end), size: all.length };
   }
 }

@@ -38,6 +38,11 @@ export interface Sampler<State = unknown> {
   choose(ready: ReadyRows, wanted: Wanted<State>): Choice<State> | undefined;
 }
 
+const builtIns = new WeakSet<object>();
+
+/** Marks a sampler that always ends, and so has no time limit. */
+export const builtIn = (sampler: Sampler<never>): Sampler<never> => (builtIns.add(sampler), sampler);
+
 /** Milliseconds for one choice. */
 const mostTime = 1_000;
 const script = new Script('choose()');
@@ -52,7 +57,8 @@ const hasRows = (choice: Choice<unknown> | undefined): boolean =>
 
 /** Runs a sampler, and stops it if it does not end. @throws BatchError `bad_request`; errors of the sampler */
 function choose<State>(sampler: Sampler<State>, ready: ReadyRows, wanted: Wanted<State>): Choice<State> | undefined {
-  const choice = timed(() => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) })) ?? undefined;
+  const work = (): Choice<State> | undefined => sampler.choose(ready, { ...wanted, state: copyOf(wanted.state) });
+  const choice = (builtIns.has(sampler) ? work() : timed(work)) ?? undefined;
   if (choice === undefined) return undefined;
   const { shares, state = wanted.state } = choice;
   if (!Array.isArray(shares) || !shares.every((share) => Array.isArray(share) || isArray(share)))

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { balanced, BatchClient, BatchMeta, groupsOf, memoryCatalog, type Claim, type Sampler } from '../index.ts';
+import { chooseNext } from './sampler.ts';
 
 const lab = () => BatchClient.open({ catalog: memoryCatalog(), storage: { kind: 'memory' } });
 const cellsOf = async (claim: Claim | undefined, name: string) => [
@@ -47,6 +48,25 @@ describe('A claim with a sampler', () => {
     await batches.finish();
     const claim = await batches.claim(['prompt'], 4, { task: 'train', sampler: groupsOf('prompt', 2) });
     expect([...(claim ?? [])]).toEqual([0, 3, 1, 4]);
+  });
+
+  it('groups maps whatever the order of their keys', async () => {
+    const batches = await lab();
+    const entries = Object.entries({ a: 1, b: 2 });
+    await batches.put({ labels: [new Map(entries), new Map(entries.toReversed())] });
+    await batches.finish();
+    expect((await batches.claim(['labels'], 2, { task: 'train', sampler: groupsOf('labels', 2) }))?.count).toBe(2);
+  });
+
+  it('runs only samplers of the caller in the script that has a time limit', () => {
+    const isTimed = (sampler: Sampler<never>): boolean => {
+      let stack = '';
+      const by = Object.defineProperty([], 0, { get: () => ((stack = String(new Error('here').stack)), 1) });
+      chooseNext(sampler, { rows: [0], columns: { by } }, { count: 1, ranks: 1, state: undefined });
+      return stack.includes('evalmachine');
+    };
+    const samplers = [groupsOf('by', 1), balanced({ by: 'by' }), { ...groupsOf('by', 1) }];
+    expect(samplers.map(isTimed)).toEqual([false, false, true]);
   });
 
   it('splits no group between ranks', async () => {

@@ -1,17 +1,22 @@
+import { types } from 'node:util';
 import { aText, isInteger, shown } from '@muster/base';
 import { interner } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import { checkCall } from '../options.ts';
-import type { Sampler } from './sampler.ts';
+import { builtIn, type Sampler } from './sampler.ts';
 
 /** A cell without what differs between sources of one value: the order of keys, and undefined for null. */
 function canonical(cell: unknown): unknown {
   if (typeof cell !== 'object' || cell === null) return cell ?? null;
   if (Array.isArray(cell)) return cell.map(canonical);
-  if (Object.prototype.toString.call(cell) !== '[object Object]') return cell;
-  const entries = Object.entries(cell).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(entries.map(([key, value]) => [key, canonical(value)]));
+  if (types.isMap(cell)) return new Map(byKeys([...cell]));
+  return Object.prototype.toString.call(cell) === '[object Object]'
+    ? Object.fromEntries(byKeys(Object.entries(cell)))
+    : cell;
 }
+
+const byKeys = <Key>(entries: [Key, unknown][]): [Key, unknown][] =>
+  entries.toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => [key, canonical(value)]);
 
 /** The places of rows by what a column says, in the order in which groups appear. */
 function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {
@@ -36,7 +41,7 @@ export function groupsOf(by: string, size: number): Sampler<never> {
       'bad_request',
       `groupsOf needs a column and a size from 1 on; got ${shown(by)} and ${shown(size)}`,
     );
-  return {
+  return builtIn({
     columns: [by],
     least: size,
     choose({ columns }, { count }) {
@@ -49,7 +54,7 @@ export function groupsOf(by: string, size: number): Sampler<never> {
       }
       return wanted === 0 || groups.length < wanted ? undefined : { shares: [groups.flat()] };
     },
-  };
+  });
 }
 
 export interface BalancedOptions {
@@ -66,7 +71,7 @@ export interface BalancedOptions {
 export function balanced(options: BalancedOptions): Sampler<never> {
   checkCall('balanced', options, { rules: { by: aText, group: aText }, needed: ['by'] });
   const { by, group } = options;
-  return {
+  return builtIn({
     columns: group === undefined ? [by] : [by, group],
     needsAll: group !== undefined, // No size tells it that a group has further rows.
     choose({ rows, columns }, { count, ranks }) {
@@ -93,5 +98,5 @@ export function balanced(options: BalancedOptions): Sampler<never> {
       }
       return { shares: shares.map(({ places }) => places) };
     },
-  };
+  });
 }

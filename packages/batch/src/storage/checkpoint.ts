@@ -59,11 +59,12 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
     const known = Object.fromEntries(notes);
     const all = Array.from({ length: triples.length / 3 }, (_, at) => triples[3 * at] as number);
     let ready: { readonly block: number; readonly bytes: Uint8Array }[] = [];
+    let size = 0;
     const flush = async (): Promise<void> => {
       if (ready.length === 0) return;
       const lengths = ready.map(({ block, bytes }) => [block, bytes.length] as const);
       await write(Buffer.concat(ready.map(({ bytes }) => bytes)), lengths);
-      ready = [];
+      [ready, size] = [[], 0];
     };
     for (let at = 0; at < all.length; at += together) {
       const some = all.slice(at, at + together);
@@ -73,7 +74,8 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
         if (bytes === undefined) throw new BatchError('storage', `block ${block} is missing`);
         readBlock(bytes, nameOf(block, known).name); // One that is cut off must not replace a good checkpoint.
         ready.push({ block, bytes });
-        if (ready.reduce((sum, each) => sum + each.bytes.length, 0) >= segmentBytes) await flush();
+        size += bytes.length;
+        if (size >= segmentBytes) await flush();
       }
     }
     await flush();

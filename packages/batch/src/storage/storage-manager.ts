@@ -217,13 +217,14 @@ export class StorageManager {
     }
     const publishing = this.#publish(blocks, { ...begun, claim, lentBy, task, step, acks, check }, bounds);
     // Also after a failure, which may be a lost answer.
-    const { earlier, notes } = await publishing.finally(() => {
+    const { earlier, notes, garbage } = await publishing.finally(() => {
       const names = forms.map(({ name }) => name);
       if (existing !== undefined) this.changed.add(partition, existing, names, [begun.block, blocks.length]);
     });
     this.#isUnproven = false;
     if (earlier === null) {
       rowFigures.put(partition, count);
+      if (garbage !== undefined) await this.remove(garbage);
       const all = forms.map((form) => (begun.ragged?.includes(form.name) === true ? { ...form, width: -1 } : form));
       const meta = { partition, rows: [...begun.rows], ...placesOf(all, blocks, begun.block, notes) };
       return { meta, isRepeated: false };
@@ -279,7 +280,11 @@ export class StorageManager {
       ...begun
     }: Begun & Pick<PutTarget, 'claim' | 'lentBy' | 'task' | 'step' | 'acks' | 'check'>,
     bounds: CallBounds,
-  ): Promise<{ readonly earlier: Runs | null; readonly notes: readonly (string | undefined)[] }> {
+  ): Promise<{
+    readonly earlier: Runs | null;
+    readonly notes: readonly (string | undefined)[];
+    readonly garbage?: BlockList;
+  }> {
     for (;;) {
       const [born, units] = [this.#born, this.#units?.version]; // Other calls may learn newer units while it writes.
       const notes = await this.#write(blocks, begun, bounds);
@@ -300,6 +305,7 @@ export class StorageManager {
           acks,
         } as const;
         const earlier = await this.#options.link.ask({ ...call, offersAll: true });
+        if (earlier !== null && 'blocks' in earlier) return { earlier: null, notes, garbage: earlier };
         if (!isUnitList(earlier)) return { earlier, notes };
         this.#learn(earlier); // Readers look there.
       } catch (error) {
