@@ -1,3 +1,4 @@
+import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import { BatchClient, BatchError, memoryCatalog, type CatalogHandle, type Columns } from './index.ts';
 import { openStorage } from './storage/open-storage.ts';
@@ -17,8 +18,12 @@ describe('A stage', () => {
   it('stores what its function returns for every row, with as many calls at a time as it may', async () => {
     const { batches, all } = await filled(100);
     let [now, most] = [0, 0];
+    let fill: () => void;
+    const full = new Promise<void>((resolve) => (fill = resolve));
     const counts = await batches.stage('double', { reads: ['n'], size: 7, concurrency: 3 }, async (columns) => {
       most = Math.max(most, (now += 1));
+      if (now === 3) fill();
+      await full;
       await new Promise(setImmediate);
       now -= 1;
       return { double: numbers(columns).map((n) => 2 * n) };
@@ -207,4 +212,22 @@ it('A stage does not wait for a task that only held a row while another one wrot
   await Promise.all([claim?.ack(), beside?.ack()]);
   await (await batches.claim(['n'], 1, { task: 'write' }))?.nack('bad');
   expect(await batches.stage('read', { reads: ['y'] }, () => undefined)).toMatchObject({ done: 1 });
+});
+
+it('A stage whose lease ends after its put names only the rows that it has not finished', async () => {
+  const clock = virtualClock();
+  const catalog = memoryCatalog({ clock });
+  const call: CatalogHandle['call'] = async (handler, args, options) => {
+    const answer = await catalog.call(handler, args, options);
+    if (JSON.stringify(args).includes('"acks":true')) clock.advance(60_000);
+    return answer;
+  };
+  const { batches } = await filled(3, { call });
+  const failed: number[] = [];
+  const onError = (_: unknown, rows: readonly number[]) => failed.push(...rows);
+  const counts = await batches.stage('odd', { reads: ['n'], onError }, (columns, part) => {
+    part.drop(numbers(columns).indexOf(1));
+    return { m: numbers(columns) };
+  });
+  expect([counts, failed]).toEqual([{ done: 2, dropped: 1, failed: 1 }, [1]]);
 });

@@ -112,7 +112,7 @@ export class Stage {
         .catch((error: unknown) => {
           if (!hasCode(error, 'expired')) throw error;
           const open = [...claim].filter((row) => !ended.has(row));
-          return this.#failed(error, claim, open);
+          return open.length === 0 ? undefined : this.#failed(error, claim, open);
         });
     } catch (error) {
       this.#over.abort(error);
@@ -124,14 +124,14 @@ export class Stage {
 
   /**
    * If the work on some rows fails, each half is tried by itself, so that only bad rows count as failed.
-   * `ended` gets the rows of the halves that are over.
+   * `ended` gets the rows that are over.
    */
   async #settle(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
     await this.#turn();
     this.#over.signal.throwIfAborted();
     const count = BatchMeta.count(meta);
     try {
-      if (count > 0) await this.#work(claim, meta);
+      if (count > 0) await this.#work(claim, meta, ended);
     } catch (error) {
       this.#over.signal.throwIfAborted();
       const remaining = (some: BatchMeta): Promise<BatchMeta> => this.#parts.storage.remaining(some);
@@ -149,7 +149,7 @@ export class Stage {
     }
   }
 
-  async #work(claim: Claim, meta: BatchMeta): Promise<void> {
+  async #work(claim: Claim, meta: BatchMeta, ended: Set<number>): Promise<void> {
     const { signal } = this.#over;
     const rows = BatchMeta.rows(meta);
     const { storage } = this.#parts;
@@ -181,23 +181,29 @@ export class Stage {
     // It may have skipped or dropped rows only because of the signal.
     signal.throwIfAborted();
     hasReturned = true;
-    await this.#save(claim, madeOf(rows, dropped, made ?? {}));
+    await this.#save(claim, madeOf(rows, dropped, made ?? {}), ended);
   }
 
-  async #save(claim: Claim, { kept, dropped, columns }: Made): Promise<void> {
+  async #save(claim: Claim, { kept, dropped, columns }: Made, ended: Set<number>): Promise<void> {
     const { partition } = claim.meta;
     const { storage } = this.#parts;
-    if (kept.length > 0 && Object.keys(columns).length > 0) {
+    const end = (rows: readonly number[], how: 'done' | 'dropped'): void => {
+      for (const row of rows) ended.add(row);
+      this.#counts[how] += rows.length;
+    };
+    const writes = kept.length > 0 && Object.keys(columns).length > 0;
+    if (writes) {
       // Later stages may use these cells at once, so no second attempt may replace them.
       const target = { partition, rows: BatchMeta.runs(kept), claim: claim.id, acks: true };
       await storage.putData(columns, target).catch((error: unknown) => {
         throw hasCode(error, 'schema', 'bad_request') ? failedFor(error) : error;
       });
+      end(kept, 'done');
     }
     if (dropped.length > 0) await storage.clearData({ partition, rows: BatchMeta.runs(dropped), claim: claim.id });
+    end(dropped, 'dropped');
     await claim.ack([...kept, ...dropped].sort((a, b) => a - b));
-    this.#counts.done += kept.length;
-    this.#counts.dropped += dropped.length;
+    if (!writes) end(kept, 'done');
   }
 
   async #failed(error: unknown, { meta }: Claim, rows: number[]): Promise<void> {

@@ -1,7 +1,7 @@
 import { virtualClock } from '@muster/rexi/testing';
 import { MemoryConnector } from '@muster/store';
 import { expect, it } from 'vitest';
-import { BatchClient, BatchMeta, groupsOf, memoryCatalog, type CatalogHandle } from './index.ts';
+import { BatchClient, BatchMeta, groupsOf, memoryCatalog, type BlockStore, type CatalogHandle } from './index.ts';
 import { connectorBlocks } from './storage/connector-blocks.ts';
 
 async function lab() {
@@ -10,7 +10,7 @@ async function lab() {
   const open = (handle = catalog) => BatchClient.open({ catalog: handle, storage, clock });
   const batches = await open();
   const main = async () => (await batches.status()).partitions['main'];
-  return { clock, connector, catalog, open, batches, main };
+  return { clock, connector, catalog, storage, open, batches, main };
 }
 
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at);
@@ -34,6 +34,53 @@ it('A pipeline that puts, replaces, streams and clears again and again keeps its
   expect(late.objects).toBe(early.objects);
   expect(late.state - early.state).toBeLessThan(100); // Less than a byte for each round.
   await parts.return();
+});
+
+/** A storage for checkpoints that awaits `before` at each write. */
+function slowPlace(before: () => Promise<unknown>): BlockStore {
+  const to = connectorBlocks(new MemoryConnector());
+  return { ...to, putMany: (blocks) => before().then(() => to.putMany(blocks)) };
+}
+
+it('A slow checkpoint keeps the cells that are cleared meanwhile, and deletes them before the next one begins', async () => {
+  const { clock, connector, batches } = await lab();
+  await batches.put({ n: [1] });
+  const slowly = () => batches.clear().then(() => clock.pass(200_000));
+  const to = slowPlace(slowly);
+  await batches.checkpoint({ ...to, getMany: (names) => slowly().then(() => to.getMany(names)) }, 'last');
+  await clock.pass(31_000);
+  expect(connector.count).toBe(1); // The mark.
+  await batches.put({ n: [2] });
+  await batches.checkpoint(
+    slowPlace(() => batches.clear()),
+    'last',
+  );
+  expect(connector.count).toBe(1);
+});
+
+it('A checkpoint that never ends keeps cleared cells only for minutes', async () => {
+  const { clock, connector, batches } = await lab();
+  await batches.put({ n: [1] });
+  await new Promise(
+    (begun) =>
+      void batches.checkpoint(
+        slowPlace(() => new Promise(begun)),
+        'last',
+      ),
+  );
+  await batches.clear();
+  await clock.pass(360_000);
+  expect(connector.count).toBe(1);
+});
+
+it('A storage that throws when it deletes fails no call, and is swept later', async () => {
+  const { clock, connector, catalog, storage } = await lab();
+  const deleteMany = () => Promise.reject(new Error('Access is denied.'));
+  const denied = await BatchClient.open({ catalog, storage: { ...storage, deleteMany } });
+  await denied.clear(await denied.put({ n: [1] }));
+  await clock.pass(91_000);
+  expect(connector.count).toBe(1);
+  await denied.close();
 });
 
 it('Without the option, the newest 1,000 tokens of removed rows stay known', async () => {

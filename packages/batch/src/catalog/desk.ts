@@ -306,7 +306,7 @@ export class Desk {
     if (catalog.nextDeadline <= now()) return false;
     if (catalog.mustWait(op)) return true;
     if (isAdding(op)) return catalog.needsRoom(op) && (this.#queues.get(nameOf(op))?.size ?? 0) > 0;
-    return op.op === 'sweep' && catalog.garbage.size === 0;
+    return op.op === 'sweep' && (catalog.garbage.size === 0 || catalog.heldUntil > now());
   }
 }
 

@@ -131,12 +131,14 @@ export function fitted(
   return present.length === given.length ? as(type, numbers) : as(withNulls);
 }
 
+export const packedText = (cell: unknown): string => Buffer.from(values.pack(cell)).toString('latin1');
+
 /** Returns a function that gives equal cells one identity, also dates, bytes and other objects. */
 export function interner(): (cell: unknown) => unknown {
   const first = new Map<string, unknown>();
   return (cell) => {
     if (typeof cell !== 'object' || cell === null) return cell;
-    const key = Buffer.from(values.pack(cell)).toString('latin1');
+    const key = packedText(cell);
     return first.get(key) ?? (first.set(key, cell), cell);
   };
 }

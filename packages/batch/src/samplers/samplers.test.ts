@@ -50,10 +50,13 @@ describe('A claim with a sampler', () => {
     expect([...(claim ?? [])]).toEqual([0, 3, 1, 4]);
   });
 
-  it('groups maps whatever the order of their keys', async () => {
+  it.each<[string, (keys: unknown[]) => unknown]>([
+    ['maps', (keys) => new Map(keys.map((key) => [key, 1]))],
+    ['sets', (keys) => new Set(keys)],
+  ])('groups %s whatever the order of their keys', async (_, cellOf) => {
     const batches = await lab();
-    const entries = Object.entries({ a: 1, b: 2 });
-    await batches.put({ labels: [new Map(entries), new Map(entries.toReversed())] });
+    const keys = ['a', 2, 'b', '2'];
+    await batches.put({ labels: [cellOf(keys), cellOf(keys.toReversed())] });
     await batches.finish();
     expect((await batches.claim(['labels'], 2, { task: 'train', sampler: groupsOf('labels', 2) }))?.count).toBe(2);
   });

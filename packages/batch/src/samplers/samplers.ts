@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import { aText, isInteger, shown } from '@muster/base';
-import { interner } from '../columns/column.ts';
+import { interner, packedText } from '../columns/column.ts';
 import { BatchError } from '../errors.ts';
 import { checkCall } from '../options.ts';
 import { builtIn, type Sampler } from './sampler.ts';
@@ -10,13 +10,17 @@ function canonical(cell: unknown): unknown {
   if (typeof cell !== 'object' || cell === null) return cell ?? null;
   if (Array.isArray(cell)) return cell.map(canonical);
   if (types.isMap(cell)) return new Map(byKeys([...cell]));
+  if (types.isSet(cell)) return new Set(byKeys([...cell].map((item) => [canonical(item), null])).map(([item]) => item));
   return Object.prototype.toString.call(cell) === '[object Object]'
     ? Object.fromEntries(byKeys(Object.entries(cell)))
     : cell;
 }
 
+/** Keys may be of several types, which `<` does not order. */
+const orderOf = (key: unknown): string => (typeof key === 'object' ? packedText(key) : `${typeof key} ${String(key)}`);
+
 const byKeys = <Key>(entries: [Key, unknown][]): [Key, unknown][] =>
-  entries.toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => [key, canonical(value)]);
+  entries.toSorted(([a], [b]) => (orderOf(a) < orderOf(b) ? -1 : 1)).map(([key, value]) => [key, canonical(value)]);
 
 /** The places of rows by what a column says, in the order in which groups appear. */
 function grouped(by: ArrayLike<unknown>): Map<unknown, number[]> {

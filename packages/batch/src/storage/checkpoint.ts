@@ -24,8 +24,9 @@ export interface CheckpointFacts {
   readonly bytes: number;
 }
 
-/** Milliseconds for a checkpoint. Until then, or its end, no block is deleted. */
-const holdMs = 3_600_000;
+/** No block is deleted during a checkpoint, unless it stands still for about so long: its process may have died. */
+const holdMs = 300_000;
+const renewMs = 30_000;
 /** Bytes of a segment, about. */
 const segmentBytes = 8 * 1024 * 1024;
 /** Blocks that are read at a time. */
@@ -45,12 +46,19 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
   let written = 0;
   let saved: string | undefined;
   let mayBeSaved = false;
+  let heldAt = -Infinity;
+  const hold = async (): Promise<void> => {
+    if (link.clock.now() - heldAt < renewMs) return;
+    heldAt = link.clock.now();
+    await link.ask({ op: 'hold', ms: holdMs, by: prefix });
+  };
   const write = async (bytes: Uint8Array, blocks?: Segment['blocks']): Promise<void> => {
+    await hold();
     segments.push({ hash: hashOf(bytes), ...(blocks && { blocks }) });
     await writeObject(to, `${prefix}.${segments.length - 1}`, bytes, false);
     written += bytes.length;
   };
-  await link.ask({ op: 'hold', ms: holdMs, by: prefix });
+  await hold();
   try {
     const state = await readState(link);
     await replaceable(to, name); // Refuses a wrong name before all is copied.
@@ -68,6 +76,7 @@ export async function writeCheckpoint({ link, from, to, name, nameOf }: Writing)
     };
     for (let at = 0; at < all.length; at += together) {
       const some = all.slice(at, at + together);
+      await hold();
       const replies = await from.getMany(some.map((block) => nameOf(block, known)));
       for (const [index, block] of some.entries()) {
         const bytes = valueOf(replies[index]);

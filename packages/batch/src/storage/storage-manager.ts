@@ -387,10 +387,8 @@ export class StorageManager {
     const all = [...eachOf(garbage.blocks)];
     for (const block of all) this.#cache.delete(block);
     const version = this.#units?.version;
-    const replies = await this.#options.blocks.deleteMany(
-      all.map((block) => this.#nameOf(block, garbage.notes)),
-      bounds,
-    );
+    const names = all.map((block) => this.#nameOf(block, garbage.notes));
+    const replies = await this.#options.blocks.deleteMany(names, bounds).catch(() => []);
     const deleted = all.filter((_, at) => replies[at]?.ok === true);
     if (deleted.length < all.length && (await this.#hasNewerUnits(version, bounds)))
       return this.remove(garbage, bounds);
@@ -469,7 +467,9 @@ export class StorageManager {
     if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
     const nameOf = this.#nameOf.bind(this);
     const target = to === blocks && this.#units !== undefined ? whileUnitsStay(to, link, () => this.#units) : to;
-    return writeCheckpoint({ link, from: { getMany }, to: target, name, nameOf });
+    const writing = writeCheckpoint({ link, from: { getMany }, to: target, name, nameOf });
+    // The next checkpoint may begin at once, and keep the same blocks again.
+    return writing.finally(() => this.sweep().catch(() => undefined));
   }
 
   /** Reads a checkpoint into a catalog without rows. @throws BatchError `storage` if it is damaged */
