@@ -366,18 +366,21 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(found.filter((one) => one.endsWith('attempt 1, suspect'))).toHaveLength(1);
     });
 
-    it('a later producer succeeds one that has been silent for 30 s', async () => {
+    it('a later producer succeeds one that has been silent for 30 s, but not at once after an outage', async () => {
       const [dead, events] = [await open(program, { clock: silent }), await open(program)];
       await dead.open('silent', { producer: 'a' });
       await events.open('silent', { producer: 'b' });
       await events.end('silent', 'b');
-      expect(await isOver(events, 'silent')).toBe(false);
-      if (program === 'redis-server')
-        for (const field of ['h:a', 'opened'])
-          await command(server(), 'HINCRBY', 'muster:{silent}:topic', field, -31_000);
-      const time = vi.spyOn(Places.prototype, 'serverTime').mockImplementation(async () => Date.now() + 31_000);
+      let now = Date.now();
+      const [reader, time] = [await events.subscribe('silent'), vi.spyOn(Places.prototype, 'serverTime')];
       onTestFinished(() => time.mockRestore());
-      expect(await rest(events, 'silent')).toBeUndefined();
+      for (const ms of [0, 90_000, producerTimes.grace + 1]) {
+        time.mockResolvedValue((now += ms));
+        for (const field of program === 'redis-server' ? ['h:a', 'opened', 'heard', 'listened'] : [])
+          await command(server(), 'HINCRBY', 'muster:{silent}:topic', field, 0 - ms);
+        // On Redis, each consumer that comes looks for the dead.
+        expect(await events.subscribe('silent').then(() => reader.hasEnded?.())).toBe(ms === producerTimes.grace + 1);
+      }
     });
 
     it('a consumer gets its events while a full broker cannot say whether a producer is dead', async () => {

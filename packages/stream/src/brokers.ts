@@ -10,7 +10,7 @@ export const producerTimes = {
   hurry: 500,
   /** Of silence, after which a later producer succeeds it. */
   life: 30_000,
-  /** For which the successor must have been there. After an outage of the broker, all producers look dead at first. */
+  /** For which the broker must have worked at the end of that silence. After an outage, all producers look dead at first. */
   grace: 5_000,
 } as const;
 

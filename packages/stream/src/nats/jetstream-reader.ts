@@ -43,6 +43,7 @@ const gathering = { batch: 32, bytes: 64 * 2 ** 20 };
 
 /** One member of a group. Speaks to the consumer of JetStream itself, which is several times faster than the client's iterators. */
 export class JetStreamReader implements Subscription {
+  readonly hasEnded: () => Promise<boolean>;
   readonly #options: JetStreamReaderOptions;
   readonly #held = new Map<string, Held>();
   #waiting: Held[] = [];
@@ -98,14 +99,14 @@ export class JetStreamReader implements Subscription {
     this.#options = options;
     this.#inbox = nats.connection.newInbox();
     this.#created = stream.created;
+    this.hasEnded = new Producers(places, topic).areOver;
     this.#trail = options.isTemporary ? new Trail(consumer.delivered.stream_seq) : undefined;
     this.#size = consumer.num_ack_pending > 0 ? nats.largest : 0;
     this.#attempts = new Attempts(nats, places, topic, options.isTemporary ? undefined : group);
     const reminded = (): void => void ([this.#mayGather, this.#isLastFresh] = [true, false]);
     const known = { attempts: this.#attempts, gaps: this.#gaps, held: this.#held };
     this.#reminders = new Reminders({ nats, places, topic, group, ...known, reminded });
-    const trimming = { nats, places, topic, group, remover: () => this.#remove };
-    this.#trimmer = isLog(stream) ? new Trimmer(trimming, stream.created) : undefined;
+    if (isLog(stream)) this.#trimmer = new Trimmer({ ...options, remover: () => this.#remove }, stream.created);
   }
 
   async start(): Promise<void> {
@@ -326,8 +327,6 @@ export class JetStreamReader implements Subscription {
     const [stream, info] = [await places.info(topic), await places.consumer(topic, group)];
     return stream && info ? places.behind(topic, info, stream) : 0;
   }
-
-  readonly hasEnded = (): Promise<boolean> => new Producers(this.#options.places, this.#options.topic).areOver();
 
   async close({ removeGroup = false }: CloseOptions = {}): Promise<readonly Delivery[]> {
     if (this.#closing) return Promise.allSettled([this.#closing]).then(() => []);

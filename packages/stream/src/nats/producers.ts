@@ -25,6 +25,8 @@ const over = '=over';
 export class Producers {
   readonly #places: Places;
   readonly #topic: string;
+  /** A time of the server at which it has worked, while a producer had been silent for long. */
+  #missed = 0;
 
   constructor(places: Places, topic: string) {
     this.#places = places;
@@ -58,21 +60,22 @@ export class Producers {
   }
 
   /** All producers, or their successors, have ended the topic. */
-  async areOver(): Promise<boolean> {
+  readonly areOver = async (): Promise<boolean> => {
     const listed = await this.#listed();
     if (!listed.includes(over)) return false;
     if (listed.length === 1) return true;
-    for (const one of await this.#registered(listed)) if (!(await this.#isSucceeded(one))) return false;
+    for (const one of await this.#registered(listed))
+      if (!(await this.#isSucceeded(one, producerTimes.grace))) return false;
     // A successor that has come meanwhile is not in the first list.
     return (await this.#listed()).every((producer) => listed.includes(producer));
-  }
+  };
 
   async count(): Promise<number> {
     const all = await this.#registered(await this.#listed());
-    return (await Promise.all(all.map((one) => this.#isSucceeded(one)))).filter((is) => !is).length;
+    return (await Promise.all(all.map((one) => this.#isSucceeded(one, 0)))).filter((is) => !is).length;
   }
 
-  async #isSucceeded({ producer, name, hasLeft, record }: Registered): Promise<boolean> {
+  async #isSucceeded({ producer, name, hasLeft, record }: Registered, grace: number): Promise<boolean> {
     const latest = name === undefined ? undefined : await this.#places.recorded(this.#topic, `=latest.of.${name}`);
     if (latest === undefined || latest.string() === producer) return false;
     if (name !== unnamed) return true;
@@ -82,7 +85,11 @@ export class Producers {
       if (error instanceof ClusterError && error.code === 'overloaded') return 0;
       throw error;
     });
-    return now - record.time.getTime() > producerTimes.life && now - latest.time.getTime() > producerTimes.grace;
+    const overdue = record.time.getTime() + producerTimes.life - grace;
+    if (now <= overdue) return false;
+    // The server may have been away until now. The record of a late successor shows that it was not.
+    if (this.#missed <= overdue) this.#missed = latest.time.getTime() > overdue ? latest.time.getTime() : now;
+    return now - Math.max(this.#missed, latest.time.getTime()) >= grace;
   }
 
   #listed(): Promise<string[]> {

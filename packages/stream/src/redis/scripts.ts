@@ -18,7 +18,8 @@ const countedPages = 160;
  *                       open, how many producers keep it open; p:PRODUCER, 1 if it does; n:NAME, the last producer of that name;
  *                       h:PRODUCER, when one without a name was heard, or `left`; latest and opened, the last of those and when it has come;
  *                       g:GROUP, a producer has named it; largest, bytes of the largest event if that is large;
- *                       heard, the last sign of life of any consumer; grace, until when no group of one reader is removed;
+ *                       heard, the last sign of life of any consumer; listened, the first after a long silence;
+ *                       grace, until when no group of one reader is removed;
  *                       outage, until when nobody is taken for dead; dismissed, some reader without a group was;
  *                       since:GROUP, the last event that was accepted before a group that reads older ones
  *     stream:readers    hash: by event, how many groups that existed then have not acknowledged it; without an entry: one.
@@ -376,6 +377,7 @@ evenIfFull()
 if call('GET', key('alive:' .. ARGV[1])) ~= 'gone' then call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2]) end
 local time = now()
 local wasQuiet = isQuiet(ARGV[2])
+call(wasQuiet and 'HSET' or 'HSETNX', key('topic'), 'listened', time)
 call('HSET', key('topic'), 'heard', time)
 if wasQuiet and ARGV[3] == '1' then call('HSET', key('topic'), 'outage', time + ARGV[2] / 3) end
 local needed = {}
@@ -561,7 +563,7 @@ return over
 export const sweep: Script = script(`
 evenIfFull()
 local isBack = figure('outage') > now()
-if not isBack and figure('opened') < now() - ${producerTimes.grace} then
+if not isBack and math.max(figure('opened'), figure('listened')) < now() - ${producerTimes.grace} then
   local before = math.min(figure('opened') + 1, now() - ${producerTimes.life})
   local latest = call('HGET', key('topic'), 'latest')
   eachUnnamed(function(producer, heard)
