@@ -32,6 +32,8 @@ export interface TransactionSeams {
   readonly scope?: Scope | undefined;
   /** It will change nothing, so it need not note what it reads. */
   readonly isReadOnly?: boolean | undefined;
+  /** Its draft is committed together with a checkpoint, so `commit()` only ends it. Going back would miss an earlier commit. */
+  readonly isOfCheckpoint?: boolean | undefined;
 }
 
 /** Levels of the value of a field: the event around it needs the others. */
@@ -180,12 +182,14 @@ export class Transaction extends Reader {
   }
 
   /**
-   * Makes the changes visible to all; resolves with the revision that has them. May be called twice.
+   * Makes the changes visible to all; resolves with the revision that has them. May be called twice. In a checkpoint, it only
+   * ends the transaction, and resolves with the revision that it has read, or 0.
    * @throws EngineError `conflict` with `conflicts`; then nothing has changed
    */
   async commit(): Promise<number> {
     if (this.#state === 'aborted') throw new EngineError('bad_options', { detail: 'the transaction was aborted' });
     this.#state = 'committed';
+    if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
     const first = await this.#seams.port.commit(this.draft());
     if (typeof first === 'number') return first;
     this.#told = 0;
@@ -203,6 +207,7 @@ export class Transaction extends Reader {
 
   /** What a commit needs: the operations that the owner has not received yet. `whole`: all of them, for an owner that may know none. */
   draft(whole: boolean = false): Draft {
+    if (this.#state === 'aborted') return { id: this.id, from: 0, operations: [] };
     if (this.#unfinished > 0)
       throw new EngineError('bad_options', {
         detail: 'the transaction ended before its `ensure`, so an `await` is missing; `forEach` awaits nothing',

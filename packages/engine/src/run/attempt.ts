@@ -2,10 +2,12 @@
 import { shortened } from '@muster/base/text';
 import { systemClock, systemEntropy, type Entropy, type Timer } from '@muster/base';
 import type { JobContext } from '@muster/worker/jobs';
+import { types } from 'node:util';
 import type { Operation } from '../document/operations.ts';
 import type { Draft } from '../document/owner.ts';
 import type { Scope } from '../document/scope.ts';
 import { Transaction } from '../document/transaction.ts';
+import { EngineError } from '../errors.ts';
 import type { FailureText } from './failure.ts';
 import { shown, textOf } from './failure.ts';
 import type { Level } from './lines.ts';
@@ -111,7 +113,7 @@ export async function perform(
   const notices = new Notices(spool, (notice) => ctx.progress(notice));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
-  const document = new Transaction({ port, newId: ids(systemEntropy), scope }, before);
+  const document = new Transaction({ port, newId: ids(systemEntropy), scope, isOfCheckpoint: true }, before);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
@@ -134,6 +136,10 @@ export async function perform(
     // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
     if (output !== undefined) await new Promise<void>((resolve) => systemClock.soon(resolve));
     signal.throwIfAborted();
+    if (types.isGeneratorFunction(run))
+      throw new EngineError('bad_options', {
+        detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',
+      });
     const value = await run(args, context);
     result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {

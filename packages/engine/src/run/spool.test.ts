@@ -3,6 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { clusterHere } from '../testing/cluster-here.ts';
+import { checkpoint } from './checkpoint.ts';
+import { Engine } from './engine.ts';
 import { textOf } from './failure.ts';
 import { formsOf } from './mask.ts';
 import type { Cursor, SpooledLine } from './spool.ts';
@@ -145,4 +148,49 @@ describe('The text of an error', () => {
 it('A secret is recognized in the path of a URL', () => {
   const secret = 'a{b^c/d e';
   expect(formsOf({ secret })).toContain(new URL(`http://host/${secret}`).pathname.slice(1));
+});
+
+describe('A checkpoint that ends its transaction itself', () => {
+  const open = (end: 'commit' | 'abort'): Engine => {
+    const add = checkpoint(async (_: unknown, ctx) => {
+      await ctx.document.children();
+      ctx.document.insert(ctx.document.root, { name: 'added' });
+      await ctx.document[end]();
+      if (ctx.attempt === 1) throw new Error('not yet');
+    });
+    return new Engine(clusterHere({ add }, folder()), { run: 'test' }).register('add', { retry: 1 });
+  };
+
+  it('has its changes once after a commit, and loses them when it is undone', async () => {
+    const engine = open('commit');
+    await engine.execute().done;
+    expect(await engine.document.find('/added')).toHaveLength(1);
+    await engine.execute({ backTo: 'add' }).done;
+    expect(await engine.document.find('/added')).toEqual([]);
+  });
+
+  it('completes without its changes after an abort', async () => {
+    const engine = open('abort');
+    expect([(await engine.execute().done).status, await engine.document.find('/added')]).toEqual(['completed', []]);
+  });
+});
+
+it('A generator is not completed as a checkpoint, since nothing would run it', async () => {
+  const rows = checkpoint(async function* () {
+    yield 1;
+  });
+  const engine = new Engine(clusterHere({ rows }, folder()), { run: 'test' }).register('rows');
+  expect((await engine.execute().done).status).toBe('failed');
+  expect((await engine.errors())[0]?.message).toContain('cannot be a generator');
+});
+
+it('No value of progress harms a run', async () => {
+  const odd = checkpoint((_: unknown, ctx) => {
+    for (const value of [Number.NaN, -1, 250, Infinity, '5', 5n, () => 5]) ctx.progress(value as never, value as never);
+  });
+  const handle = new Engine(clusterHere({ odd }, folder()), { run: 'test' }).register('odd').execute();
+  const percents: number[] = [];
+  handle.on('step', ({ percent }) => percents.push(percent));
+  expect([(await handle.done).status, handle.percent]).toEqual(['completed', 100]);
+  expect(percents.filter((percent) => !(percent >= 0 && percent <= 100))).toEqual([]);
 });
