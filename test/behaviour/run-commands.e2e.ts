@@ -17,8 +17,9 @@ afterAll(() => lab.close());
 
 describe('An attempt on a node with one executor', () => {
   let cluster: Cluster;
+  let address: string;
   beforeAll(async () => {
-    const { address } = await lab.node('a', { jobs, args: ['--executors', '1'] });
+    ({ address } = await lab.node('a', { jobs, args: ['--executors', '1'] }));
     cluster = await lab.cluster([address]);
   });
   const messages = async (engine: Engine) => (await engine.log()).map(({ message }) => message);
@@ -55,6 +56,13 @@ describe('An attempt on a node with one executor', () => {
     const lines = await messages(engine);
     expect(lines.join()).toBe(Array.from({ length: 6_000 }, (_, n) => n + 1).join());
     expect(readdirSync(join(lab.dir, 'data-a', 'runs'))).toEqual([]);
+  });
+
+  it('is not undone by `muster run` with another module whose run has the same name', async () => {
+    const engine = new Engine(cluster, { run: 'rejecting', command: ['/other.mjs'] });
+    await engine.register('other', { job: 'nothing' }).markDone('other');
+    const words = ['run', jobs, '--define', 'rejecting', '--nodes', address, '--secret', lab.secretFile];
+    expect(await start(lab.dir, words).ended).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
   });
 });
 
@@ -105,7 +113,7 @@ describe('muster run', () => {
     expect(log.match(/(?<=: )\w+$/gm)).toEqual(['dropping', 'shown', 'last', 'waiting', 'finished']);
   }, 180_000);
 
-  it('logs what a checkpoint and its commands print, in order, and neither prints nor stores a secret', async () => {
+  it('logs what a checkpoint and its commands print, in order, neither prints nor stores a secret, and ends despite a timer', async () => {
     const dir = project('secrets');
     const words = ['run', jobs, '--define', 'printing', '--secrets', 'TOKEN'];
     const said = await start(dir, words, { env: { TOKEN: 'open sesame' } }).ended;
@@ -131,20 +139,21 @@ describe('muster run', () => {
   }, 180_000);
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(
-    'asks on a terminal before it undoes a checkpoint, and removes a run with its snapshots',
+    'asks on a terminal before it undoes a checkpoint, goes back with the earlier arguments, and removes a run with its snapshots',
     async () => {
       const dir = project('asks');
       for (const name of ['data', 'finish']) writeFileSync(join(dir, name), '');
       const words = (text: string) => ['run', jobs, '--define', 'appending', '--args', JSON.stringify({ text })];
-      const answer = async (text: string): Promise<string[]> => {
-        const command = start(dir, words('b'), { hasTerminal: true });
+      const answer = async (all: string[], text: string): Promise<string[]> => {
+        const command = start(dir, all, { hasTerminal: true });
         await command.says('Go on?');
         command.child.stdin.write(`${text}\n`);
         return [(await command.ended).slice(0, 1), readFileSync(join(dir, 'data'), 'utf8')];
       };
-      expect(await start(dir, words('a')).ended).toMatch(/^0 /);
-      expect([await answer(''), await answer('y')]).toEqual([
-        ['1', 'a'],
+      expect(await start(dir, words('c')).ended).toMatch(/^0 /);
+      const back = ['run', jobs, '--define', 'appending', '--back-to', 'waits'];
+      expect([await answer(back, ''), await answer(words('b'), 'y')]).toEqual([
+        ['1', 'c'],
         ['0', 'b'],
       ]);
       expect(await start(lab.dir, ['runs', 'remove', '--older-than', '0s', '--data', 'asks/.muster']).ended).toBe(

@@ -304,6 +304,7 @@ describe('A run', () => {
     const run = new Run(cluster, { run: 'test' });
     expect((await run.overview()).status).toBe('unknown');
     await expect(run.errors()).rejects.toMatchObject({ code: 'unknown_run' });
+    await expect(run.cancel()).rejects.toThrow('no run of this name is known');
     const handle = open().register('hang').execute();
     await handle.accepted;
     expect([(await run.overview()).status, await run.log()]).toEqual(['running', []]);
@@ -519,4 +520,13 @@ it('A run goes on although no message can carry all of its arguments and tokens'
   await engine.execute({ backTo: '2' }).done;
   await engine.remove();
   expect([disk['a'].slice(5_000), said.length]).toEqual(['1', 4]);
+});
+
+it('A run is resumed with the command that has accepted a change', async () => {
+  const { cluster } = world();
+  const open = (text: string) =>
+    new Engine(cluster, { run: 'test', command: [text] }).register('say', { args: { text } });
+  await open('old').execute().done;
+  await open('new').accept('say');
+  expect(await listRuns(cluster)).toMatchObject([{ status: 'completed', command: ['new'] }]);
 });

@@ -185,7 +185,8 @@ export class Engine extends Run {
         await owner.report(undefined);
       }
       await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed }]);
-      if (status !== taken.status) await this.#list(status);
+      // A resume with the earlier command would undo what was accepted with this one.
+      if (status !== taken.status || this.#command !== undefined) await this.#list(status);
     } finally {
       await owner.close();
     }

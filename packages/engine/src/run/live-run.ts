@@ -147,8 +147,9 @@ export class LiveRun {
 
   /** @throws EngineError `bad_options` if nobody executes the run */
   order(order: Order): void {
+    const why = this.state.status === undefined ? ', and no run of this name is known' : '';
     if (this.#holder === undefined)
-      throw new EngineError('bad_options', { detail: `no process executes the run "${this.name}" now` });
+      throw new EngineError('bad_options', { detail: `no process executes the run "${this.name}" now${why}` });
     this.#holder.orders.push(order);
     this.wakeUp.all();
   }

@@ -31,5 +31,11 @@ const terminal = {
 };
 const version = (): string => String(createRequire(import.meta.url)('../../package.json').version);
 
-// Not by process.exit: what was said may still be on its way into a pipe.
 process.exitCode = await main(process.argv.slice(2), terminal, version);
+
+// The module of a run may keep something open, such as a pool of connections.
+if (['run', 'runs'].includes(process.argv[2] ?? '')) {
+  // What was said may still be on its way into a pipe.
+  for (const stream of [process.stdout, process.stderr]) await new Promise((resolve) => void stream.write('', resolve));
+  void sleep(1_000, undefined, { ref: false }).then(() => process.exit());
+}

@@ -6,11 +6,10 @@ import type { ListedRun } from '@muster/engine';
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Arguments } from '../commands/arguments.ts';
-import { read } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import type { Checkpoints } from './nodes.ts';
 import { withNodes } from './nodes.ts';
-import { runOptions, secretsOf } from './run.ts';
+import { commandOf, secretsOf } from './run.ts';
 
 type Entry = Pick<ListedRun, 'name' | 'command'>;
 
@@ -89,13 +88,4 @@ function checkpointsOf(entry: Entry): Checkpoints | undefined {
 function goneOf(entry: Entry): string | undefined {
   const jobs = checkpointsOf(entry);
   return jobs && [jobs.module, jobs.directory].find((path) => !existsSync(path));
-}
-
-/** A program may have given its run any words. */
-function commandOf({ command = [] }: Entry): Arguments {
-  try {
-    return read(command, runOptions, 'words');
-  } catch {
-    return read([], runOptions);
-  }
 }

@@ -1,6 +1,6 @@
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { Engine, ExecuteOptions, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
+import type { Engine, ExecuteOptions, ListedRun, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
@@ -48,16 +48,23 @@ ${nodesUsage}`,
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
     const path = resolve(file);
     const amendment = amendmentOf(args);
-    const options = optionsOf(args);
-    const secrets = secretsOf(args, amendment === undefined && !args.is('plan'));
+    const needsSecrets = amendment === undefined && !args.is('plan');
+    // Mistakes are reported before a node starts.
+    const { backTo } = optionsOf(args);
+    secretsOf(args, needsSecrets);
     const place = placeOf(args);
     const directory = enter(args.text('directory') ?? '.');
     const { name, definition } = await definitionIn(path, args.text('define'));
     const engines = await import('@muster/engine');
     return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
-      const command = wordsToContinue(path, directory, args);
-      const engine = new engines.Engine(cluster, { run: args.text('run') ?? name, command, secrets });
-      await definition.define(engine, jsonOf(args) as never);
+      const run = args.text('run') ?? name;
+      const before = async (): Promise<Arguments> =>
+        commandOf((await engines.listRuns(cluster)).find((entry) => entry.name === run));
+      const all = (amendment ?? backTo) === undefined ? args : withEarlier(args, await before());
+      const options = optionsOf(all);
+      const command = wordsToContinue(path, directory, all);
+      const engine = new engines.Engine(cluster, { run, command, secrets: secretsOf(all, needsSecrets) });
+      await definition.define(engine, jsonOf(all) as never);
       if (amendment !== undefined) {
         await engine[amendment.does](amendment.name);
         terminal.out(`${amendment.name}: ${amendment.does === 'accept' ? 'accepted' : 'marked as done'}\n`);
@@ -67,15 +74,41 @@ ${nodesUsage}`,
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
-      return execute(engine, options, args, terminal, forShell([engine.run, ...place]));
+      // Two modules may export their runs under one name, such as `default`.
+      const check = async ({ undo, steps }: Plan): Promise<void> => {
+        const names = new Set(steps.map((step) => step.name));
+        if (args.text('run') !== undefined || undo.every((each) => names.has(each))) return;
+        const [other = path] = (await before()).words;
+        if (other !== path)
+          throw badUsage(
+            `The run "${run}" is that of ${other}, and this module would undo ${undo.join(', ')}. Give it a name of its own with --run NAME, or add --run ${run} if it is the same run.`,
+          );
+      };
+      return execute(engine, { options, check }, args, terminal, forShell([engine.run, ...place]));
     });
   },
 };
 
-/** Resolves with the exit code. `again`: what `resume` needs to find the run. */
+/** A program may have given its run any words. */
+export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {
+  try {
+    return read(command, runOptions, 'words');
+  } catch {
+    return read([], runOptions);
+  }
+}
+
+/** A command that only corrects a run leaves it what it was started with. Otherwise `resume` would find all of it changed. */
+function withEarlier(args: Arguments, earlier: Arguments): Arguments {
+  const text = (name: string): string | undefined =>
+    args.text(name) ?? (['args', 'secrets', 'changed'].includes(name) ? earlier.text(name) : undefined);
+  return { ...args, text };
+}
+
+/** Resolves with the exit code. `check` may refuse a plan that undoes something. `again`: what `resume` needs to find the run. */
 async function execute(
   engine: Engine,
-  options: ExecuteOptions,
+  { options, check }: { readonly options: ExecuteOptions; readonly check: (plan: Plan) => Promise<void> },
   args: Arguments,
   terminal: Terminal,
   again: string,
@@ -84,13 +117,15 @@ async function execute(
   const drawing = new Drawing((text) => terminal.out(text));
   let isDeclined = false;
   const confirm = async (plan: Plan): Promise<boolean> => {
+    await check(plan);
+    if (ask === undefined || args.is('yes')) return true;
     drawing.draw([], String(plan).split('\n').map(printable));
     isDeclined = true; // Ctrl-C ends the run without an answer.
-    const answer = await ask?.('This undoes earlier work. Go on? [y/N] ');
-    isDeclined = !/^y(?:es)?$/i.test(answer?.trim() ?? '');
+    const answer = await ask('This undoes earlier work. Go on? [y/N] ');
+    isDeclined = !/^y(?:es)?$/i.test(answer.trim());
     return !isDeclined;
   };
-  const handle = engine.execute({ ...options, ...(ask !== undefined && !args.is('yes') && { confirm }) });
+  const handle = engine.execute({ ...options, confirm });
   const cancel = (): void => void handle.cancel().catch(() => undefined);
   terminal.end.addEventListener('abort', cancel, { once: true });
   if (terminal.end.aborted) cancel();
