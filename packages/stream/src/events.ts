@@ -159,6 +159,8 @@ export interface Subscription {
   behind?(): Promise<number>;
   /** @internal Where nothing is stored: the events that have arrived, and that no `read` has returned. */
   unread?(): number;
+  /** @internal Where nothing is stored: whether it was cut off from its broker at some time since the last call. */
+  wasCutOff?(): boolean;
   /** Whether all producers have ended the topic, also while messages are not acknowledged. It lets a consumer finish its last batch. */
   hasEnded?(): Promise<boolean>;
   /**

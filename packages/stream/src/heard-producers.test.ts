@@ -67,7 +67,7 @@ describe('Where events are only broadcast, a producer without a name', () => {
       return Object.assign(producer, { die: () => void (life.isDead = true) });
     };
     const after = async (ms: number): Promise<unknown[]> => (await clock.pass(ms), seen);
-    return { consumer, numbers, read, start, after };
+    return { consumer, inbox, numbers, read, start, after };
   }
 
   it('succeeds one that has left', async () => {
@@ -88,6 +88,18 @@ describe('Where events are only broadcast, a producer without a name', () => {
     await after(before);
     await (await start(2)).close();
     expect(await after(ms)).toEqual([1, 2]);
+    expect(await after(3_000)).toEqual([1, 2, 'end']);
+  });
+
+  it('succeeds a silent one only 30 s after an outage of the broker', async () => {
+    const { inbox, read, start, after } = await broadcast();
+    void read();
+    (await start(1)).die();
+    await (await start(2)).close();
+    inbox.cutOff(true);
+    expect(await after(300_000)).toEqual([1, 2]);
+    inbox.cutOff(false);
+    expect(await after(29_000)).toEqual([1, 2]);
     expect(await after(3_000)).toEqual([1, 2, 'end']);
   });
 

@@ -70,6 +70,11 @@ export class HeardProducers {
     return dead.length > 0 && this.#isOver();
   }
 
+  /** The consumer was cut off, so each producer may have spoken. */
+  missed(): void {
+    for (const heard of this.#living) heard.at = this.#now;
+  }
+
   #appear(producer: string, name: string): void {
     if (name === producer) {
       const left = [...this.#latest.values()].find(({ state }) => state === 'left');

@@ -19,6 +19,8 @@ export class Inbox implements Subscription {
   #isClosed = false;
   #isFull = false;
   #failure: Error | undefined;
+  #isCutOff = false;
+  #wasCutOff = false;
 
   /** `end` stops the event system from sending more. */
   constructor(end: () => Promise<void>) {
@@ -37,6 +39,18 @@ export class Inbox implements Subscription {
   fail(error: Error): void {
     this.#failure = error;
     this.#wake?.();
+  }
+
+  /** The broker is away, or back. */
+  cutOff(is: boolean): void {
+    this.#isCutOff = is;
+    this.#wasCutOff ||= is;
+  }
+
+  wasCutOff(): boolean {
+    const was = this.#wasCutOff;
+    this.#wasCutOff = this.#isCutOff;
+    return was;
   }
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {

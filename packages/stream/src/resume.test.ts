@@ -81,6 +81,21 @@ describe('Where events are only broadcast, a consumer continues by itself when i
   });
 });
 
+describe('Where events are only broadcast, a subscription knows while it is cut off:', () => {
+  it.for(['redisPubSub', 'natsCore'] as const)('%s', async (system, { skip, onTestFinished }) => {
+    skip(lacks(programs[system]), `${programs[system]} is missing`);
+    const broker = await broadcasting[system]();
+    const events = await broker.open();
+    onTestFinished(() => events.close().finally(() => broker.stop()));
+    const subscription = await events.subscribe('news');
+    await broker.kill();
+    await expect.poll(() => subscription.wasCutOff?.()).toBe(true);
+    expect(subscription.wasCutOff?.()).toBe(true);
+    await broker.revive();
+    await expect.poll(() => subscription.wasCutOff?.()).toBe(false);
+  });
+});
+
 describe('Where events are only broadcast, a topic ends after a producer without a name has come back:', () => {
   it.for(['redisPubSub', 'natsCore', 'serverEvents'] as const)('%s', async (system, { skip, onTestFinished }) => {
     skip(lacks(programs[system]), `${programs[system]} is missing`);

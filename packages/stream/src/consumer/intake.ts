@@ -338,10 +338,11 @@ export class Intake<T> {
 
   /** Only time in which a read waits is silence: a consumer that is busy or blocked has not heard what producers have said. */
   #countSilence(): void {
-    const { producers, clock, ended } = this.#options;
+    const { producers, subscription, clock, ended } = this.#options;
     if (this.#tick || this.#end || this.#stop || !producers.mayFallSilent) return;
     this.#tick = clock.after(tickEvery, () => {
       this.#tick = undefined;
+      if (subscription.wasCutOff?.() === true) producers.missed();
       if (!(this.#reading && producers.tick())) return this.#countSilence();
       this.#end = 'topic';
       ended();

@@ -57,8 +57,10 @@ class NatsCore implements Publisher, Subscriber {
     const stop = await this.#nats.listen(this.#subject(topic), ({ data, headers }) => {
       if ((headers?.get(topicHeader) || own) === own) inbox.add(data);
     });
-    // The permission may be taken away later.
     const forget = this.#nats.connection.observe({
+      lost: () => inbox.cutOff(true),
+      back: () => inbox.cutOff(false),
+      // The permission may be taken away later.
       denied: ({ detail }, subject, isSubscription) => {
         if (isSubscription && subject === this.#subject(topic)) inbox.fail(this.#nats.failure('denied', detail));
       },

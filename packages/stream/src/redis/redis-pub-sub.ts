@@ -54,9 +54,13 @@ class RedisPubSub implements Publisher, Subscriber {
     const hear = (message: Buffer): void => {
       if (!(mayBeLog && /^\d+$/.test(message.toString('latin1', 0, 20)))) inbox.add(message);
     };
-    await new Promise<void>((listening, reject) => {
-      const failed = (error: ClusterError): void =>
-        error.retryable ? reject(error) : (inbox.fail(error), reject(error));
+    await new Promise<void>((resolve, reject) => {
+      const listening = (): void => (inbox.cutOff(false), resolve());
+      const failed = (error: ClusterError): void => {
+        if (error.retryable) inbox.cutOff(true);
+        else inbox.fail(error);
+        reject(error);
+      };
       this.#subscriptions.set(inbox, this.#listener.listen(channel, { hear, listening, failed }));
     }).catch(async (error: unknown) => {
       await inbox.close();
