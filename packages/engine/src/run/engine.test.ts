@@ -337,6 +337,15 @@ describe('A run', () => {
     expect(disk['a']).toBe('12');
   });
 
+  it('is undone by an engine without checkpoints only if that is asked for', async () => {
+    const { disk, open } = world();
+    await open().register('1', writes('1', 'a')).execute().done;
+    await expect(open().execute().done).rejects.toThrow('Nothing is registered');
+    expect(disk['a']).toBe('1');
+    await open().execute({ changed: 'again' }).done;
+    expect(disk['a']).toBe('');
+  });
+
   it('is removed with all of its snapshots, and cannot go back once they begin to go', async () => {
     const { cluster, said, failing, open } = world();
     const engine = open().register('1', writes('1', 'a')).register('2', writes('2', 'a'));

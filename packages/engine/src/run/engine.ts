@@ -148,6 +148,10 @@ export class Engine extends Run {
   }
 
   async #plan(survey: Survey, options: PlanOptions, signal?: AbortSignal): Promise<Plan> {
+    if (!this.isDefined && survey.completed.length > 0 && options.changed === undefined)
+      throw bad(
+        `nothing is registered, so all of "${this.run}" would be undone; register its checkpoints, or say \`changed: 'again'\``,
+      );
     if (options.changed !== 'keep') await checkAgreement(this.#cluster, survey, survey.changes, signal);
     return planOf(survey, options, survey.changes);
   }
