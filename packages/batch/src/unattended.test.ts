@@ -58,6 +58,14 @@ it('A slow checkpoint keeps the cells that are cleared meanwhile, and deletes th
   expect(connector.count).toBe(1);
 });
 
+it('A checkpoint of over a minute ends by deleting the cells that were cleared at its beginning', async () => {
+  const { clock, connector, batches } = await lab();
+  await batches.put({ n: [1] });
+  const to = slowPlace(() => batches.clear().then(() => clock.pass(31_000)));
+  await batches.checkpoint(to, 'last');
+  expect(connector.count).toBe(1);
+});
+
 it('A checkpoint that never ends keeps cleared cells only for minutes', async () => {
   const { clock, connector, batches } = await lab();
   await batches.put({ n: [1] });

@@ -196,7 +196,7 @@ export class Catalog implements CatalogState {
       case 'reset':
         return this.#reset(op);
       case 'hold':
-        if (op.by !== undefined && op.ms === 0) this.#endHold();
+        if (op.by !== undefined) this.#moveHold(this.now + op.ms);
         this.heldUntil = this.now + op.ms;
         if (op.saved !== undefined) this.saved = { name: op.saved, at: this.now };
         return null;
@@ -511,9 +511,9 @@ export class Catalog implements CatalogState {
     return this.blocks.listed(dead.toSorted((a, b) => a - b));
   }
 
-  /** What has become garbage during a checkpoint can be deleted now. */
-  #endHold(): void {
-    for (const [block, from] of this.garbage) if (from === this.heldUntil) this.garbage.set(block, this.now);
+  /** What has become garbage during a checkpoint can be deleted when the hold ends, however often that was renewed. */
+  #moveHold(until: number): void {
+    for (const [block, from] of this.garbage) if (from === this.heldUntil) this.garbage.set(block, until);
   }
 
   /** Blocks were deleted. */

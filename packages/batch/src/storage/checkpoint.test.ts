@@ -120,3 +120,18 @@ it('A restored copy in the same storage neither overwrites nor deletes cells of 
   await copy.clear();
   expect(await live.get(await live.list())).toEqual({ text: ['old', 'real'] });
 });
+
+it('A storage of cells that throws fails a checkpoint and a restore with an error that says to repeat them', async () => {
+  const [cells, saved] = [place().storage, place().storage];
+  const storage = { ...cells };
+  await using batches = await BatchClient.open({ catalog: memoryCatalog(), storage });
+  await using copy = await BatchClient.open({ catalog: memoryCatalog(), storage });
+  await batches.put({ text: ['a'] });
+  await batches.checkpoint(saved, 'monday');
+  const cause = new Error('The connection was reset.');
+  storage.getMany = () => Promise.reject(cause);
+  storage.putMany = () => Promise.reject(cause);
+  const failure = { code: 'storage', retryable: true, cause };
+  await expect(batches.checkpoint(saved, 'monday')).rejects.toMatchObject(failure);
+  await expect(copy.restore(saved, 'monday')).rejects.toMatchObject(failure);
+});

@@ -8,6 +8,7 @@ import { readState, readStatus } from '../status.ts';
 import { newPrefix, type BlockName, type BlockStore } from './block-store.ts';
 import { inTurn, replaceable, setListed } from './checkpoint-list.ts';
 import {
+  asStorageError,
   hashOf,
   manifestOf,
   readObject,
@@ -142,7 +143,7 @@ export async function readCheckpoint({ link, from, to, name }: Reading): Promise
       const blocks = (segments[at]?.blocks ?? []).map(([block, length]) => {
         return { block, name: `${born}.${block}`, bytes: segment.slice(start, (start += length)) };
       });
-      const replies = await to.putMany(blocks);
+      const replies = await to.putMany(blocks).catch(asStorageError);
       for (const [index, reply] of replies.entries())
         if (reply.ok) written.push({ name: blocks[index]?.name ?? '', note: reply.value });
       for (const [index, { block }] of blocks.entries()) {

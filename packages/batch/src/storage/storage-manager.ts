@@ -458,11 +458,15 @@ export class StorageManager {
   /** Writes all rows, and what the catalog knows of them, to another place. @throws BatchError */
   async checkpoint(to: BlockStore, name: string): Promise<CheckpointFacts> {
     const { link, blocks } = this.#options;
+    const read: BlockStore['getMany'] = (names) =>
+      blocks.getMany(names).catch((cause: unknown) => {
+        throw this.#failure(cause, undefined);
+      });
     const getMany: BlockStore['getMany'] = async (names) => {
-      const replies = await blocks.getMany(names);
+      const replies = await read(names);
       if (replies.every((reply) => reply.ok && reply.value !== undefined)) return replies;
       this.#learn((await this.#joined()).units ?? null); // They may have been moved.
-      return blocks.getMany(names);
+      return read(names);
     };
     if (this.#units !== undefined) this.#learn(await link.ask({ op: 'units' }));
     const nameOf = this.#nameOf.bind(this);
