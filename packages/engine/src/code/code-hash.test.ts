@@ -65,6 +65,14 @@ describe('The code of a checkpoint has changed with', () => {
     ['a package that exports it', { 'j.mjs': `export { a } from 'steps'`, 'node_modules/steps.js': a('«1|2»') }],
     ['a whole module', { 'j.mjs': `import * as m from './m.mjs'; ${a('m[args]')}`, 'm.mjs': 'export const x = «1|2»' }],
     ['a file that it imports itself', { 'j.mjs': a(`import('./m.mjs').then(f)`), 'm.mjs': 'export let x = «1|2»' }],
+    ['a script that it imports', { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': 'await query("«A|B»")' }],
+    [
+      'a compiled script that it requires',
+      {
+        'j.cjs': `exports.a = checkpoint(() => require('./m.cjs'))`,
+        'm.cjs': 'Object.defineProperty(exports, "__esModule", { value: true }); query("«A|B»")',
+      },
+    ],
     ['JSON', { 'j.mjs': `import s from './s.json' with { type: 'json' }; ${a('s.n')}`, 's.json': '{"n":«1|2»}' }],
     [
       'a variable of the environment',
@@ -129,6 +137,7 @@ describe('The code of a checkpoint has not changed with', () => {
       `import { checkpoint as step } from 'muster'; export const a = step(() => 1«|, { ...s, version: 2 }»)`,
     ],
     ['another variable beside one with a default', `const { m = 1, n«|, k = 2» } = process.env; ${a('return m + n')}`],
+    ['another member of a global', `«|process.env.TZ = 'UTC'; process.exitCode = 1;» ${a('f(process.env.HOME)')}`],
     ['another method that uses its object', `const s = { n: 1«|, f() { return this.n }» }; ${a('s.n')}`],
     ['an import that it does not use', `import { rm«|, cp» } from '«fs|node:fs»'; ${a('rm()')}`],
     [

@@ -99,6 +99,7 @@ class Walk {
       if (this.#found.size > 0) this.#parts.push([source, ...path].join(' '));
       return;
     }
+    if (path.length === 0) for (const statement of module.script) this.#add(module, statement);
     const hasDefault = is === 'require' && module.originsOf(exported).some(({ at }) => at[0] === 'default');
     const isWhole = module.isCommonJs && path[0] === 'default' && !hasDefault;
     this.#variable(module, exported, isWhole ? path.slice(1) : path);
@@ -172,7 +173,9 @@ class Walk {
     if (known !== undefined) return void this.#parts.push(String(known.at));
     this.#found.set(node, { at: this.#found.size, module });
     const own = new Set(declaredWithin(node));
-    this.#parts.push(textOf(node, (name) => own.has(name) || module.originsOf(name).length > 0));
+    // A global stays one, although the module sets a member of it.
+    const isDeclared = (name: string): boolean => module.originsOf(name).some(({ at }) => at.length === 0);
+    this.#parts.push(textOf(node, (name) => own.has(name) || isDeclared(name)));
   }
 }
 

@@ -136,11 +136,11 @@ export async function perform(
     // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
     if (output !== undefined) await new Promise<void>((resolve) => systemClock.soon(resolve));
     signal.throwIfAborted();
-    if (types.isGeneratorFunction(run))
+    const value = await run(args, context);
+    if (types.isGeneratorObject(value))
       throw new EngineError('bad_options', {
         detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',
       });
-    const value = await run(args, context);
     result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };

@@ -176,9 +176,11 @@ describe('A checkpoint that ends its transaction itself', () => {
 });
 
 it('A generator is not completed as a checkpoint, since nothing would run it', async () => {
-  const rows = checkpoint(async function* () {
+  async function* work() {
     yield 1;
-  });
+  }
+  // A wrapper hides what kind of function it is.
+  const rows = checkpoint(async () => work());
   const engine = new Engine(clusterHere({ rows }, folder()), { run: 'test' }).register('rows');
   expect((await engine.execute().done).status).toBe('failed');
   expect((await engine.errors())[0]?.message).toContain('cannot be a generator');
