@@ -64,6 +64,25 @@ describe('An attempt on a node with one executor', () => {
     const words = ['run', jobs, '--define', 'rejecting', '--nodes', address, '--secret', lab.secretFile];
     expect(await start(lab.dir, words).ended).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
   });
+
+  const slowBack = (...words: string[]) =>
+    start(lab.dir, ['run', jobs, '--define', 'slowBack', '--nodes', address, '--secret', lab.secretFile, ...words]);
+
+  it('does not go back in another directory than that of its run', async () => {
+    const dir = project('first');
+    const engine = new Engine(cluster, { run: 'moved', command: [jobs, '--directory', dir] });
+    await engine.register('nothing').markDone('nothing');
+    expect(await slowBack('--run', 'moved', '--back-to', 'nothing').ended).toContain(`Add --directory ${dir},`);
+  });
+
+  it('is not told to resume when its way back was cancelled', async () => {
+    const engine = new Engine(cluster, { run: 'slowBack' }).register('nothing', { compensate: 'waits' });
+    await engine.markDone('nothing');
+    const command = slowBack('--back-to', 'nothing');
+    await command.says('waiting');
+    await engine.cancel();
+    expect(await command.ended).toMatch(/cancelled\nTo finish going back, repeat this command.\n$/);
+  });
 });
 
 function start(cwd: string, words: readonly string[], { env = {}, hasTerminal = false } = {}) {

@@ -1,6 +1,7 @@
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Engine, ExecuteOptions, ListedRun, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
+import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
@@ -60,7 +61,9 @@ ${nodesUsage}`,
       const run = args.text('run') ?? name;
       const before = async (): Promise<Arguments> =>
         commandOf((await engines.listRuns(cluster)).find((entry) => entry.name === run));
-      const all = (amendment ?? backTo) === undefined ? args : withEarlier(args, await before());
+      const earlier = (amendment ?? backTo) === undefined ? undefined : await before();
+      if (earlier !== undefined) checkDirectory(args, earlier, directory);
+      const all = earlier === undefined ? args : withEarlier(args, earlier);
       const options = optionsOf(all);
       const command = wordsToContinue(path, directory, all);
       const engine = new engines.Engine(cluster, { run, command, secrets: secretsOf(all, needsSecrets) });
@@ -74,8 +77,10 @@ ${nodesUsage}`,
         terminal.out(`${String(await engine.plan(options))}\n`);
         return 0;
       }
-      // Two modules may export their runs under one name, such as `default`.
       const check = async ({ undo, steps }: Plan): Promise<void> => {
+        // Only a node of this machine works in the directory.
+        if (args.text('nodes') === undefined) checkDirectory(args, await before(), directory);
+        // Two modules may export their runs under one name, such as `default`.
         const names = new Set(steps.map((step) => step.name));
         if (args.text('run') !== undefined || undo.every((each) => names.has(each))) return;
         const [other = path] = (await before()).words;
@@ -105,6 +110,16 @@ function withEarlier(args: Arguments, earlier: Arguments): Arguments {
   return { ...args, text };
 }
 
+/** Elsewhere, a relative path names another folder, and a snapshot would replace that one. A directory that is gone has moved. */
+function checkDirectory(args: Arguments, earlier: Arguments, directory: string): void {
+  const last = earlier.text('directory');
+  if (args.text('directory') !== undefined || last === undefined || !existsSync(last)) return;
+  if (realpathSync(last) !== realpathSync(directory))
+    throw badUsage(
+      `The run has worked in ${last}, and this command would work in ${directory}. Add --directory ${forShell([last])}, or --directory . if the run has moved here.`,
+    );
+}
+
 /** Resolves with the exit code. `check` may refuse a plan that undoes something. `again`: what `resume` needs to find the run. */
 async function execute(
   engine: Engine,
@@ -132,9 +147,15 @@ async function execute(
   show(engine.run, handle, terminal, drawing);
   const { status, failed } = await handle.done;
   terminal.out(`${engine.run}: ${[status, ...failed].join(' ')}\n`);
+  // A resume would go forward from where the way back has ended.
+  const isGoingBack =
+    (options.from ?? options.backTo) !== undefined && handle.view.steps.every(({ attempt }) => attempt === 0);
+  const next =
+    status === 'cancelled' && isGoingBack
+      ? 'To finish going back, repeat this command.'
+      : `To continue: muster runs resume ${again}`;
   if (isDeclined) terminal.out('Nothing was changed.\n');
-  else if (status !== 'completed' && options.dryRun !== true)
-    terminal.out(`To continue: muster runs resume ${again}\n`);
+  else if (status !== 'completed' && options.dryRun !== true) terminal.out(`${next}\n`);
   return status === 'completed' || status === 'paused' ? 0 : 1;
 }
 
