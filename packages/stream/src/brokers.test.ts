@@ -366,7 +366,7 @@ for (const program of ['redis-server', 'nats-server'] as const)
       expect(found.filter((one) => one.endsWith('attempt 1, suspect'))).toHaveLength(1);
     });
 
-    it('a later producer succeeds one that has been silent for 30 s, but not at once after an outage', async () => {
+    it('a later producer succeeds one that has been silent for 30 s, but not at once after outages', async () => {
       const [dead, events] = [await open(program, { clock: silent }), await open(program)];
       await dead.open('silent', { producer: 'a' });
       await events.open('silent', { producer: 'b' });
@@ -374,7 +374,7 @@ for (const program of ['redis-server', 'nats-server'] as const)
       let now = Date.now();
       const [reader, time] = [await events.subscribe('silent'), vi.spyOn(Places.prototype, 'serverTime')];
       onTestFinished(() => time.mockRestore());
-      for (const ms of [0, 90_000, producerTimes.grace + 1]) {
+      for (const ms of [0, 90_000, 12_000, producerTimes.grace + 1]) {
         time.mockResolvedValue((now += ms));
         for (const field of program === 'redis-server' ? ['h:a', 'opened', 'heard', 'listened'] : [])
           await command(server(), 'HINCRBY', 'muster:{silent}:topic', field, 0 - ms);

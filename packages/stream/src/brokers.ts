@@ -12,6 +12,8 @@ export const producerTimes = {
   life: 30_000,
   /** For which the broker must have worked at the end of that silence. After an outage, all producers look dead at first. */
   grace: 5_000,
+  /** Between two looks of consumers, above which the broker may have been away. The grace begins again then. */
+  gap: 10_000,
 } as const;
 
 /** Sends the signs of life of a producer until it is cancelled. `refused` hears the errors that do not pass. */

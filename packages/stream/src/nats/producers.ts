@@ -27,6 +27,8 @@ export class Producers {
   readonly #topic: string;
   /** A time of the server at which it has worked, while a producer had been silent for long. */
   #missed = 0;
+  /** The last such time. */
+  #looked = 0;
 
   constructor(places: Places, topic: string) {
     this.#places = places;
@@ -89,6 +91,8 @@ export class Producers {
     if (now <= overdue) return false;
     // The server may have been away until now. The record of a late successor shows that it was not.
     if (this.#missed <= overdue) this.#missed = latest.time.getTime() > overdue ? latest.time.getTime() : now;
+    else if (now - this.#looked > producerTimes.gap) this.#missed = now;
+    this.#looked = now;
     return now - Math.max(this.#missed, latest.time.getTime()) >= grace;
   }
 

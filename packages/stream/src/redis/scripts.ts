@@ -377,7 +377,7 @@ evenIfFull()
 if call('GET', key('alive:' .. ARGV[1])) ~= 'gone' then call('SET', key('alive:' .. ARGV[1]), 1, 'PX', ARGV[2]) end
 local time = now()
 local wasQuiet = isQuiet(ARGV[2])
-call(wasQuiet and 'HSET' or 'HSETNX', key('topic'), 'listened', time)
+call(time - figure('heard') > ${producerTimes.gap} and 'HSET' or 'HSETNX', key('topic'), 'listened', time)
 call('HSET', key('topic'), 'heard', time)
 if wasQuiet and ARGV[3] == '1' then call('HSET', key('topic'), 'outage', time + ARGV[2] / 3) end
 local needed = {}
