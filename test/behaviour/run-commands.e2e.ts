@@ -30,6 +30,12 @@ describe('An attempt on a node with one executor', () => {
     expect(await messages(engine)).toEqual(['giving up', expect.stringContaining('exited with code 1')]);
   });
 
+  it('fails if it sets an exit code, which the next attempt does not inherit', async () => {
+    const engine = new Engine(cluster, { run: 'code' }).register('setsCode', { retry: 1 });
+    expect(await engine.execute().done).toMatchObject({ status: 'completed' });
+    expect(await messages(engine)).toEqual([expect.stringContaining('process.exitCode to 3')]);
+  });
+
   it('has ended with its commands when its run is cancelled', async () => {
     const file = join(lab.dir, 'left');
     const handle = new Engine(cluster, { run: 'leaves' }).register('leaves', { args: { file } }).execute();

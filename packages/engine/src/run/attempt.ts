@@ -141,6 +141,8 @@ export async function perform(
       throw new EngineError('bad_options', {
         detail: 'a checkpoint cannot be a generator; make it an async function, and report with `ctx.progress`',
       });
+    if (output !== undefined && output.exitCode !== 0)
+      throw new EngineError('failed', { detail: `the checkpoint has set process.exitCode to ${output.exitCode}` });
     result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };

@@ -158,6 +158,7 @@ export class Output {
 
   private constructor(spool: Spool) {
     this.#spool = spool;
+    process.exitCode = undefined; // That of an earlier job.
     this.#streams = [this.#divert(process.stdout, 'info'), this.#divert(process.stderr, 'warn')];
     this.#listen('exit', () => this.flush(true));
     if (spool.forms.length === 0) return;
@@ -171,6 +172,11 @@ export class Output {
       this.#listen(event, (error, ...more) => own(withoutSecrets(error, spool.forms), ...more));
       this.#restores.push(() => events.prependListener(event, own));
     }
+  }
+
+  /** What the attempt has set `process.exitCode` to, as scripts do when they fail. */
+  get exitCode(): number {
+    return Number(process.exitCode ?? 0);
   }
 
   /** Writes what was printed so far, so that the next line follows it. */
