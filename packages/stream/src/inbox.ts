@@ -1,9 +1,12 @@
 import { ClusterError } from '@muster/base';
 import type { Delivery, Subscription } from './events.ts';
 import { countIn } from './frame.ts';
+import { isRetryable } from './pause.ts';
 
 /** Bytes that wait for a slow consumer, at most. */
 const room = 64 * 2 ** 20;
+/** Calls of `wasCutOff` between two pings, and within which the broker must answer. */
+const pingEvery = 5;
 
 /**
  * Messages that an event system pushes, until somebody reads them. A consumer that is too slow loses the subscription, and is told so:
@@ -11,6 +14,7 @@ const room = 64 * 2 ** 20;
  */
 export class Inbox implements Subscription {
   readonly #end: () => Promise<void>;
+  readonly #ping: (() => Promise<unknown>) | undefined;
   #waiting: Delivery[] = [];
   #bytes = 0;
   /** The events of each message, once somebody has asked. */
@@ -21,10 +25,13 @@ export class Inbox implements Subscription {
   #failure: Error | undefined;
   #isCutOff = false;
   #wasCutOff = false;
+  #looks = 0;
+  #isPinging = false;
 
-  /** `end` stops the event system from sending more. */
-  constructor(end: () => Promise<void>) {
+  /** `end` stops the event system from sending more. `ping` resolves when the broker has answered. */
+  constructor(end: () => Promise<void>, ping?: () => Promise<unknown>) {
     this.#end = end;
+    this.#ping = ping;
   }
 
   add(bytes: Uint8Array): void {
@@ -48,9 +55,18 @@ export class Inbox implements Subscription {
   }
 
   wasCutOff(): boolean {
+    if ((this.#looks += 1) % pingEvery === 0) void this.#ask();
     const was = this.#wasCutOff;
     this.#wasCutOff = this.#isCutOff;
     return was;
+  }
+
+  /** A connection to a frozen broker stays, and its `timeout` may be longer than a producer's silence. */
+  async #ask(): Promise<void> {
+    if (this.#isPinging) return void (this.#wasCutOff = true);
+    this.#isPinging = true;
+    await this.#ping?.().catch((error: unknown) => (this.#wasCutOff ||= isRetryable(error)));
+    this.#isPinging = false;
   }
 
   async read(most: number): Promise<readonly Delivery[] | undefined> {

@@ -81,18 +81,22 @@ describe('Where events are only broadcast, a consumer continues by itself when i
   });
 });
 
-describe('Where events are only broadcast, a subscription knows while it is cut off:', () => {
+describe('Where events are only broadcast, a subscription knows while its broker is frozen or away:', () => {
   it.for(['redisPubSub', 'natsCore'] as const)('%s', async (system, { skip, onTestFinished }) => {
     skip(lacks(programs[system]), `${programs[system]} is missing`);
     const broker = await broadcasting[system]();
     const events = await broker.open();
     onTestFinished(() => events.close().finally(() => broker.stop()));
     const subscription = await events.subscribe('news');
+    const looks = (length: number): unknown[] => Array.from({ length }, () => subscription.wasCutOff?.());
     await broker.kill();
-    await expect.poll(() => subscription.wasCutOff?.()).toBe(true);
-    expect(subscription.wasCutOff?.()).toBe(true);
+    await expect.poll(() => looks(2)).toEqual([true, true]);
     await broker.revive();
-    await expect.poll(() => subscription.wasCutOff?.()).toBe(false);
+    await expect.poll(() => looks(1)).toEqual([false]);
+    await broker.freeze();
+    const frozen = looks(10);
+    broker.thaw();
+    expect(frozen).toContain(true);
   });
 });
 

@@ -48,11 +48,12 @@ class NatsCore implements Publisher, Subscriber {
       const text = `NATS core stores nothing, so it has neither groups nor old events: use jetStream for "${topic}".`;
       throw new ClusterError('bad_options', text);
     }
-    const inbox = new Inbox(async () => {
+    const end = async (): Promise<void> => {
       this.#inboxes.delete(inbox);
       stop();
       forget();
-    });
+    };
+    const inbox = new Inbox(end, () => this.#nats.flush());
     const own = encodeName(topic);
     const stop = await this.#nats.listen(this.#subject(topic), ({ data, headers }) => {
       if ((headers?.get(topicHeader) || own) === own) inbox.add(data);

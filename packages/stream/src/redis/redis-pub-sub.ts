@@ -46,10 +46,12 @@ class RedisPubSub implements Publisher, Subscriber {
       throw new ClusterError('bad_options', text);
     }
     const channel = this.#channel(topic);
-    const inbox = new Inbox(async () => {
+    const end = async (): Promise<void> => {
       this.#subscriptions.get(inbox)?.();
       this.#subscriptions.delete(inbox);
-    });
+    };
+    // HELLO needs no permission.
+    const inbox = new Inbox(end, () => this.#listener.send(channel, ['HELLO', '3']));
     const mayBeLog = channel.startsWith(logChannels);
     const hear = (message: Buffer): void => {
       if (!(mayBeLog && /^\d+$/.test(message.toString('latin1', 0, 20)))) inbox.add(message);

@@ -75,10 +75,11 @@ class ServerEvents implements Publisher, Subscriber {
     const places = new Places(this.#connector, topic);
     const start = await places.free().catch(unless('server_gone'));
     const leaving = new AbortController();
-    const inbox = new Inbox(async () => {
+    const end = async (): Promise<void> => {
       this.#readers.delete(inbox);
       leaving.abort();
-    });
+    };
+    const inbox = new Inbox(end, () => new Places(this.#connector, topic).end());
     this.#readers.add(inbox);
     void this.#follow(places, start ?? 1, inbox, leaving.signal);
     return inbox;
