@@ -4,6 +4,7 @@ import type { ConsumerConfig, JetStreamManager, StreamConfig, StreamInfo } from 
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
 import { isLog, positionOf, type Places } from './places.ts';
+import { Producers } from './producers.ts';
 
 /** The last message of a copy: all that is needed to make the topic again. */
 interface Plan {
@@ -75,6 +76,11 @@ export class Move {
     if (running)
       throw refusal(
         `A consumer of "${running.name}" reads the topic "${this.#topic}": stop its consumers and producers first.`,
+      );
+    // It would make the deleted stream anew, without the groups that it does not name.
+    if (await new Producers(this.#places, this.#topic).isAnyHeard())
+      throw refusal(
+        `A producer has the topic "${this.#topic}" open: stop its producers and consumers first. If one was killed, wait 30 s.`,
       );
     await this.#ask(({ streams }) => streams.delete(this.#copy));
     // The copy also holds the plan, and must last until the move is run again. An account may demand a limit in bytes.

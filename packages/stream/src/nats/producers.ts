@@ -77,6 +77,13 @@ export class Producers {
     return (await Promise.all(all.map((one) => this.#isSucceeded(one, 0)))).filter((is) => !is).length;
   }
 
+  /** Whether some producer still sends signs of life. */
+  async isAnyHeard(): Promise<boolean> {
+    const some = (await this.#registered(await this.#listed())).filter((one) => one.hasLeft === false);
+    const now = some.length > 0 ? await this.#places.serverTime() : 0;
+    return some.some(({ record }) => now - record.time.getTime() < producerTimes.life);
+  }
+
   async #isSucceeded({ producer, name, hasLeft, record }: Registered, grace: number): Promise<boolean> {
     const latest = name === undefined ? undefined : await this.#places.recorded(this.#topic, `=latest.of.${name}`);
     if (latest === undefined || latest.string() === producer) return false;

@@ -255,6 +255,14 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     await events.open('t', { keep: { ms: 1 } });
   });
 
+  it('a move is refused until the producers have left', async () => {
+    const events = await oldTopic();
+    await events.open('t', { producer });
+    await expect(events.move?.('t')).rejects.toThrow(/A producer has the topic "t" open/);
+    await events.leave?.('t', producer);
+    expect(await events.move?.('t')).toBe(4);
+  });
+
   it.each(['new', 'old'] as const)(
     'a topic that is full by its own limit is moved whole (discard %s)',
     async (discard) => {
