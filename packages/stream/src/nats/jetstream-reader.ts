@@ -7,6 +7,7 @@ import type { CloseOptions, Delivery, Subscription } from '../events.ts';
 import { isRetryable, retryWhileAway } from '../pause.ts';
 import { Attempts, judge, type Note } from './attempts.ts';
 import type { Nats } from './connection.ts';
+import { deleted } from './deleted.ts';
 import { Gaps } from './gaps.ts';
 import { ack, answerAll, inPlace, nakAfter, nakInTime, noteOf, replyTo, requestsTo, type Held } from './held.ts';
 import { ackWait, isLog, trusted, type Places } from './places.ts';
@@ -232,8 +233,8 @@ export class JetStreamReader implements Subscription {
     for (const { place } of held) this.#trail?.acknowledge(place);
     for (const { place, deliveries: count } of held) if (count > 1) this.#attempts.drop(place);
     if (this.#trimmer) return this.#trimmer.takeAfter(held, this.#losses);
-    const left = await Promise.all(objects.map(({ place }) => this.#retrying(() => places.has(topic, place))));
-    return [...forgotten.filter(({ hasObject }) => hasObject), ...objects.filter((_, at) => !left[at])];
+    const gone = await this.#retrying(() => deleted(places, topic, objects));
+    return [...forgotten.filter(({ hasObject }) => hasObject), ...gone];
   }
 
   #settle(deliveries: readonly Delivery[]): Held[] {
@@ -404,8 +405,7 @@ export class JetStreamReader implements Subscription {
     }
     await places.removeGroup(topic, group);
     const objects = [...this.#held.values()].filter(({ hasObject }) => hasObject);
-    const isLeft = await Promise.all(objects.map(({ place }) => places.has(topic, place)));
-    return objects.filter((_, at) => !isLeft[at]).toSorted((a, b) => a.place - b.place);
+    return (await deleted(places, topic, objects)).toSorted((a, b) => a.place - b.place);
   }
 
   /** Throws why the last request has failed, or sees that the consumer is there. */

@@ -263,6 +263,17 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(await events.move?.('t')).toBe(4);
   });
 
+  it('a consumer that is busy during a move frees no value that another group needs', async () => {
+    const events = await oldTopic();
+    // However long the move takes, the acknowledgement follows at once.
+    const clock = { ...systemClock, now: () => 0 };
+    const busy = await closing(jetStreamTopics({ servers: [server.url], prefix: `p${tests}`, report, clock }));
+    const reader = await busy.subscribe('t', { group: 'b' });
+    const held = await take(reader, 4);
+    expect(await events.move?.('t')).toBe(4);
+    expect(await acknowledge(reader, held)).toEqual([]);
+  });
+
   it.each(['new', 'old'] as const)(
     'a topic that is full by its own limit is moved whole (discard %s)',
     async (discard) => {
