@@ -88,7 +88,7 @@ export interface Topics extends DurablePublisher, Subscriber {
   /** The values that only this group has needed are left to the next consumer of the topic. */
   removeGroup(topic: string, group: string): Promise<'removed' | 'unknown' | 'in use'>;
   /** Returns how many events it has moved; undefined if the topic needs no move. */
-  move?(topic: string): Promise<number | undefined>;
+  move?(topic: string, signal?: AbortSignal): Promise<number | undefined>;
 }
 
 /** Gives up on a step of `close` that the broker does not answer. @throws ClusterError `unavailable` */

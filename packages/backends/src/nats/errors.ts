@@ -10,6 +10,7 @@ const meanings = {
   noMessage: [10_037],
   notDeleted: [10_043, 10_057],
   nameInUse: [10_058],
+  subjectsInUse: [10_065],
   wrongSequence: [10_071],
   tooManyConsumers: [10_026],
   tooManyPending: [10_121],

@@ -188,7 +188,7 @@ async function move(
   _: Arguments,
   terminal: Terminal,
 ): Promise<number> {
-  const moved = await events.move?.(topic);
+  const moved = await events.move?.(topic, terminal.end);
   if (moved === undefined) await known(events, topic);
   terminal.out(
     moved === undefined ? `"${topic}" needs no move.\n` : `Moved "${topic}" with ${many(moved, 'event')}.\n`,

@@ -255,8 +255,8 @@ export class JetStreamReader implements Subscription {
     return held?.time === (delivery as Held).time ? held : undefined;
   }
 
-  #isTrusted({ losses, came }: Held): boolean {
-    return losses === this.#losses && this.#options.nats.clock.now() - came < trusted;
+  #isTrusted({ losses, came, reply }: Held): boolean {
+    return reply !== '' && losses === this.#losses && this.#options.nats.clock.now() - came < trusted;
   }
 
   /** Repeats a call about a message until it succeeds, or the server has lost the message. */

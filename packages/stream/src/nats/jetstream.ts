@@ -285,11 +285,9 @@ class JetStream implements Topics {
 
   async list(): Promise<readonly TopicReport[]> {
     const reports: TopicReport[] = [];
-    for (const [topic, stream] of await this.#places.topics()) {
-      // A claim would make this name the owner of a token that an earlier release has used for another one.
-      const token = stream.config.name.slice(`${this.#nats.prefix}-events-`.length);
-      reports.push(await this.#report(topic, stream, new Places(this.#nats, {}, token)));
-    }
+    // A claim would make a name the owner of a token that an earlier release has used for another one.
+    for (const [token, stream] of await this.#places.topics())
+      reports.push(await this.#report(nameOf(token, stream.config), stream, new Places(this.#nats, {}, token)));
     return reports;
   }
 
@@ -309,7 +307,8 @@ class JetStream implements Topics {
       groups.push({ group: nameOf(one.name, one.config), behind: await places.behind(topic, one, stream) });
     const producers = await new Producers(places, topic).count();
     const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
-    return { topic, events: stream.state.messages, producers, groups, needsMove };
+    const plans = stream.config.name === places.stream(topic) ? 0 : 1; // The copy of a move ends with its plan.
+    return { topic, events: stream.state.messages - plans, producers, groups, needsMove };
   }
 
   async removeGroup(topic: string, group: string): ReturnType<Topics['removeGroup']> {
@@ -323,9 +322,9 @@ class JetStream implements Topics {
     return 'removed';
   }
 
-  async move(topic: string): Promise<number | undefined> {
+  async move(topic: string, signal?: AbortSignal): Promise<number | undefined> {
     await this.#places.claim(topic);
-    return new Move(this.#nats, this.#places, topic).run();
+    return new Move(this.#nats, this.#places, topic, signal).run();
   }
 
   /** Ends the signs of life of a producer, and forgets the drafts whose events were accepted. */

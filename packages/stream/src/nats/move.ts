@@ -1,6 +1,6 @@
 import { stateOf } from '@muster/backends/nats';
 import { ClusterError } from '@muster/base';
-import type { ConsumerConfig, JetStreamManager, StreamConfig, StreamInfo } from '@nats-io/jetstream';
+import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
 import { isLog, positionOf, type Places } from './places.ts';
@@ -13,11 +13,15 @@ interface Plan {
   readonly groups: readonly { readonly config: ConsumerConfig; readonly passed: number }[];
 }
 
+/** The header of a copied message that says where it was in the old stream. */
+const origin = 'Place';
+
 /**
  * Gives a topic the retention `limits`, which nats-server 2.9 cannot change in place:
  *
  *     take the subjects from the old stream, so that it accepts nothing
  *     copy its messages, and then the plan, to PREFIX-moving-TOPIC
+ *     give the copy one of the topic's subjects, so that no client can make the stream while it is missing
  *     delete the stream, make it again with a label that keeps clients away, copy back, make the groups
  *     remove the label, delete the copy
  *
@@ -32,8 +36,10 @@ export class Move {
   /** The subjects of both streams, without their last token. */
   readonly #events: string;
   readonly #moving: string;
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(nats: Nats, places: Places, topic: string) {
+  constructor(nats: Nats, places: Places, topic: string, signal?: AbortSignal) {
+    this.#signal = signal;
     this.#nats = nats;
     this.#places = places;
     this.#topic = topic;
@@ -48,8 +54,7 @@ export class Move {
   async run(): Promise<number | undefined> {
     const stream = await this.#places.info(this.#topic);
     let plan = await this.#plan();
-    const isOurs =
-      stream && (labelOf(stream.config).isMoving === true || !stream.config.subjects.includes(`${this.#events}.*`));
+    const isOurs = stream && (labelOf(stream.config).isMoving === true || this.#isClosed(stream.config));
     if (plan && stream && !isOurs && labelOf(stream.config).isMoving === false) return this.#finish();
     if (plan && stream && !isOurs && stream.state.messages > 0)
       throw refusal(
@@ -63,7 +68,16 @@ export class Move {
 
   /** Whether a move has begun and not finished. */
   async isBegun(): Promise<boolean> {
-    return (await this.#ask(({ streams }) => streams.info(this.#copy))) !== undefined;
+    return (await this.#info(this.#copy)) !== undefined;
+  }
+
+  #isClosed({ subjects }: StreamConfig): boolean {
+    return !subjects.includes(`${this.#events}.*`);
+  }
+
+  /** Subjects on which nobody publishes. */
+  get #closed(): { subjects: string[] } {
+    return { subjects: [`${this.#moving}.closed.*`] };
   }
 
   async #plan(): Promise<Plan | undefined> {
@@ -71,7 +85,8 @@ export class Move {
     return (await this.#ask(({ streams }) => streams.getMessage(this.#copy, ask)))?.json<Plan>();
   }
 
-  async #save({ config, state }: StreamInfo): Promise<Plan> {
+  async #save(stream: StreamInfo): Promise<Plan> {
+    const { config } = stream;
     const running = (await this.#places.consumers(this.#topic))?.find((one) => one.num_waiting > 0);
     if (running)
       throw refusal(
@@ -82,18 +97,21 @@ export class Move {
       throw refusal(
         `A producer has the topic "${this.#topic}" open: stop its producers and consumers first. If one was killed, wait 30 s.`,
       );
-    await this.#ask(({ streams }) => streams.delete(this.#copy));
-    // The copy also holds the plan, and must last until the move is run again. An account may demand a limit in bytes.
-    const bytes = config.max_bytes > 0 ? Math.max(config.max_bytes, state.bytes + this.#nats.largest) : -1;
-    const limits = { max_bytes: bytes, max_msgs: -1, max_msg_size: -1, max_age: 0 };
-    await this.#ask(({ streams }) =>
-      streams.add({ ...config, ...limits, name: this.#copy, subjects: [`${this.#moving}.*`], retention: 'limits' }),
-    );
-    await this.#ask(({ streams }) => streams.update(this.#stream, { subjects: [`${this.#moving}.closed.*`] }));
+    // What an earlier attempt has copied stays: the server may have dropped it from the stream in a restart since.
+    if (!this.#isClosed(config) || !(await this.isBegun())) await this.#makeCopy(stream);
+    await this.#update(this.#stream, this.#closed);
     const consumers = (await this.#places.consumers(this.#topic)) ?? [];
     const before = await this.#places.info(this.#topic);
-    const places = await this.#transfer(this.#stream, this.#events, this.#moving);
-    if (before?.state.consumer_count !== consumers.length || before.state.messages !== places.length)
+    const places: number[] = [];
+    for await (const { header } of this.#messages(this.#copy, this.#moving)) places.push(Number(header.get(origin)));
+    let found = 0;
+    for await (const message of this.#messages(this.#stream, this.#events)) {
+      found += 1;
+      if (message.seq <= (places.at(-1) ?? 0)) continue;
+      await this.#store(this.#moving, message, message.seq);
+      places.push(message.seq);
+    }
+    if (before?.state.consumer_count !== consumers.length || before.state.messages !== found)
       throw this.#nats.failure(
         'unreachable',
         `the stream ${this.#stream} has changed during its move: stop its clients, and move it again`,
@@ -110,47 +128,72 @@ export class Move {
     return { config, groups };
   }
 
+  async #makeCopy({ config, state }: StreamInfo): Promise<void> {
+    await this.#ask(({ streams }) => streams.delete(this.#copy));
+    // The copy also holds the plan, and must last until the move is run again. An account may demand a limit in bytes.
+    const needed = state.bytes + 64 * state.messages + this.#nats.largest;
+    const bytes = config.max_bytes > 0 ? Math.max(config.max_bytes, needed) : -1;
+    const limits = { max_bytes: bytes, max_msgs: -1, max_msgs_per_subject: -1, max_msg_size: -1, max_age: 0 };
+    await this.#ask(({ streams }) =>
+      streams.add({ ...config, ...limits, name: this.#copy, subjects: [`${this.#moving}.*`], retention: 'limits' }),
+    );
+  }
+
   async #restore({ config, groups }: Plan): Promise<void> {
+    await this.#update(this.#stream, this.#closed);
+    await this.#update(this.#copy, { subjects: [`${this.#moving}.*`, `${this.#events}.moving`] });
     await this.#ask(({ streams }) => streams.delete(this.#stream));
-    const log = {
-      ...config,
-      ...labelled(config, { isMoving: true }),
-      subjects: [`${this.#events}.*`],
-      retention: 'limits' as const,
-    };
+    const log = { ...config, ...labelled(config, { isMoving: true }), ...this.#closed, retention: 'limits' as const };
     await this.#ask(({ streams }) => streams.add(log));
-    await this.#transfer(this.#copy, this.#moving, this.#events);
+    await this.#update(this.#copy, { subjects: [`${this.#moving}.*`] });
+    await this.#update(this.#stream, { subjects: [`${this.#events}.*`] });
+    for await (const message of this.#messages(this.#copy, this.#moving)) await this.#store(this.#events, message);
     for (const { config: group, passed } of groups) {
       const { opt_start_time: _, ...rest } = group;
       await this.#ask(({ consumers }) =>
         consumers.add(this.#stream, { ...rest, deliver_policy: 'by_start_sequence', opt_start_seq: passed + 1 }),
       );
     }
-    await this.#ask(({ streams }) => streams.update(this.#stream, labelled(config, { isMoving: false })));
+    await this.#update(this.#stream, labelled(config, { isMoving: false }));
   }
 
   async #finish(): Promise<number> {
-    const copy = await this.#ask(({ streams }) => streams.info(this.#copy));
+    const copy = await this.#info(this.#copy);
     await this.#ask(({ streams }) => streams.delete(this.#copy));
     return (copy?.state.messages ?? 1) - 1;
   }
 
-  /** Publishes the events of a stream under other subjects. Returns the places that they had. */
-  async #transfer(stream: string, from: string, to: string): Promise<number[]> {
-    const places: number[] = [];
+  /** The events of a stream whose subjects begin with `front`. */
+  async *#messages(stream: string, front: string): AsyncGenerator<StoredMsg> {
     const last = (await this.#nats.call((connection) => stateOf(connection, stream))).state.last_seq;
-    while ((places.at(-1) ?? 0) < last) {
-      const ask = { seq: (places.at(-1) ?? 0) + 1, next_by_subj: `${from}.*` };
+    for (let place = 0; place < last;) {
+      const ask = { seq: place + 1, next_by_subj: `${front}.*` };
       const message = await this.#ask(({ streams }) => streams.getMessage(stream, ask));
-      if (!message || message.subject === `${this.#moving}.plan`) break;
-      await this.#nats.call((connection) => connection.store(to + message.subject.slice(from.length), message.data));
-      places.push(message.seq);
+      if (!message || message.subject === `${this.#moving}.plan`) return;
+      yield message;
+      place = message.seq;
     }
-    return places;
   }
 
-  #ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
-    return this.#places.asked(question);
+  async #store(front: string, { subject, data }: StoredMsg, place?: number): Promise<void> {
+    const headers = place === undefined ? undefined : this.#nats.connection.newHeaders();
+    headers?.set(origin, `${place}`);
+    const to = front + subject.slice(subject.lastIndexOf('.'));
+    await this.#nats.call((connection) => connection.store(to, data, headers && { headers }));
+  }
+
+  #info(stream: string): Promise<StreamInfo | undefined> {
+    return this.#ask(({ streams }) => streams.info(stream));
+  }
+
+  async #update(stream: string, changes: Partial<StreamConfig>): Promise<void> {
+    await this.#ask(({ streams }) => streams.update(stream, changes));
+  }
+
+  async #ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {
+    if (!this.#signal?.aborted) return this.#places.asked(question);
+    const text = `The move of "${this.#topic}" was interrupted. Run it again before you start the topic's clients.`;
+    throw new ClusterError('cancelled', text, { cause: this.#signal.reason });
   }
 }
 

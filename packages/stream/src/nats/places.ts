@@ -201,28 +201,33 @@ export class Places {
 
   async haveTopic(topic: string): Promise<StreamInfo> {
     await this.claim(topic);
-    const stream = await this.#haveStream(this.#paddingOf(topic), {
+    const config: WantedStream['config'] = {
       ...ownedBy(topic),
       name: this.stream(topic),
       subjects: [`${this.#nats.prefix}.events.${this.#token(topic)}.*`],
       // With `interest`, a server of 2.9 that shuts down drops messages when it has stopped their consumers.
       retention: 'limits',
       allow_direct: true,
+    };
+    const todo = 'let "muster topics move" finish or run it again';
+    const either = `${todo} if it was begun, or else choose another "prefix"`;
+    const otherwise = `has other subjects: ${either}`;
+    const stream = await this.#haveStream(this.#paddingOf(topic), config, { otherwise }).catch((error: unknown) => {
+      if (!isAnswer(error, 'subjectsInUse')) throw error;
+      throw this.#nats.failure('refused', `another stream has subjects of the topic "${topic}": ${either}`);
     });
     if (!labelOf(stream.config).isMoving) return stream;
-    throw this.#nats.failure(
-      'unreachable',
-      `the topic "${topic}" is being moved: let "muster topics move" finish, or run it again`,
-    );
+    throw this.#nats.failure('unreachable', `the topic "${topic}" is being moved: ${todo}`);
   }
 
-  /** All topics, with their streams, also those whose subjects a move has taken. */
-  async topics(): Promise<(readonly [topic: string, stream: StreamInfo])[]> {
-    const front = `${this.#nats.prefix}-events-`;
+  /** The streams of all topics by their tokens, also those whose subjects a move has taken. Its copy stands for one that it has deleted. */
+  async topics(): Promise<ReadonlyMap<string, StreamInfo>> {
     const all = await this.#nats.call((connection) => streamsOf(connection, `${this.#nats.prefix}.>`));
-    return all
-      .filter(({ config }) => config.name.startsWith(front))
-      .map((stream) => [nameOf(stream.config.name.slice(front.length), stream.config), stream]);
+    const behind = (front: string): (readonly [string, StreamInfo])[] =>
+      all
+        .filter(({ config }) => config.name.startsWith(front))
+        .map((one) => [one.config.name.slice(front.length), one]);
+    return new Map([...behind(`${this.#nats.prefix}-moving-`), ...behind(`${this.#nats.prefix}-events-`)]);
   }
 
   async setKeep(topic: string, stream: StreamInfo, keep: Keep): Promise<void> {

@@ -1,3 +1,4 @@
+import { NatsConnection } from '@muster/backends/nats';
 import { systemClock, type Clock } from '@muster/base';
 import { MemoryConnector, openStore } from '@muster/store';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -287,6 +288,23 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     },
   );
 
+  it('an interrupted move keeps what it has copied, also if the server then drops it from the topic', async () => {
+    const events = await oldTopic();
+    const stop = new AbortController();
+    // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
+    const { store } = NatsConnection.prototype;
+    const spy = vi.spyOn(NatsConnection.prototype, 'store').mockImplementation(function (this: NatsConnection, ...all) {
+      if (all[0].includes('.moving.')) stop.abort();
+      return store.apply(this, all);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await expect(events.move?.('t', stop.signal)).rejects.toMatchObject({ code: 'cancelled' });
+    await manage([server], ({ streams }) => streams.deleteMessage(`p${tests}-events-t`, 2));
+    expect(await events.move?.('t')).toBe(4);
+    const reader = await events.subscribe('t', { group: 'b' });
+    expect(bytesOf(await take(reader, 4))).toEqual([2, 3, 4, 5]);
+  });
+
   it('a move that is cut off at any step loses nothing when it is run again', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
     const { asked } = Places.prototype;
@@ -302,6 +320,15 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
       await events.move?.('t').catch(() => {});
       isCut = calls >= step;
       calls = Infinity;
+      expect([step, await events.list()]).toMatchObject([step, [{ topic: 't' }]]);
+      // A consumer that starts too early is refused, or finds the waiting events.
+      const early = await connect();
+      const behind = await early.subscribe('t', { group: 'b' }).then(
+        async (reader) => [await reader.behind?.(), await reader.close()][0],
+        (error: Error) => (/muster topics move/.test(error.message) ? 4 : error),
+      );
+      expect([step, behind]).toEqual([step, 4]);
+      await early.close();
       await events.move?.('t');
       expect([step, await rests(events)]).toEqual([step, expected]);
       await events.close();
