@@ -307,7 +307,7 @@ class JetStream implements Topics {
       groups.push({ group: nameOf(one.name, one.config), behind: await places.behind(topic, one, stream) });
     const producers = await new Producers(places, topic).count();
     const needsMove = !isLog(stream) || (await new Move(this.#nats, places, topic).isBegun());
-    const plans = stream.config.name === places.stream(topic) ? 0 : 1; // The copy of a move ends with its plan.
+    const plans = stream.config.name === places.stream(topic) ? 0 : 1; // The copy of a move also holds its plan.
     return { topic, events: stream.state.messages - plans, producers, groups, needsMove };
   }
 

@@ -141,6 +141,7 @@ export class Move {
 
   async #restore({ config, groups }: Plan): Promise<void> {
     await this.#update(this.#stream, this.#closed);
+    await this.#saveLatecomers();
     await this.#update(this.#copy, { subjects: [`${this.#moving}.*`, `${this.#events}.moving`] });
     await this.#ask(({ streams }) => streams.delete(this.#stream));
     const log = { ...config, ...labelled(config, { isMoving: true }), ...this.#closed, retention: 'limits' as const };
@@ -157,6 +158,14 @@ export class Move {
     await this.#update(this.#stream, labelled(config, { isMoving: false }));
   }
 
+  /** Producers of the earlier release do not know the label. Their messages have an id, unlike those that were copied back. */
+  async #saveLatecomers(): Promise<void> {
+    const stream = await this.#info(this.#stream);
+    if (!stream || !labelOf(stream.config).isMoving) return;
+    for await (const message of this.#messages(this.#stream, this.#events))
+      if (message.header.has('Nats-Msg-Id')) await this.#store(this.#moving, message);
+  }
+
   async #finish(): Promise<number> {
     const copy = await this.#info(this.#copy);
     await this.#ask(({ streams }) => streams.delete(this.#copy));
@@ -169,8 +178,8 @@ export class Move {
     for (let place = 0; place < last;) {
       const ask = { seq: place + 1, next_by_subj: `${front}.*` };
       const message = await this.#ask(({ streams }) => streams.getMessage(stream, ask));
-      if (!message || message.subject === `${this.#moving}.plan`) return;
-      yield message;
+      if (!message) return;
+      if (message.subject !== `${this.#moving}.plan`) yield message;
       place = message.seq;
     }
   }

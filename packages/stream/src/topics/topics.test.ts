@@ -305,6 +305,27 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(bytesOf(await take(reader, 4))).toEqual([2, 3, 4, 5]);
   });
 
+  it('an interrupted move keeps an event that a producer of the earlier release has sent since', async () => {
+    const events = await oldTopic();
+    const stop = new AbortController();
+    // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
+    const { store } = NatsConnection.prototype;
+    const spy = vi.spyOn(NatsConnection.prototype, 'store');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: NatsConnection, ...all) {
+      const place = await store.apply(this, all);
+      if (!all[0].includes('.events.') || stop.signal.aborted) return place;
+      stop.abort();
+      const headers = this.newHeaders();
+      headers.set('Nats-Msg-Id', 'old.1');
+      return store.call(this, all[0], Uint8Array.of(9), { headers });
+    });
+    await expect(events.move?.('t', stop.signal)).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await events.move?.('t')).toBe(5);
+    const reader = await events.subscribe('t', { group: 'b' });
+    expect(bytesOf(await take(reader, 5))).toEqual([2, 3, 4, 5, 9]);
+  });
+
   it('a move that is cut off at any step loses nothing when it is run again', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
     const { asked } = Places.prototype;
