@@ -1,5 +1,5 @@
-import { stateOf } from '@muster/backends/nats';
-import { ClusterError } from '@muster/base';
+import { isAnswer, stateOf } from '@muster/backends/nats';
+import { ClusterError, pause } from '@muster/base';
 import type { ConsumerConfig, JetStreamManager, StoredMsg, StreamConfig, StreamInfo } from '@nats-io/jetstream';
 import type { Nats } from './connection.ts';
 import { labelled, labelOf } from './label.ts';
@@ -15,6 +15,8 @@ interface Plan {
 
 /** The header of a copied message that says where it was in the old stream. */
 const origin = 'Place';
+/** Milliseconds between two attempts to take a subject, at most. */
+const longestWait = 2_000;
 
 /**
  * Gives a topic the retention `limits`, which nats-server 2.9 cannot change in place:
@@ -195,8 +197,17 @@ export class Move {
     return this.#ask(({ streams }) => streams.info(stream));
   }
 
+  /** A server of a cluster may not have heard yet that the other stream has given up a subject. */
   async #update(stream: string, changes: Partial<StreamConfig>): Promise<void> {
-    await this.#ask(({ streams }) => streams.update(stream, changes));
+    for (let wait = 50; ; wait *= 2) {
+      try {
+        await this.#ask(({ streams }) => streams.update(stream, changes));
+        return;
+      } catch (error) {
+        if (!isAnswer(error, 'subjectsInUse') || wait > longestWait) throw error;
+      }
+      await pause(wait, { clock: this.#nats.clock, holdsProcess: true });
+    }
   }
 
   async #ask<T>(question: (manager: JetStreamManager) => Promise<T>): Promise<T | undefined> {

@@ -326,6 +326,23 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(bytesOf(await take(reader, 5))).toEqual([2, 3, 4, 5, 9]);
   });
 
+  it('a move waits until the server has noticed that a subject is free', async () => {
+    const events = await oldTopic();
+    const late = { name: `p${tests}-late`, subjects: [`p${tests}.moving.t.closed.*`] };
+    await manage([server], ({ streams }) => streams.add(late));
+    // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
+    const { asked } = Places.prototype;
+    const spy = vi.spyOn(Places.prototype, 'asked');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: Places, question) {
+      return asked.call(this, question).catch(async (error: unknown) => {
+        await manage([server], ({ streams }) => streams.delete(late.name));
+        throw error;
+      });
+    });
+    expect(await events.move?.('t')).toBe(4);
+  });
+
   it('a move that is cut off at any step loses nothing when it is run again', async () => {
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
     const { asked } = Places.prototype;
