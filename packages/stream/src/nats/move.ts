@@ -113,11 +113,7 @@ export class Move {
       await this.#store(this.#moving, message, message.seq);
       places.push(message.seq);
     }
-    if (before?.state.consumer_count !== consumers.length || before.state.messages !== found)
-      throw this.#nats.failure(
-        'unreachable',
-        `the stream ${this.#stream} has changed during its move: stop its clients, and move it again`,
-      );
+    if (before?.state.consumer_count !== consumers.length || before.state.messages !== found) throw this.#disturbed();
     // What all groups have passed and the server has not deleted, it has forgotten in a crash. Then all get everything.
     const isSound = consumers.some((one) => positionOf(one) < (places[0] ?? Infinity));
     const groups = consumers
@@ -150,7 +146,10 @@ export class Move {
     await this.#ask(({ streams }) => streams.add(log));
     await this.#update(this.#copy, { subjects: [`${this.#moving}.*`] });
     await this.#update(this.#stream, { subjects: [`${this.#events}.*`] });
-    for await (const message of this.#messages(this.#copy, this.#moving)) await this.#store(this.#events, message);
+    let count = 0;
+    // An event that comes in between would shift the others, and groups would begin behind it.
+    for await (const message of this.#messages(this.#copy, this.#moving))
+      if ((await this.#store(this.#events, message)) !== (count += 1)) throw this.#disturbed();
     for (const { config: group, passed } of groups) {
       const { opt_start_time: _, ...rest } = group;
       await this.#ask(({ consumers }) =>
@@ -186,11 +185,16 @@ export class Move {
     }
   }
 
-  async #store(front: string, { subject, data }: StoredMsg, place?: number): Promise<void> {
+  async #store(front: string, { subject, data }: StoredMsg, place?: number): Promise<number> {
     const headers = place === undefined ? undefined : this.#nats.connection.newHeaders();
     headers?.set(origin, `${place}`);
     const to = front + subject.slice(subject.lastIndexOf('.'));
-    await this.#nats.call((connection) => connection.store(to, data, headers && { headers }));
+    return this.#nats.call((connection) => connection.store(to, data, headers && { headers }));
+  }
+
+  #disturbed(): ClusterError {
+    const detail = `the stream ${this.#stream} has changed during its move: stop its clients, and move it again`;
+    return this.#nats.failure('unreachable', detail);
   }
 
   #info(stream: string): Promise<StreamInfo | undefined> {

@@ -305,22 +305,23 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(bytesOf(await take(reader, 4))).toEqual([2, 3, 4, 5]);
   });
 
-  it('an interrupted move keeps an event that a producer of the earlier release has sent since', async () => {
+  it('a move fails if a producer of the earlier release sends meanwhile, and the next one keeps that event', async () => {
     const events = await oldTopic();
-    const stop = new AbortController();
+    let hasSent = false;
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
     const { store } = NatsConnection.prototype;
     const spy = vi.spyOn(NatsConnection.prototype, 'store');
     onTestFinished(() => spy.mockRestore());
     spy.mockImplementation(async function (this: NatsConnection, ...all) {
-      const place = await store.apply(this, all);
-      if (!all[0].includes('.events.') || stop.signal.aborted) return place;
-      stop.abort();
-      const headers = this.newHeaders();
-      headers.set('Nats-Msg-Id', 'old.1');
-      return store.call(this, all[0], Uint8Array.of(9), { headers });
+      if (all[0].includes('.events.') && !hasSent) {
+        hasSent = true;
+        const headers = this.newHeaders();
+        headers.set('Nats-Msg-Id', 'old.1');
+        await store.call(this, all[0], Uint8Array.of(9), { headers });
+      }
+      return store.apply(this, all);
     });
-    await expect(events.move?.('t', stop.signal)).rejects.toMatchObject({ code: 'cancelled' });
+    await expect(events.move?.('t')).rejects.toThrow(/has changed during its move/);
     expect(await events.move?.('t')).toBe(5);
     const reader = await events.subscribe('t', { group: 'b' });
     expect(bytesOf(await take(reader, 5))).toEqual([2, 3, 4, 5, 9]);
