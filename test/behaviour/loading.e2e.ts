@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 const script = fileURLToPath(new URL('../fixtures/cluster/loading.mjs', import.meta.url));
+const muster = new URL('../../packages/muster/dist/bin/muster.js', import.meta.url).href;
 
 /** Modules of Node show which files of ours were loaded. If these tests fail, a name is probably missing in a package's `core.ts`. */
 let loaded: { readonly service: readonly string[]; readonly executor: readonly string[]; readonly compiled: number };
@@ -27,5 +28,14 @@ describe('a process that starts', () => {
   it('loads no node with its servers if it is a service', () => {
     expect(loaded.service).toContain('crypto');
     expect(loaded.service).not.toContain('http');
+  });
+
+  it('loads neither a node nor the maker of certificates if it is a command that needs none', async () => {
+    const list = 'JSON.stringify([process.moduleLoadList, Object.keys(require.cache)])';
+    const program = `import(process.argv[1]).then(() => console.log(${list}))`;
+    const { stdout } = await promisify(execFile)(process.execPath, ['-e', program, muster, 'ps', '--help']);
+    expect(stdout).toContain('muster ps');
+    expect(stdout).toContain('"NativeModule crypto"');
+    expect(stdout).not.toMatch(/"NativeModule http"|node-forge/);
   });
 });

@@ -4,7 +4,7 @@ import { badUsage } from '@muster/base/cli';
 import { many, printable } from '@muster/base/text';
 import { LogKeepers } from '@muster/coordinator';
 import { LogError } from '@muster/log';
-import { entriesOf, explain, StoredActors } from '@muster/worker';
+import type { StoredActors } from '@muster/worker';
 import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import type { Arguments } from '../commands/arguments.ts';
@@ -49,6 +49,7 @@ export const show: Action = {
     if (actor.indexOf('/') < 1 || more.length > 0)
       throw badUsage('Name one actor, as in muster actors show account/ada.');
     return withSource(args, async (source) => {
+      const { explain } = await import('@muster/worker');
       const whole = { depth: null, breakLength: Infinity, compact: true, maxArrayLength: null, maxStringLength: null };
       for (const line of explain(await existing(source, actor)))
         terminal.out(`${line.is}${'value' in line ? ` ${printable(inspect(line.value, whole))}` : ''}\n`);
@@ -190,6 +191,7 @@ async function withSource(args: Arguments, work: (source: Source) => Promise<voi
   if ((args.text('logs') === undefined) === (args.text('nodes') === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.text('logs') !== undefined) return withStore(args, 'read', work);
+  const { entriesOf } = await import('@muster/worker');
   await using cluster = await clusterOf(args);
   new LogKeepers(cluster).expectAll();
   await work({
@@ -212,6 +214,7 @@ async function withStore(
   work: (stored: StoredActors) => Promise<void>,
 ): Promise<0> {
   const word = args.need('logs');
+  const { StoredActors } = await import('@muster/worker');
   try {
     const store = await openStore(word, use === 'read');
     try {

@@ -4,7 +4,6 @@ import { many } from '@muster/base/text';
 import type { LogStore } from '@muster/log';
 import { LogError, openLogs } from '@muster/log';
 import { readStoreFile } from '@muster/store';
-import { moveLogs, ownerOf } from '@muster/worker';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Action } from './action.ts';
@@ -15,6 +14,7 @@ export const move: Action = {
   async run({ words }, terminal) {
     if (words.length < 2)
       throw badUsage('Name the old stores and then the new one, as in muster actors move n1/logs redis.json.');
+    const { moveLogs } = await import('@muster/worker');
     const places: { store: LogStore; label: string }[] = [];
     try {
       for (const [at, word] of words.entries())
@@ -38,6 +38,7 @@ export async function openStore(word: string, isSource: boolean): Promise<LogSto
   if (kind !== 'lmdb' || typeof directory !== 'string') return openLogs(config);
   if (isSource && !existsSync(join(directory, 'logs.mdb')))
     throw badUsage(`There are no logs in ${directory}. By default, a node keeps them in "logs" in its data directory.`);
+  const { ownerOf } = await import('@muster/worker');
   // A node opens its logs only when it needs them.
   const pid = await ownerOf(dirname(resolve(directory)));
   if (pid !== undefined) throw badUsage(`The node of ${directory} runs as process ${pid}. Stop it first.`);

@@ -5,10 +5,13 @@ import { ClusterError } from '@muster/base';
 import { makeDirectory, readSecretFile } from '@muster/rexi';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Authority, pinOfCertificate, type Issued, type Validity } from './authority.ts';
+import type { Authority, Issued, Validity } from './authority.ts';
 import type { Command } from '../commands/command.ts';
 import type { CertsOptions } from './options.ts';
 import { readOptions, usage } from './options.ts';
+
+/** Its library takes longer to load than most commands take to run. */
+const loadAuthority = () => import('./authority.ts');
 
 const day = 86_400_000;
 /** Clocks differ: a new certificate must be valid at once on every machine. */
@@ -40,6 +43,7 @@ export const certs: Command = {
 
 async function make(options: CertsOptions, say: (text: string) => void): Promise<number> {
   const { dir, days, holders } = options;
+  const { pinOfCertificate } = await loadAuthority();
   await makeDirectory(dir);
   const authority = await authorityIn(dir, days);
   const wanted = validity(days);
@@ -62,6 +66,7 @@ async function make(options: CertsOptions, say: (text: string) => void): Promise
 }
 
 async function authorityIn(dir: string, days: number): Promise<Authority> {
+  const { Authority } = await loadAuthority();
   const file = join(dir, 'ca');
   const cert = await textIf(`${file}.pem`);
   const key = keyIf(`${file}.key`);

@@ -2,11 +2,11 @@ import { printable } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log, NodeOptions, WorkerNode } from '@muster/worker';
-import { startNode } from '@muster/worker';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { startNode } from '../start-node.ts';
 import type { Failure } from './messages.ts';
 import { jobError } from './messages.ts';
 

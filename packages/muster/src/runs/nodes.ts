@@ -6,7 +6,6 @@ import { connect, nodesFrom } from '@muster/coordinator';
 import { ClusterError, isObject, systemClock } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log } from '@muster/worker';
-import { ownerOf, startNode } from '@muster/worker';
 import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -14,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
+import { startNode } from '../start-node.ts';
 
 export const nodesOptions: Options = {
   ...{ nodes: 'text', secret: 'text', data: 'text', help: 'switch' },
@@ -211,6 +211,11 @@ function find(dir: string, pid: number | undefined): Found | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** The process whose node has the directory. Only commands with a node on this machine load the code of nodes. */
+async function ownerOf(dataDir: string): Promise<number | undefined> {
+  return (await import('@muster/worker')).ownerOf(dataDir);
 }
 
 function nodeIn(dir: string): string {
