@@ -8,6 +8,7 @@ import type { NodeProcess } from '../lab/node-process.ts';
 import { until } from '../process/wait.ts';
 import type { Strike } from '../runs/scenario.ts';
 import { readNotes, type Note } from './notes.ts';
+import { brokenPromises } from './promises.ts';
 import { Service, type ServiceOrder } from './service.ts';
 
 type Role = ServiceOrder['role'];
@@ -26,11 +27,14 @@ export class Pipeline {
   readonly fired: Set<Strike> = new Set();
   readonly #lab: ChaosLab;
   readonly #random: Random;
+  readonly #isPlanted: boolean;
   readonly #nodes: readonly string[];
   /** The return of the node that was killed last. */
   #back: Promise<void> = Promise.resolve();
 
-  constructor(lab: ChaosLab, random: Random) {
+  /** `isPlanted`: the catalog has a bug. Services may then never end, so nobody waits for them once a promise is broken. */
+  constructor(lab: ChaosLab, random: Random, isPlanted: boolean) {
+    this.#isPlanted = isPlanted;
     this.#lab = lab;
     this.#random = random;
     this.#nodes = [...lab.nodes.keys()];
@@ -70,6 +74,11 @@ export class Pipeline {
     return this.services.flatMap(({ order }) => readNotes(order.notes));
   }
 
+  /** The planted bug has shown. */
+  get isCaught(): boolean {
+    return this.#isPlanted && brokenPromises(this.notes, lease).length > 0;
+  }
+
   #start(role: Role): Service {
     const { dir, addresses, secret, env, timeline } = this.#lab;
     const number = this.services.length;
@@ -95,10 +104,13 @@ export class Pipeline {
   /** Runs a service to its end. */
   async #finished(role: Role): Promise<void> {
     const service = this.#start(role);
-    const { code } = await service.gone(`the service "${role}"`, patience).catch((error: Error) => {
+    const isOver = (): boolean => service.ending !== undefined || this.isCaught;
+    await until(`the service "${role}" has ended`, isOver, patience).catch((error: Error) => {
       error.message += ` The last that it said: ${service.errors.trimEnd().split('\n').at(-1)}`;
       throw error;
     });
+    if (this.isCaught) return;
+    const { code } = await service.gone(`the service "${role}"`);
     if (code !== 0) throw new ChaosError(`The service "${role}" has failed: ${service.errors}`);
   }
 

@@ -28,7 +28,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
   const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
   void others.begin();
   const violations: Broken[] = [];
-  const pipeline = new Pipeline(lab, random.fork('services'));
+  const pipeline = new Pipeline(lab, random.fork('services'), isPlanted);
   const strikes = random.shuffled(scenario.strikes ?? []);
   let blow = now();
   try {
@@ -36,6 +36,7 @@ export async function runBatch({ scenario, seed, isPlanted = false }: RunOrder):
     blow = now();
     for (const strike of strikes) {
       await pause(random.between(100, 1_500));
+      if (pipeline.isCaught) break;
       await pipeline.strike(strike);
     }
     await pipeline.end();
