@@ -38,6 +38,6 @@ export { BatchWriter } from './value/batch-writer.ts';
 export { isShortAscii, KnownTexts, writeAscii } from './value/fast/known-texts.ts';
 export { ValueCodec } from './value/value-codec.ts';
 export { firstRows, guard } from './value/guard.ts';
-export { hasEscapedKeys } from './value/wire.ts';
+export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { valueLimits } from './value/limits.ts';
 export * from './verbs.ts';

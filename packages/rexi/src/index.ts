@@ -129,7 +129,7 @@ export { ValueCodec } from './value/value-codec.ts';
 export type { ValueCodecOptions } from './value/value-codec.ts';
 export type { RefHook, Snapshot } from './value/snapshot.ts';
 export { firstRows, guard } from './value/guard.ts';
-export { hasEscapedKeys } from './value/wire.ts';
+export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { valueLimits } from './value/limits.ts';
 export type { ValueLimits } from './value/limits.ts';
 

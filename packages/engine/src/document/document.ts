@@ -126,7 +126,9 @@ export class Document extends Reader {
 }
 
 function given(node: DocumentNode | undefined): DocumentNode | undefined {
-  return node && { ...node, fields: givenFields(node.fields) };
+  if (node === undefined) return undefined;
+  const fields = givenFields(node.fields);
+  return fields === node.fields ? node : { ...node, fields };
 }
 
 type Plain = Omit<NewNode, 'children'> & { readonly children: Plain[] };

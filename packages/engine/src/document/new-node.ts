@@ -48,9 +48,11 @@ export function wrongValue(rule: string, value: unknown): EngineError {
   return new EngineError('bad_options', { detail: `${rule}; got ${got}` });
 }
 
-/** What these hold is in none of their keys, so it would be lost. */
-function hidesContent(value: unknown): boolean {
-  return value instanceof Promise || value instanceof Map || value instanceof Set;
+/** What built-in objects such as a `Map`, a `Date` or `Headers` hold is not in their keys, so it would be lost. */
+function hidesContent(value: object): boolean {
+  if (isPlain(value) || Array.isArray(value)) return false;
+  if ([Promise, Map, Set, Error].some((kind) => value instanceof kind) || ArrayBuffer.isView(value)) return true;
+  return Object.prototype.toString.call(value) !== '[object Object]' && Object.keys(value).length === 0;
 }
 
 export function checkFields(fields: unknown): void {

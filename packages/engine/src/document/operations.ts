@@ -1,5 +1,6 @@
 /** The operations of a transaction, and their effect on a tree. */
 import { EngineError } from '../errors.ts';
+import { assigned, without } from './assigned.ts';
 import type { Fields, NodeRecord, ChildPosition, Tree } from './tree.ts';
 import { insertRecord, isWithin, orderFor, recordIn, removeRecord, rootId, subtreeIn, volatileId } from './tree.ts';
 
@@ -99,16 +100,5 @@ export function applied(tree: Tree, operation: Placed, revision: number): Tree {
   }
   if (operation.do === 'move')
     return insertRecord(tree, { ...record, ...operation.at, changed: { ...record.changed, '@place': revision } });
-  const { name = record.name, fields } = operation;
-  const names = [...Object.keys(fields), ...(operation.name === undefined ? [] : ['@name'])];
-  const changed = { ...record.changed, ...Object.fromEntries(names.map((field) => [field, revision])) };
-  return insertRecord(tree, { ...record, name, fields: without({ ...record.fields, ...fields }), changed });
-}
-
-/** Fields that are `undefined` are not there. */
-function without(fields: Fields): Fields {
-  const entries = Object.entries(fields);
-  return entries.some(([, value]) => value === undefined)
-    ? Object.fromEntries(entries.filter(([, value]) => value !== undefined))
-    : fields;
+  return insertRecord(tree, assigned(record, operation, revision));
 }

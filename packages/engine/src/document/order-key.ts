@@ -27,8 +27,7 @@ const runDigits = 6;
 
 /** Stays close to the longer key, and so leaves room for the next ones: halving the gap would add a digit for every six. */
 function beside(before: string, after: string): string {
-  let same = 0;
-  while (before[same] === after[same]) same += 1;
+  const same = sameDigits(before, after);
   const radix = BigInt(base);
   let length = Math.max(before.length, after.length) + 3 - same;
   const [low = 0n, high = 0n] = [before, after].map((key) =>
@@ -48,9 +47,9 @@ function beside(before: string, after: string): string {
 
 /** Begins like `before`, and is smaller than `after` at one of its digits, so anything may follow. */
 function between(before: string, after: string): string {
-  let key = '';
+  let key = before.slice(0, sameDigits(before, after));
   let top: string | undefined = after;
-  for (let at = 0; ; at += 1) {
+  for (let at = key.length; ; at += 1) {
     const low = at < before.length ? digits.indexOf(before[at] ?? '') : 0;
     const high = top === undefined ? base : digits.indexOf(top[at] ?? '');
     if (high - low > 1) return key + (digits[Math.floor((low + high) / 2)] ?? '');
@@ -58,6 +57,17 @@ function between(before: string, after: string): string {
     // From here on, any digit is below `after`.
     if (high > low) top = undefined;
   }
+}
+
+/** Keys get long where insertions halve one gap again and again, so it compares by halves. */
+function sameDigits(one: string, other: string): number {
+  let [same, most] = [0, Math.min(one.length, other.length)];
+  while (same < most) {
+    const half = Math.ceil((same + most) / 2);
+    if (one.slice(same, half) === other.slice(same, half)) same = half;
+    else most = half - 1;
+  }
+  return same;
 }
 
 /** Never ends with 0: nothing fits between `x` and `x0`. */

@@ -71,9 +71,27 @@ function strictName(part: string): string {
 
 /** Replaces each `%{path}` of a text. */
 export function withPaths(text: string, replace: (path: string) => string): string {
-  // Without an end, each beginning would search the whole rest.
-  const end = text.lastIndexOf('}') + 1;
-  return text.slice(0, end).replaceAll(/%\{([^}]*)\}/g, (_, path: string) => replace(path)) + text.slice(end);
+  let [result, at] = ['', 0];
+  for (let start; (start = text.indexOf('%{', at)) !== -1;) {
+    const end = endOfPath(text, start + 2);
+    if (end === -1) break;
+    result += text.slice(at, start) + replace(text.slice(start + 2, end));
+    at = end + 1;
+  }
+  return result + text.slice(at);
+}
+
+/** The first `}` behind a field, so that names may have one, as in `/users/{id}.method`. Without a field, the first of all. */
+function endOfPath(text: string, start: number): number {
+  let [first, hasField] = [-1, false];
+  for (let at = start; at < text.length; at += 1) {
+    const char = text[at];
+    if (char === '.' || char === '/') hasField = char === '.';
+    else if (char === '}' && hasField) return at;
+    else if (char === '}' && first === -1) first = at;
+    else if (first !== -1 && text.startsWith('%{', at)) break;
+  }
+  return first;
 }
 
 /** @throws EngineError `bad_options` with the place of the mistake */

@@ -1,6 +1,6 @@
 /** Questions about a tree, which its owner answers. */
 import { createHash } from 'node:crypto';
-import { isInteger } from '@muster/base';
+import { isInteger, isObject } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { Path, Step } from './paths.ts';
 import { nameIn, parsePath, withPaths } from './paths.ts';
@@ -71,7 +71,14 @@ export type MayRead = (record: NodeRecord) => void;
 
 /** @throws EngineError */
 export function answer(tree: Tree, question: Question, mayRead: MayRead): unknown {
-  const seen = (records: Iterable<NodeRecord>): DocumentNode[] => [...nodes(records, mayRead)];
+  const seen = (records: Iterable<NodeRecord>): DocumentNode[] => {
+    const nodes: DocumentNode[] = [];
+    for (const record of records) {
+      mayRead(record);
+      nodes.push(nodeOf(record));
+    }
+    return nodes;
+  };
   switch (question.is) {
     case 'get':
       return question.ids.map((id) => seen(optional(recordIn(tree, id)))[0]);
@@ -131,25 +138,22 @@ function substituted(tree: Tree, text: string, options: TextOptions, mayRead: Ma
 }
 
 function asText(value: unknown, path: string): string {
-  if ([value].flat(Infinity).some((each) => isPlain(each) || each instanceof Map || each instanceof Set))
+  if ([value].flat(Infinity).some(hasNoText))
     throw new EngineError('bad_options', {
       detail: `%{${nameIn(path)}} holds an object, which has no text; read it with \`values\``,
     });
   return String(value);
 }
 
+function hasNoText(value: unknown): boolean {
+  return isPlain(value) || (isObject(value) && Reflect.get(value, 'toString') === Reflect.get({}, 'toString'));
+}
+
 /** The nodes below others by name, for a question with many paths such as `//name`. `undefined`: it was searched once. */
 type Searches = Map<string, Map<string, NodeRecord[]> | undefined>;
 
-function* optional(record: NodeRecord | undefined): Generator<NodeRecord> {
-  if (record !== undefined) yield record;
-}
-
-function* nodes(records: Iterable<NodeRecord>, mayRead: MayRead): Generator<DocumentNode> {
-  for (const record of records) {
-    mayRead(record);
-    yield nodeOf(record);
-  }
+function optional(record: NodeRecord | undefined): NodeRecord[] {
+  return record === undefined ? [] : [record];
 }
 
 export function nodeOf(record: NodeRecord): DocumentNode {
@@ -198,7 +202,7 @@ function* below(tree: Tree, id: string, levels: number, filter: Filter, most: nu
   if (!(depth >= 1)) throw new EngineError('bad_options', { detail: `depth must be 1 or more; got ${String(depth)}` });
   // Most questions for a name are about children, where an index knows it.
   const all =
-    depth === 1 && name !== undefined && after === undefined
+    depth === 1 && name !== undefined && name !== '' && after === undefined
       ? childrenNamed(tree, id, name)
       : walk(tree, top, depth, after);
   let left = count ?? most;
@@ -214,7 +218,8 @@ function* below(tree: Tree, id: string, levels: number, filter: Filter, most: nu
 /** All below `top`, parents first, behind the node `after`. */
 function* walk(tree: Tree, top: NodeRecord, depth: number, after: string | undefined): Generator<NodeRecord> {
   if (after === undefined) {
-    for (const child of childrenIn(tree, top.id)) yield* subtreeIn(tree, child, depth - 1);
+    if (depth === 1) yield* childrenIn(tree, top.id);
+    else for (const child of childrenIn(tree, top.id)) yield* subtreeIn(tree, child, depth - 1);
     return;
   }
   const way: NodeRecord[] = [];
@@ -235,8 +240,42 @@ function* walk(tree: Tree, top: NodeRecord, depth: number, after: string | undef
 function found(tree: Tree, { steps }: Path, searches?: Searches): Iterable<NodeRecord> {
   const root = recordIn(tree, rootId);
   let reached: Iterable<NodeRecord> = root === undefined ? [] : [root];
-  for (const step of steps) reached = stepFrom(tree, reached, step, searches);
+  let mayNest = false;
+  for (const step of steps) {
+    const next = stepFrom(tree, reached, step, searches);
+    // The children of a node come between those of a node above it.
+    const isMixed = mayNest && !(step.isDeep && step.depth === Infinity);
+    reached = first(isMixed ? inOrder(tree, next) : next, step.count);
+    mayNest ||= step.isDeep;
+  }
   return reached;
+}
+
+function* first(records: Iterable<NodeRecord>, count: number): Generator<NodeRecord> {
+  let left = count;
+  for (const record of records) {
+    yield record;
+    left -= 1;
+    if (left === 0) return;
+  }
+}
+
+/** In the order of the document. It visits only these nodes and those above them. */
+function* inOrder(tree: Tree, records: Iterable<NodeRecord>): Generator<NodeRecord> {
+  const wanted = new Set(records);
+  const children = new Map<string, Set<NodeRecord>>();
+  for (const { id } of wanted)
+    for (const record of waysUp(tree, id)) {
+      const siblings = children.get(record.parent);
+      children.set(record.parent, (siblings ?? new Set<NodeRecord>()).add(record));
+      if (siblings !== undefined) break;
+    }
+  const open = [...(children.get('') ?? [])];
+  for (let record = open.pop(); record !== undefined; record = open.pop()) {
+    if (wanted.has(record)) yield record;
+    const lastFirst = [...(children.get(record.id) ?? [])].toSorted((a, b) => (a.order < b.order ? 1 : -1));
+    for (const child of lastFirst) open.push(child);
+  }
 }
 
 function* stepFrom(tree: Tree, from: Iterable<NodeRecord>, step: Step, searches?: Searches): Generator<NodeRecord> {
@@ -246,7 +285,6 @@ function* stepFrom(tree: Tree, from: Iterable<NodeRecord>, step: Step, searches?
       if (met.has(next.id) || !isType(next.type, step.type) || !isNamed(next, step.name)) continue;
       met.add(next.id);
       yield next;
-      if (met.size === step.count) return;
     }
   }
 }

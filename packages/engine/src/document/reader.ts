@@ -52,13 +52,17 @@ export abstract class Reader {
 
   async #list(is: 'children' | 'descendants', id: string, given: Filter): Promise<DocumentNode[]> {
     // JSON, in which a transaction notes its questions, has no Infinity.
-    const filter = { ...given, ...(given.depth === Infinity && { depth: Number.MAX_SAFE_INTEGER }) };
-    const pages: DocumentNode[][] = [];
+    const filter = {
+      ...given,
+      ...(given.depth === Infinity && { depth: Number.MAX_SAFE_INTEGER }),
+      ...(typeof given.name === 'number' && { name: String(given.name) }),
+    };
+    const earlier: DocumentNode[] = [];
     for (let { after } = filter; ;) {
       const nodes = (await this.ask({ is, id, filter: { ...filter, after }, isWhole: true })) as DocumentNode[];
-      pages.push(nodes);
       // Only an owner of an earlier build has more.
-      if (filter.count !== undefined || nodes.length !== page) return pages.flat();
+      if (filter.count !== undefined || nodes.length !== page) return earlier.concat(nodes);
+      earlier.push(...nodes);
       after = nodes.at(-1)?.id;
     }
   }

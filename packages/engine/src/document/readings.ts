@@ -49,12 +49,15 @@ export class Readings {
         if (typeof key === 'string') look(storedName(key));
         return then(target, key);
       };
-    return new Proxy(givenFields(fields), {
-      get: looking<unknown>(Reflect.get),
-      has: looking(Reflect.has),
-      getOwnPropertyDescriptor: looking(Reflect.getOwnPropertyDescriptor),
-      ownKeys: (target) => (look(), Reflect.ownKeys(target)),
-    });
+    return new Proxy(
+      { ...givenFields(fields) },
+      {
+        get: looking<unknown>(Reflect.get),
+        has: looking(Reflect.has),
+        getOwnPropertyDescriptor: looking(Reflect.getOwnPropertyDescriptor),
+        ownKeys: (target) => (look(), Reflect.ownKeys(target)),
+      },
+    );
   }
 
   /** `room`: the bytes that they may take. */

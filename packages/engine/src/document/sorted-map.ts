@@ -164,7 +164,9 @@ function isAbove(one: Ranked, other: Ranked): boolean {
 /** FNV-1a, mixed once more, since keys that follow each other must have unrelated priorities. */
 export function priorityOf(key: string): number {
   let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length; i += 1) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  // Long keys differ in their order keys, which come last.
+  for (let i = Math.max(0, key.length - 128); i < key.length; i += 1)
+    hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;

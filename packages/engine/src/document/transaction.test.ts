@@ -136,6 +136,8 @@ describe('A transaction', () => {
     expect(() => change.insert(change.root, { name: 'second', children: [part] })).toThrow('16711680 bytes');
     const deep = Array.from({ length: 27 }).reduce((inner) => [inner], 1);
     expect(() => change.set(change.root, { deep })).toThrow('26 levels');
+    for (const fields of [{ ['k'.repeat(257)]: 1 }, { in: [{ '\ud83d': 1 }] }])
+      expect(() => change.set(change.root, fields)).toThrow('at most 256 bytes');
     expect(change.draft(true).operations).toHaveLength(1);
   });
 
@@ -184,6 +186,17 @@ describe('A transaction', () => {
     ['a promise as a child', (change, id) => change.insert(id, { children: [promise] }), '`await` is missing'],
     ['a list as a place', (change, id) => change.insert(change.root, {}, { before: [{ id }] as never }), 'its id'],
     ['a Map as fields', (change, id) => change.insert(id, { fields: new Map([['a', 1]]) as never }), 'Fields must'],
+    ['an error as fields', (change, id) => change.set(id, new Error('full') as never), 'Fields must'],
+    ['a query as fields', (change, id) => change.set(id, new URLSearchParams('a=1') as never), 'Fields must'],
+    ['the bytes of a file as a node', (change, id) => change.insert(id, Buffer.from('{}') as never), 'A node must'],
+    ['a node as a place', (change, id) => change.move(id, change.root, { id } as never), 'A place must'],
+    ['two places', (change, id) => change.move(id, change.root, { before: id, after: id }), 'cannot be combined'],
+    [
+      'bytes in a text',
+      (change, id) => (change.set(id, { b: new ArrayBuffer(1) }), change.substitute('%{/a.b}')),
+      'no text',
+    ],
+    ['a path without a field', (change) => change.substitute('%{/a} %{/a.name}'), 'needs an attribute'],
     ['a text as fields', (change, id) => change.set(id, 'port' as never), 'Fields must'],
     ['a missing name', (change, id) => change.rename(id, undefined as never), 'A name must'],
     ['an object in a text', (change, id) => (change.set(id, { b: [{}] }), change.substitute('%{/a.b}')), 'no text'],
@@ -197,6 +210,7 @@ describe('A transaction', () => {
     const document = new Document();
     await document.update(async (change) => change.rename(await change.ensure('/a'), 5 as never));
     expect(await document.values('/5.name')).toEqual(['5']);
+    expect(await document.children(document.root, { name: 5 as never })).toHaveLength(1);
   });
 
   it('changes a node once for all fields that it sets between insertions', async () => {

@@ -1,7 +1,7 @@
 import { valueLimits } from '@muster/rexi';
 import { EngineError } from '../errors.ts';
 import type { Level, NewNode } from './new-node.ts';
-import { checkFields, checkLevel, checkName, levelOf, rootType } from './new-node.ts';
+import { checkFields, checkLevel, checkName, levelOf, rootType, wrongValue } from './new-node.ts';
 import type { Assign, Operation } from './operations.ts';
 import type { Draft } from './owner.ts';
 import { nameIn } from './paths.ts';
@@ -84,15 +84,13 @@ export class Transaction extends Reader {
    * Inserts a copy of a node with all below it, or of ordinary JSON; returns its id. The export of a whole document adds its nodes to
    * the root. @throws EngineError `bad_options`; then nothing of it is inserted
    */
-  insert(parent: NodeRef, node: NewNode, { before, after }: Position = {}): string {
-    if (before !== undefined && after !== undefined)
-      throw new EngineError('bad_options', { detail: '`before` cannot be combined with `after`' });
-    const place = { parent: idOf(parent), before: before && idOf(before), after: after && idOf(after) };
+  insert(parent: NodeRef, node: NewNode, position: Position = {}): string {
+    const place = placeOf(parent, position);
     const top = levelOf(node);
     const isBare = top.type === '' && top.children.length > 0 && Object.keys(top.fields).length === 0;
     const isDocument =
       place.parent === rootId &&
-      (before ?? after) === undefined &&
+      (place.before ?? place.after) === undefined &&
       top.name === '' &&
       (isBare || top.type === rootType);
     const topId = isDocument ? rootId : this.#seams.newId();
@@ -130,9 +128,8 @@ export class Transaction extends Reader {
   }
 
   /** Moves a node with all below it. */
-  move(node: NodeRef, parent: NodeRef, { before, after }: Position = {}): void {
-    const place = { parent: idOf(parent), before: before && idOf(before), after: after && idOf(after) };
-    this.#do({ do: 'move', id: idOf(node), place, since: sinceOf(node) });
+  move(node: NodeRef, parent: NodeRef, position: Position = {}): void {
+    this.#do({ do: 'move', id: idOf(node), place: placeOf(parent, position), since: sinceOf(node) });
   }
 
   /** Removes a node with all below it. */
@@ -163,6 +160,9 @@ export class Transaction extends Reader {
   }
 
   async #child(parent: string, name: string, type: string, path: string): Promise<string> {
+    // That is how `pathOf` names a node without a name.
+    const nameless = name.startsWith('~') ? await this.get(name.slice(1)) : undefined;
+    if (nameless?.parent === parent && nameless.name === '') return nameless.id;
     const question = { is: 'children', id: parent, filter: { name }, orId: true } as const;
     const { value, at } = await this.#answer(question);
     const nodes = typeof value === 'string' ? [] : (value as DocumentNode[]);
@@ -302,6 +302,11 @@ export class Transaction extends Reader {
     size.bytes += sizes[operation.do].bytes + operation.id.length + texts;
     size.items += sizes[operation.do].items;
     if (isLocal) return copy;
+    if (size.badKey !== undefined)
+      throw wrongValue(
+        `a key must be well-formed text of at most ${valueLimits.keyBytes} bytes, and inside of a value not __proto__; use a Map`,
+        size.badKey,
+      );
     if (size.levels > fieldLevels)
       throw new EngineError('bad_options', {
         detail: `the value of a field may have ${fieldLevels} levels, and cannot contain itself; make nodes of it`,
@@ -316,6 +321,15 @@ export class Transaction extends Reader {
   #check(): void {
     if (this.#state !== 'open') throw new EngineError('bad_options', { detail: `the transaction was ${this.#state}` });
   }
+}
+
+function placeOf(parent: NodeRef, position: Position): ChildPosition {
+  if (typeof position !== 'object' || 'id' in position)
+    throw wrongValue('a place must be { before: node } or { after: node }', position);
+  const { before, after } = position;
+  if (before !== undefined && after !== undefined)
+    throw new EngineError('bad_options', { detail: '`before` cannot be combined with `after`' });
+  return { parent: idOf(parent), before: before && idOf(before), after: after && idOf(after) };
 }
 
 function sinceOf(ref: NodeRef): number | undefined {

@@ -195,12 +195,11 @@ export function revisionOf({ born, changed }: NodeRecord): number {
   return last;
 }
 
-/** A name in a path, where `/`, `.` and the like are written as `%2F`. */
+/** A name in a path, where `/`, `.` and the like are written as `%2F`. Half of a surrogate pair has no code, and stays. */
 export function inPath(name: string): string {
-  return encodeURIComponent(name.replaceAll(/\p{Cs}/gu, '\ufffd')).replaceAll(
-    /[.!'()*]/g,
-    (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`,
-  );
+  return name
+    .replaceAll(/\P{Cs}+/gu, (whole) => encodeURIComponent(whole))
+    .replaceAll(/[.!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
 /** The path of a node: `/machines/a`. Nodes without a name appear with their id: `/machines/~id`. */

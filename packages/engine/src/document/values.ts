@@ -1,6 +1,7 @@
 /** The values of fields: their copies, their sizes, and a form of them that JSON can hold. */
 // oxlint-disable no-restricted-globals -- dates are values here, and no time is read
 import { isObject } from '@muster/base';
+import { unfitField, valueLimits } from '@muster/rexi';
 import type { Fields } from './tree.ts';
 
 export function isPlain(value: unknown): value is Fields {
@@ -23,10 +24,17 @@ export function givenName(field: string): string {
   return field.startsWith('\0') && /^\0+__proto__$/.test(field) ? field.slice(1) : field;
 }
 
-/** A flat copy of stored fields, with the names that users gave. */
+/** Stored fields with the names that users gave: mostly the same object. */
 export function givenFields(fields: Fields): Fields {
-  if (!Object.keys(fields).some((field) => field.startsWith('\0'))) return { ...fields };
-  return Object.fromEntries(Object.entries(fields).map(([field, value]) => [givenName(field), value]));
+  for (const field in fields)
+    if (field[0] === '\0')
+      return Object.fromEntries(Object.entries(fields).map(([name, value]) => [givenName(name), value]));
+  return fields;
+}
+
+/** Whether a message can carry an object with this key. */
+export function canBeKey(key: string): boolean {
+  return unfitField(key, valueLimits.keyBytes) === undefined;
 }
 
 /** The least that values need in a message. */
@@ -34,6 +42,8 @@ export interface Size {
   bytes: number;
   items: number;
   levels: number;
+  /** A key that no message can carry. */
+  badKey?: string;
 }
 
 /** Copies fields for the owner, and adds to `size`. `other` copies instances of other classes. */
@@ -45,6 +55,10 @@ export function storedFields(fields: Fields, size: Size, other: (value: object) 
     fill(made);
     open.delete(value);
     return made;
+  };
+  const noted = (key: string): string => {
+    if (!canBeKey(key)) size.badKey = key;
+    return key;
   };
   const copy = (value: unknown): unknown => {
     size.items += 1;
@@ -60,7 +74,7 @@ export function storedFields(fields: Fields, size: Size, other: (value: object) 
       });
     if (isPlain(value))
       return filled(value, {}, (made) => {
-        for (const [key, item] of Object.entries(value)) put(made, key, copy(item));
+        for (const [key, item] of Object.entries(value)) put(made, noted(key), copy(item));
       });
     if (value instanceof Map)
       return filled(value, new Map(), (made) => value.forEach((item, key) => made.set(copy(key), copy(item))));
@@ -71,7 +85,7 @@ export function storedFields(fields: Fields, size: Size, other: (value: object) 
     size.bytes += bytes.length;
     return binary(kindOf(value), bytes);
   };
-  return Object.fromEntries(Object.entries(fields).map(([field, value]) => [storedName(field), copy(value)]));
+  return Object.fromEntries(Object.entries(fields).map(([field, value]) => [noted(storedName(field)), copy(value)]));
 }
 
 /** Of the same class. Instances inside of it are shared. `name` and `code` may be getters that answer only for the original. */

@@ -1,6 +1,8 @@
 /** Answers of a run's owner. Errors travel as data, so that nothing of them is lost. */
 import { ClusterError } from '@muster/base';
+import { valueLimits } from '@muster/rexi';
 import { UnknownDraft } from '../document/owner.ts';
+import { storedFields } from '../document/values.ts';
 import type { Conflict, EngineErrorCode } from '../errors.ts';
 import { EngineError } from '../errors.ts';
 
@@ -21,8 +23,16 @@ export function reply<T>(run: () => T): Reply<T> {
   } catch (error) {
     if (error instanceof UnknownDraft) return { is: 'again' };
     if (!(error instanceof EngineError)) throw error;
-    return { is: 'error', code: error.code, detail: error.detail, conflicts: error.conflicts };
+    return { is: 'error', code: error.code, detail: error.detail, conflicts: carried(error.conflicts) };
   }
+}
+
+/** Without their values if these could be too much for a message. The caller would not learn that it was a conflict. */
+function carried(conflicts: readonly Conflict[]): readonly Conflict[] {
+  const size = { bytes: 0, items: 0, levels: 0 };
+  storedFields({ conflicts }, size, (other) => other);
+  if (size.bytes <= valueLimits.bytes / 2 && size.items <= valueLimits.items / 16) return conflicts;
+  return conflicts.slice(0, 1_000).map((conflict) => ({ ...conflict, mine: undefined, theirs: undefined }));
 }
 
 /** @throws EngineError as the owner has thrown it */
