@@ -1,5 +1,5 @@
 /** Values and errors as the log has them. Nothing here throws, whatever a checkpoint has logged or thrown. */
-import { isObject } from '@muster/base';
+import { isObject, MusterError } from '@muster/base';
 import { inspect } from 'node:util';
 import { isPlain } from '../document/values.ts';
 import { EngineError } from '../errors.ts';
@@ -13,6 +13,8 @@ export interface FailureText {
   readonly todo: string | undefined;
   /** Its causes, and the errors that it contains: one in each line. */
   readonly cause?: string;
+  /** Its other properties, such as the `table` of a database's error. */
+  readonly details?: string;
   /** What a failed command has printed. */
   readonly output?: string;
   /** A further attempt is pointless. */
@@ -55,9 +57,11 @@ export function textOf(error: unknown, forms: readonly string[] = []): FailureTe
   const whole = isPlain(error) && messageOf(error) !== shown(error) ? [shown(error)] : [];
   const cause = [...whole, ...causes.map(causeText)].join('\n');
   const output = [error, ...causes].flatMap(outputOf).join('\n');
+  const details = isPlain(error) ? '' : detailsOf(error);
   return {
     ...{ message: safe(messageOf(error)), code: text('code'), stack: text('stack') ?? '', todo: text('todo') },
     ...(cause !== '' && { cause: safe(cause) }),
+    ...(details !== '' && { details: safe(details) }),
     ...(output !== '' && { output: safe(output) }),
     ...(propertyOf(error, 'final') === true && { isFinal: true }),
     ...(error instanceof EngineError && error.code === 'conflict' && { isConflict: true }),
@@ -73,16 +77,48 @@ function messageOf(error: unknown): string {
 
 function causeText(error: unknown): string {
   const [message, code] = [messageOf(error), propertyOf(error, 'code')];
-  return typeof code === 'string' && !message.includes(code) ? `${message} (${code})` : message;
+  const text = typeof code === 'string' && !message.includes(code) ? `${message} (${code})` : message;
+  const details = message === shown(error) ? '' : detailsOf(error);
+  return details === '' ? text : `${text} ${details}`;
+}
+
+/** Properties that have another place in the log: these always, and the second ones if they are texts or binaries. */
+const told = new Set(['name', 'message', 'stack', 'final', 'cause', 'error', 'suppressed']);
+const toldTexts = new Set(['code', 'todo', 'stdout', 'stderr']);
+
+/** One level of plain values only: errors of clients hold whole requests, with sockets and credentials. */
+function detailsOf(error: unknown): string {
+  try {
+    if (!isObject(error) || error instanceof MusterError) return '';
+    const details = Object.keys(error).flatMap((name) => {
+      const value = propertyOf(error, name);
+      if (value === undefined || value === null || typeof value === 'function' || told.has(name)) return [];
+      if (toldTexts.has(name) && (typeof value === 'string' || Buffer.isBuffer(value))) return [];
+      if (name === 'errors' ? containedIn(error).length > 0 : name === 'output' && 'stdout' in error) return [];
+      const depth = isPlain(value) || Array.isArray(value) ? 0 : -1;
+      const inner = value instanceof Error ? messageOf(value) : value;
+      return [`${name}: ${inspect(inner, { depth, breakLength: Infinity, compact: true, maxStringLength: null })}`];
+    });
+    return details.length === 0 ? '' : `{ ${details.join(', ')} }`;
+  } catch {
+    return '[cannot be shown]';
+  }
+}
+
+/** Validators keep their errors by field. */
+function containedIn(error: unknown): readonly unknown[] {
+  const errors = propertyOf(error, 'errors');
+  if (Array.isArray(errors)) return errors as unknown[];
+  const values = isPlain(errors) ? Object.keys(errors).map((name) => propertyOf(errors, name)) : [];
+  return values.every((value) => value instanceof Error) ? values : [];
 }
 
 /** `error` and `suppressed` are those of a failed `using`. */
 export function causesOf(error: unknown): unknown[] {
   const found = new Set([error]);
   for (const one of found) {
-    const errors = propertyOf(one, 'errors');
     const single = ['cause', 'error', 'suppressed'].map((name) => propertyOf(one, name));
-    for (const cause of [...single, ...(Array.isArray(errors) ? (errors as unknown[]) : [])]) {
+    for (const cause of [...single, ...containedIn(one)]) {
       if (found.size > most.causes) return [...[...found].slice(1), 'and more'];
       if (cause !== undefined && cause !== null) found.add(cause);
     }

@@ -144,8 +144,8 @@ export class JobCalls {
     });
   }
 
-  #complain(from: LineReader, { message, code, stack, todo, cause, output }: FailureText): void {
-    const fields = Object.entries({ code, cause, output, stack }).filter(([, text = '']) => text !== '');
+  #complain(from: LineReader, { message, code, stack, todo, details, cause, output }: FailureText): void {
+    const fields = Object.entries({ code, details, cause, output, stack }).filter(([, text = '']) => text !== '');
     this.#log([
       from.placed({
         number: from.count + 1,

@@ -76,6 +76,14 @@ describe('A spool', () => {
     ]);
   });
 
+  it.each(['k'.repeat(257), 'cut \ud83d'])('has fields in the message if no key can be so: %#', (key) => {
+    const spool = new Spool(folder(), attempt);
+    spool.write('info', 'seen', { [key]: 1 });
+    expect(spool.end().map(({ message, fields }) => [message, fields])).toEqual([
+      [`seen ${JSON.stringify({ [key]: 1 })}`, undefined],
+    ]);
+  });
+
   it('hides a secret however a URL or JSON escapes it', () => {
     const secret = 'a$4 b&"é/@!';
     const json = JSON.stringify(secret).slice(1, -1);
@@ -130,6 +138,21 @@ describe('The text of an error', () => {
     const error = new Error('no fetch', { cause: new AggregateError([refused, 'late']) });
     refused.cause = error;
     expect(textOf(error).cause).toBe('AggregateError\nrefused (ECONNREFUSED)\nlate');
+  });
+
+  it('has the own properties of an error and of its causes, one level deep and without secrets', () => {
+    const cause = Object.assign(new Error('twice'), {
+      code: '23505',
+      table: 'users',
+      hint: undefined,
+      detail: 'a key',
+    });
+    const config = { url: '/a', headers: { authorization: 'token' } };
+    const errors = { mail: new Error('no mail') };
+    expect(textOf(Object.assign(new Error('no', { cause }), { code: 11_000, config, errors }), ['key'])).toMatchObject({
+      details: "{ code: 11000, config: { url: '/a', headers: [Object] } }",
+      cause: "twice (23505) { table: 'users', detail: 'a ***' }\nno mail",
+    });
   });
 
   it('has all of an object that was thrown in the place of an error', () => {

@@ -8,7 +8,7 @@ import { isObject, pause, systemClock, wallClock } from '@muster/base';
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isPlain } from '../document/values.ts';
+import { canBeKey, isPlain } from '../document/values.ts';
 import { propertyOf, shown } from './failure.ts';
 import type { JobLine, Level } from './lines.ts';
 import { levels } from './lines.ts';
@@ -77,7 +77,8 @@ export class Spool {
     let text = masked(shown(message), this.forms);
     let fields = given === undefined || given === null ? undefined : plain(given, this.forms);
     const asText = JSON.stringify(fields ?? '');
-    if (asText.length > mostCharacters / 2) [text, fields] = [`${text} ${asText}`, undefined];
+    if (asText.length > mostCharacters / 2 || !Object.keys(fields ?? {}).every(canBeKey))
+      [text, fields] = [`${text} ${asText}`, undefined];
     const line = { time: wallClock(), level: levels.includes(level) ? level : 'info' };
     for (let at = 0, end; at === 0 || at < text.length; at = end) {
       end = at + mostCharacters;
