@@ -66,6 +66,18 @@ describe('The code of a checkpoint has changed with', () => {
     ['a whole module', { 'j.mjs': `import * as m from './m.mjs'; ${a('m[args]')}`, 'm.mjs': 'export const x = «1|2»' }],
     ['a file that it imports itself', { 'j.mjs': a(`import('./m.mjs').then(f)`), 'm.mjs': 'export let x = «1|2»' }],
     ['a script that it imports', { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': 'await query("«A|B»")' }],
+    ['a script that also exports', { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': 'export let x; query("«A|B»")' }],
+    [
+      'a script of a script',
+      { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': `import './n.mjs'`, 'n.mjs': 'f(«1|2»)' },
+    ],
+    [
+      'a file that it imports by its URL',
+      {
+        'j.mjs': a(`const { f } = await import(new URL('./m.mjs', import.meta.url))`),
+        'm.mjs': 'export let f = «1|2»',
+      },
+    ],
     [
       'a compiled script that it requires',
       {
@@ -168,6 +180,11 @@ describe('The code of a checkpoint has not changed with', () => {
     [
       'another checkpoint in TypeScript',
       { 'j.ts': `${a('const n: number = 1')} export const b = checkpoint((x: «string|number») => «1|2»)` },
+    ],
+    ['brackets that change nothing', a('return «w && (x && (y && z))|w && x && y && z»')],
+    [
+      'other work of a file from which it takes something',
+      { 'j.mjs': a(`const { f } = await import('./m.mjs')`), 'm.mjs': 'export let f; g(«1|2»)' },
     ],
     ['another member of a frozen object', `const s = Object.freeze({ n: 1«|, m: 2» }); ${a('s.n')}`],
     [

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Origin } from './module.ts';
 import { exported, Module } from './module.ts';
 import type { Reference } from './references.ts';
-import { declaredWithin, referenceOf, referencesIn } from './references.ts';
+import { declaredWithin, referenceOf, referencesIn, scriptsIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, keyOf, parse, textOf } from './syntax.ts';
 
@@ -12,6 +12,8 @@ export interface LoadedFiles {
   readonly entry: string;
   read(path: string): string;
   resolve(from: string, name: string, isRequired: boolean): string | undefined;
+  /** Makes a later import give what `read` has given. */
+  hold?(): Promise<void>;
 }
 
 type Path = readonly string[];
@@ -24,6 +26,7 @@ export class Code {
   readonly files: LoadedFiles;
   readonly #modules: Map<string, Module> = new Map();
   readonly #hashes: Map<string, string | undefined> = new Map();
+  readonly #withScripts: Set<string> = new Set();
 
   constructor(files: LoadedFiles) {
     this.files = files;
@@ -31,8 +34,18 @@ export class Code {
 
   /** Undefined: the source does not show where this export comes from. @throws Error if a file cannot be read as it was loaded */
   hashOf(name: string): string | undefined {
-    if (!this.#hashes.has(name)) this.#hashes.set(name, new Walk(this).hashOf(name));
+    if (!this.#hashes.has(name)) {
+      const walk = new Walk(this);
+      this.#hashes.set(name, walk.hashOf(name));
+      if (walk.runsScripts) this.#withScripts.add(name);
+    }
     return this.#hashes.get(name);
+  }
+
+  /** Whether this export may load a file for what that does. @throws as `hashOf` */
+  runsScripts(name: string): boolean {
+    this.hashOf(name);
+    return this.#withScripts.has(name);
   }
 
   moduleAt(path: string): Module {
@@ -57,6 +70,9 @@ class Walk {
   readonly #open: Set<string> = new Set();
   /** Those whose `this` was followed. */
   readonly #methods: Set<Syntax> = new Set();
+  /** Files that count as a whole. */
+  readonly #scripts: Set<Module> = new Set();
+  runsScripts: boolean = false;
 
   constructor(code: Code) {
     this.#code = code;
@@ -68,11 +84,17 @@ class Walk {
     // Bundlers hide their exports behind functions of their own, but keep the names.
     if (entry.isCommonJs) this.#variable(entry, name, []);
     if (this.#found.size === 0) return undefined;
-    for (const [node, { module }] of this.#found)
+    for (const [node, { module }] of this.#found) {
       for (const reference of referencesIn(node, module.loaders)) {
         this.#parts.push('');
         this.#follow(module, reference, []);
       }
+      for (const reference of scriptsIn(node, module.loaders)) {
+        const script = reference && this.#loaded(module, reference);
+        this.runsScripts ||= reference === undefined || script !== undefined;
+        this.#script(script);
+      }
+    }
     return createHash('sha256').update(this.#parts.join('\n')).digest('base64url').slice(0, 16);
   }
 
@@ -99,11 +121,18 @@ class Walk {
       if (this.#found.size > 0) this.#parts.push([source, ...path].join(' '));
       return;
     }
-    if (path.length === 0) for (const statement of module.script) this.#add(module, statement);
+    if (path.length === 0 && module.isScript) this.#script(module);
     const hasDefault = is === 'require' && module.originsOf(exported).some(({ at }) => at[0] === 'default');
     const isWhole = module.isCommonJs && path[0] === 'default' && !hasDefault;
     this.#variable(module, exported, isWhole ? path.slice(1) : path);
     if (isWhole && path.length > 1) this.#variable(module, exported, path);
+  }
+
+  #script(module: Module | undefined): void {
+    if (module === undefined || this.#scripts.has(module)) return;
+    this.#scripts.add(module);
+    for (const statement of module.statements) this.#add(module, statement);
+    for (const effect of module.effects) this.#script(this.#loaded(module, effect));
   }
 
   /** Undefined for packages, unless the checkpoint itself may come from one. */

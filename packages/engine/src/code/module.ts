@@ -26,8 +26,10 @@ export class Module {
   readonly loaders: Loaders;
   /** The modules that it loads without taking anything from them. */
   readonly effects: Reference[] = [];
-  /** Its statements, if it exports nothing: then it is loaded for what they do. */
-  readonly script: readonly Syntax[];
+  /** Without its imports. */
+  readonly statements: readonly Syntax[];
+  /** It exports nothing, so it is loaded for what it does. */
+  readonly isScript: boolean;
   readonly isCommonJs: boolean;
   readonly #origins: Map<string, Origin[]> = new Map();
 
@@ -38,8 +40,8 @@ export class Module {
     const made = makers.filter(({ init }) => isLoader(init, new Set())).flatMap(({ id }) => namesIn(id));
     this.loaders = new Set(['require', ...made]);
     for (const statement of statements) this.#take(statement);
-    const isScript = this.originsOf(exported).every(({ at }) => at[0] === '__esModule');
-    this.script = isScript ? statements.filter(({ type }) => type !== 'ImportDeclaration') : [];
+    this.isScript = this.originsOf(exported).every(({ at }) => at[0] === '__esModule');
+    this.statements = statements.filter(({ type }) => type !== 'ImportDeclaration');
   }
 
   /** Empty: the variable is global, and the module does not set it. */

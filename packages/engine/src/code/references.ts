@@ -23,10 +23,38 @@ export function referenceOf(node: Syntax | undefined, loaders: Loaders): Referen
   if (node !== undefined && interop.test(calledBy(node))) return referenceOf(node.arguments?.[0], loaders);
   const loaded = node?.type === 'AwaitExpression' && node.argument?.type === 'ImportExpression' ? node.argument : node;
   const isRequired = loaded?.type === 'CallExpression' && isLoader(loaded.callee, loaders);
-  const source = isRequired ? loaded.arguments?.[0] : loaded?.type === 'ImportExpression' ? loaded.source : undefined;
+  const name = loaded && fileOf(loaded, loaders);
   // The members of `import()` without `await` are those of a promise.
-  if (source?.type !== 'Literal' || node?.type === 'ImportExpression') return undefined;
-  return { is: isRequired ? 'require' : 'import', name: String(source.value), path: [] };
+  if (name === undefined || node?.type === 'ImportExpression') return undefined;
+  return { is: isRequired ? 'require' : 'import', name, path: [] };
+}
+
+/** What `import()` or `require()` loads. Undefined: it is computed, or this is something else. */
+function fileOf(node: Syntax, loaders: Loaders): string | undefined {
+  if (!isLoad(node, loaders)) return undefined;
+  const source = node.source ?? node.arguments?.[0];
+  if (source?.type === 'Literal') return String(source.value);
+  const url = source?.property?.name === 'href' ? source.object : source;
+  const [name, base] = url?.callee?.name === 'URL' ? (url.arguments ?? []) : [];
+  const isOwn = base?.object?.type === 'MetaProperty' && name?.type === 'Literal';
+  return isOwn && String(name.value).startsWith('.') ? String(name.value) : undefined;
+}
+
+function isLoad({ type, callee }: Syntax, loaders: Loaders): boolean {
+  return type === 'ImportExpression' || (type === 'CallExpression' && isLoader(callee, loaders));
+}
+
+/** The files that functions load without taking anything from them, and so for what they do. Undefined: a computed name. */
+export function* scriptsIn(node: Syntax, loaders: Loaders, isLate: boolean = false): Generator<Reference | undefined> {
+  if (isLate && isLoad(node, loaders)) {
+    const name = fileOf(node, loaders);
+    yield name === undefined ? undefined : { is: node.source === undefined ? 'require' : 'import', name, path: [] };
+  }
+  // The members of `import()` without `await` are those of a promise.
+  const taken = node.init ?? node.right ?? (node.object?.type === 'ImportExpression' ? undefined : node.object);
+  for (const child of childrenOf(node))
+    if (child !== taken || !isLoad(child.argument ?? child, loaders))
+      yield* scriptsIn(child, loaders, isLate || isFunction(node));
 }
 
 export function isLoader(node: Syntax | undefined, loaders: Loaders): boolean {
@@ -43,8 +71,8 @@ export function* referencesIn(
   const isFree = ({ is, name }: Reference): boolean => is !== 'variable' || !outer.some((scope) => scope.has(name));
   const whole = referenceOf(node, loaders);
   if (whole !== undefined) return void (isFree(whole) && (yield whole));
-  if (node.type === 'ImportExpression' && node.source?.type === 'Literal')
-    yield { is: 'import', name: String(node.source.value), path: [] };
+  const file = fileOf(node, loaders);
+  if (file !== undefined) yield { is: 'import', name: file, path: [] };
   const taken = node.type === 'VariableDeclarator' ? referenceOf(node.init, loaders) : undefined;
   const members = taken && membersOf(node.id);
   if (taken !== undefined && members !== undefined) {

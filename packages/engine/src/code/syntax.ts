@@ -86,7 +86,14 @@ function essence(value: unknown, aliases: readonly string[]): unknown {
     .toSorted()
     .map((key) => [key, essence(node[key], aliases)] as const)
     .filter(([, part]) => (Array.isArray(part) ? part.length > 0 : Boolean(part)));
-  return withoutSettings(Object.fromEntries(entries) as unknown as Syntax, aliases);
+  return withoutSettings(fromLeft(Object.fromEntries(entries) as unknown as Syntax), aliases);
+}
+
+/** Formatters write `a && (b && c)` without the brackets. */
+function fromLeft(node: Syntax): Syntax {
+  const { type, operator, right } = node;
+  if (type !== 'LogicalExpression' || right?.type !== type || right.operator !== operator) return node;
+  return { ...right, left: fromLeft({ ...node, right: right.left as Syntax }) };
 }
 
 /** The quotes of a key are a matter of style, and the limits of a checkpoint are no part of its work. */

@@ -39,6 +39,9 @@ interface Place {
   readonly files: (() => Promise<LoadedFiles>) | undefined;
 }
 
+/** The context of a job whose process can be kept from further jobs. */
+type Spoiling = JobContext & { spoilProcess?(why: string): void };
+
 /** The hidden job that describes a checkpoint. Other jobs have none, so asking cannot run one by mistake. */
 export function describerOf(name: string): string {
   return rowsName(`${name}?`);
@@ -77,7 +80,14 @@ export function checkpoint<Args>(
       }
       // This process may have other code than the one that has described the checkpoint.
       const ran = { parsed: await parsed().catch(() => undefined), version: stated };
-      return { ...(await perform(work as (args: unknown, ctx: CheckpointContext) => unknown, order, ctx)), ran };
+      const code = ran.parsed === undefined ? undefined : place?.files && (await codeIn(place.files));
+      await code?.files.hold?.();
+      const outcome = await perform(work as (args: unknown, ctx: CheckpointContext) => unknown, order, ctx);
+      if (place !== undefined && code?.runsScripts(place.name) === true)
+        (ctx as Spoiling).spoilProcess?.(
+          `the checkpoint ${place.name} may have loaded a script, which runs only once in a process`,
+        );
+      return { ...outcome, ran };
     };
   };
   return job<CheckpointOrder, Promise<unknown>>({

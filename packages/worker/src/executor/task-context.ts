@@ -165,6 +165,11 @@ export class TaskContext implements MessageContext<unknown> {
     return (key) => task.host.locals.drop(task, key);
   }
 
+  /** For the engine: no further job may run in this process. */
+  spoilProcess(why: string): void {
+    this.#task.host.spoil(why);
+  }
+
   /** Aborts the signal, also if it is created later. */
   abort(reason: Error): void {
     this.#aborted ??= reason;

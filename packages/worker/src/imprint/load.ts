@@ -1,5 +1,6 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Imprint } from './imprint.ts';
 import { isCurrent, readImprint } from './imprint.ts';
 
 /**
@@ -18,11 +19,7 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   const isDoubted = existsSync(doubt);
   try {
     if (isDoubted) return (await import(jobs)) as object;
-    // Loaded only when needed.
-    const { replay } = await import('./replay.ts');
-    // A job must share these with its executor, which has loaded only a part of them. The imprint may have those of another build.
-    await Promise.all([import('@muster/rexi'), import('@muster/rexi/reduction'), import('@muster/store')]);
-    replay(imprint, dir);
+    await useCopies(imprint, dir);
     return (await import(imprint.entry)) as object;
   } catch (error) {
     // If the old version cannot be loaded, the next executor tries the current files, and the one after it the old
@@ -31,4 +28,16 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
     else writeFileSync(doubt, '');
     throw error;
   }
+}
+
+let usesCopies = false;
+
+/** From now on, this process loads files that have changed from their copies. */
+export async function useCopies(imprint: Imprint, dir: string): Promise<void> {
+  // Loaded only when needed.
+  const { replay } = await import('./replay.ts');
+  // A job must share these with its executor, which has loaded only a part of them. The imprint may have those of another build.
+  await Promise.all([import('@muster/rexi'), import('@muster/rexi/reduction'), import('@muster/store')]);
+  if (!usesCopies) replay(imprint, dir);
+  usesCopies = true;
 }

@@ -2,7 +2,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { edge, readImprint } from './imprint.ts';
+import { copyOf, edge, readImprint } from './imprint.ts';
+import { useCopies } from './load.ts';
 
 /** The files of a jobs module as this process has loaded them, whatever is on the disk now. All names of files are paths. */
 export interface LoadedFiles {
@@ -11,14 +12,22 @@ export interface LoadedFiles {
   read(path: string): string;
   /** The file that `from` gets by importing or requiring a name. Undefined: it is no file. */
   resolve(from: string, name: string, isRequired: boolean): string | undefined;
+  /** Makes a later import give what `read` has given, although the file has changed since this process began. */
+  hold(): Promise<void>;
 }
 
 /** `jobs`: the URL of the module. `dir`: the directory of its imprint. `since`: in ms since 1970, before this process loaded anything. */
 export function loadedFiles(jobs: string, dir: string, since: number): LoadedFiles {
   const imprint = readImprint(dir);
+  const asked = new Set<string>();
   return {
+    async hold() {
+      if (imprint !== undefined && [...asked].some((path) => copyOf(imprint, dir, path) !== undefined))
+        await useCopies(imprint, dir);
+    },
     entry: fileURLToPath(imprint?.entry ?? import.meta.resolve(jobs)),
     read(path) {
+      asked.add(path);
       const copy = imprint?.copies[path];
       if (copy !== undefined) return readFileSync(join(dir, copy), 'utf8');
       const text = readFileSync(path, 'utf8');

@@ -16,7 +16,8 @@ const copied = /\.(?:[cm]?[jt]s|json)$/;
  * The names that a source file may import. Names in dynamic imports count only if they are relative. False matches in
  * comments or strings do no harm.
  */
-const importPattern = /\b(?:from\s*|import\s*(?:\(\s*(?=["']\.))?|(require)\s*\(\s*)(["'])([^"'\n]+)\2/g;
+const importPattern =
+  /\b(?:from\s*|import\s*(?:\(\s*(?:new URL\(\s*)?(?=["']\.))?|(require)\s*\(\s*)(["'])([^"'\n]+)\2/g;
 
 /** Only ES modules contain these. */
 const esmPattern = /(?:^|[;}])\s*(?:import|export)\b/m;
