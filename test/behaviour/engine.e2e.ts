@@ -68,7 +68,6 @@ describe('A run', () => {
     expect(percents.at(-1)).toBe(100);
     expect(await marks(engine)).toEqual(['one 1', 'two 1']);
     expect((await engine.log()).map(({ message }) => message)).toEqual(['one 1', 'two 1']);
-    expect(() => engine.register('before', { insertBefore: 'one' })).toThrow('which is completed');
     expect((await engine.plan()).steps.map((step) => step.does)).toEqual(['keep', 'keep']);
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
     expect(await marks(engine)).toEqual(['one 1', 'two 1']);

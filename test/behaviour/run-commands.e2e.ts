@@ -1,25 +1,34 @@
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab, withoutSpares } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
+import { runs } from '../../packages/muster/src/runs/runs.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/engine/commands.mjs', import.meta.url));
 const muster = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
+const engineJobs = fileURLToPath(new URL('../../packages/engine/dist/jobs.js', import.meta.url));
 const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 describe('An attempt on a node with one executor', () => {
   let cluster: Cluster;
   let address: string;
+  const late = join(lab.dir, 'late.mjs');
   beforeAll(async () => {
-    ({ address } = await lab.node('a', { jobs, args: ['--executors', '1'] }));
+    const all = join(lab.dir, 'all.mjs');
+    const source = `export * from ${JSON.stringify(jobs)};
+      import { checkpoint } from ${JSON.stringify(engineJobs)};
+      export const importsLate = checkpoint(async (_, ctx) => ctx.log((await import('./late.mjs')).text));`;
+    writeFileSync(all, source);
+    writeFileSync(late, `export const text = 'old';`);
+    ({ address } = await lab.node('a', { jobs: all, args: ['--executors', '1'] }));
     cluster = await lab.cluster([address]);
   });
   const messages = async (engine: Engine) => (await engine.log()).map(({ message }) => message);
@@ -69,6 +78,73 @@ describe('An attempt on a node with one executor', () => {
     await engine.register('other', { job: 'nothing' }).markDone('other');
     const words = ['run', jobs, '--define', 'rejecting', '--nodes', address, '--secret', lab.secretFile];
     expect(await start(lab.dir, words).ended).toMatch(/^2 .*is that of \/other.mjs, and this module would undo other/);
+  });
+
+  it('runs a script that an earlier one has loaded', async () => {
+    const script = join(lab.dir, 'script.mjs');
+    writeFileSync(script, `console.log('ran');`);
+    const options = { job: 'loads', args: { url: pathToFileURL(script).href } };
+    const engine = new Engine(cluster, { run: 'scripts' }).register('one', options).register('two', options);
+    await engine.execute().done;
+    expect(await messages(engine)).toEqual(['ran', 'ran']);
+  });
+
+  it('imports a file as its node has loaded it, although that has changed since', async () => {
+    const engine = new Engine(cluster, { run: 'late' }).register('importsLate');
+    await engine.plan();
+    writeFileSync(late, `export const text = 'new';`);
+    await engine.execute().done;
+    expect(await messages(engine)).toEqual(['old']);
+  });
+
+  /** `muster runs` in this process, on a terminal that answers no. Resolves with the last thing that it says of the run. */
+  async function here(...words: string[]): Promise<string | undefined> {
+    let said = '';
+    const out = (text: string): void => void (said += text);
+    const terminal = {
+      out,
+      err: out,
+      isScreen: false,
+      end: new AbortController().signal,
+      ask: async () => 'n',
+      pause: async () => undefined,
+    };
+    await runs.run([...words, '--nodes', address, '--secret', lab.secretFile], terminal);
+    return said.split('\n').findLast((line) => /^\w+: /.test(line));
+  }
+  const gated = (run: string, ...words: string[]) => here('start', jobs, '--define', 'gated', '--run', run, ...words);
+
+  it('is resumed up to a pause that its run has not reached, and then beyond it', async () => {
+    expect(await gated('gate', '--pause-before', 'last')).toBe('gate: failed second');
+    expect(await gated('gate', '--mark-done', 'second')).toBe('second: marked as done');
+    expect(await here('resume', 'gate')).toBe('gate: paused');
+    expect(await here('resume', 'gate')).toBe('gate: completed');
+  });
+
+  it('stays completed with --accept, and is undone without a question with --yes', async () => {
+    await gated('yes', '--mark-done', 'first');
+    const changed = ['--args', '{"n":1}', '--pause-before', 'second'];
+    expect(await gated('yes', ...changed)).toBe('yes: cancelled');
+    expect(await gated('yes', '--args', '{"n":1}', '--accept', 'first')).toBe('first: accepted');
+    expect(await gated('yes', ...changed)).toBe('yes: paused');
+    expect(await gated('yes', '--back-to', 'first')).toBe('yes: cancelled');
+    expect(await gated('yes', '--back-to', 'first', '--yes')).toBe('yes: paused');
+  });
+
+  it('is refused by a command that would do less than it says, or do it elsewhere', async () => {
+    await expect(gated('typo', '--back-to', 'first')).rejects.toThrow('There is no run "typo"');
+    await expect(gated('typo', '--accept', 'first', '--accept=second')).rejects.toThrow('only once');
+    await expect(here('cancel', 'one', 'two')).rejects.toThrow('not also "two"');
+    const engine = new Engine(cluster, { run: 'there', command: [jobs, '--directory', lab.dir] });
+    await engine.register('first', { job: 'nothing', args: {} }).markDone('first');
+    await expect(gated('there')).rejects.toThrow(`Add --directory ${lab.dir},`);
+  });
+
+  it('is removed by a command that reads the secret from standard input', async () => {
+    await gated('piped', '--mark-done', 'first');
+    const command = start(lab.dir, ['runs', 'remove', 'piped', '--nodes', address, '--secret', '-']);
+    command.child.stdin.end(lab.secret);
+    expect(await command.ended).toBe('0 piped: removed\n');
   });
 
   const slowBack = (...words: string[]) =>

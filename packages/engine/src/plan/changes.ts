@@ -18,6 +18,8 @@ export interface Fingerprint extends CodePrint {
   readonly job: string;
   /** The hash of its arguments. */
   readonly args: string;
+  /** The hash of the ArrayBuffers among them, whose bytes `args` leaves out. Earlier releases did not record it. */
+  readonly buffers?: string | undefined;
   readonly after: readonly string[];
   /** The hash of its declared paths and resources. */
   readonly uses: string;
@@ -46,28 +48,31 @@ export function fingerprintOf(checkpoint: Checkpoint, { code, parsed, version }:
   const { job, args, after, reads, writes, resources } = checkpoint;
   const uses = hashOf([reads, writes, resources]);
   const usesSorted = hashOf([reads, writes, resources].map((list) => list?.toSorted()));
-  return { job, code, parsed, version: checkpoint.version ?? version, args: hashOf(args), after, uses, usesSorted };
+  const found: Uint8Array[] = [];
+  const given = { args: hashOf(args, found), ...(found.length > 0 && { buffers: hashOf(found) }) };
+  return { job, code, parsed, version: checkpoint.version ?? version, ...given, after, uses, usesSorted };
 }
 
-/** Equal for equal contents, whatever the order of properties. */
-export function hashOf(value: unknown): string {
-  return createHash('sha256').update(canonical(value)).digest('base64url').slice(0, 16);
+/** Equal for equal contents, whatever the order of properties. The bytes of ArrayBuffers go to `buffers` instead. */
+export function hashOf(value: unknown, buffers: Uint8Array[] = []): string {
+  return createHash('sha256').update(canonical(value, buffers)).digest('base64url').slice(0, 16);
 }
 
-function canonical(value: unknown): string {
+function canonical(value: unknown, buffers: Uint8Array[]): string {
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'string') return JSON.stringify(value);
   if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : String(value);
   if (types.isDate(value)) return `Date(${value.getTime()})`;
-  if (value instanceof Map) return `Map(${canonical([...value])})`;
-  if (value instanceof Set) return `Set(${canonical([...value])})`;
+  if (value instanceof Map) return `Map(${canonical([...value], buffers)})`;
+  if (value instanceof Set) return `Set(${canonical([...value], buffers)})`;
   if (value instanceof Error) return `Error(${value.name}: ${value.message})`;
   if (ArrayBuffer.isView(value))
     return `Bytes(${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')})`;
-  if (Array.isArray(value)) return `[${value.map(canonical).join()}]`;
+  if (Array.isArray(value)) return `[${value.map((item) => canonical(item, buffers)).join()}]`;
+  if (types.isArrayBuffer(value)) buffers.push(new Uint8Array(value));
   const entries = Object.entries(value).filter(([, inner]) => inner !== undefined);
   const sorted = entries.sort(([a], [b]) => (a < b ? -1 : 1));
-  return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner)}`).join()}}`;
+  return `{${sorted.map(([key, inner]) => `${JSON.stringify(key)}:${canonical(inner, buffers)}`).join()}}`;
 }
 
 export interface Changes {
@@ -107,7 +112,8 @@ function difference(before: Fingerprint, now: Fingerprint): string | undefined {
   if (hasVersions && before.version !== now.version)
     return `was completed in version ${before.version}, and now has version ${now.version}`;
   if (!hasVersions && hasOtherCode(before, now)) return 'has other code than when it was completed';
-  if (before.args !== now.args) return 'has other arguments than when it was completed';
+  if (before.args !== now.args || (before.buffers ?? now.buffers) !== now.buffers)
+    return 'has other arguments than when it was completed';
   const usesSame = before.uses === now.uses || before.usesSorted === now.usesSorted;
   return usesSame ? undefined : 'declares other paths or resources than when it was completed';
 }

@@ -85,7 +85,6 @@ describe('A wrong registration is rejected, and changes nothing:', () => {
     ['bad name!', {}, 'a name of 1 to 100 letters'],
     ['a', {}, 'There is a checkpoint "a" already'],
     ['x', { after: ['y'] }, '"x" names the checkpoint "y", which is not registered'],
-    ['x', { insertBefore: 'a' }, 'cannot be inserted before "a", which is completed'],
     ['x', { insertBefore: 'b', after: ['b'] }, 'cannot wait for a checkpoint behind "b"'],
     ['x', { after: ['a'], parallel: true }, 'cannot be combined'],
     ['x', { retries: 3 } as CheckpointOptions, 'Unknown option "retries" for the checkpoint "x"'],
@@ -93,7 +92,7 @@ describe('A wrong registration is rejected, and changes nothing:', () => {
     ['x', { writes: ['machines'] }, 'must look like "/machines/*/state"'],
   ])('%s %j', (name, options, message) => {
     const registrations = registered({ a: {}, b: {} });
-    expect(() => registrations.add(name, options, (other) => other === 'a')).toThrow(message);
+    expect(() => registrations.add(name, options)).toThrow(message);
     expect(waits(registrations)).toEqual({ a: '', b: 'a' });
   });
 });

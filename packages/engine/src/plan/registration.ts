@@ -86,7 +86,7 @@ export class Registrations {
   #list: readonly (readonly [name: string, CheckpointOptions])[] = [];
 
   /** @throws EngineError `bad_options`; then nothing has changed */
-  add(name: string, options: CheckpointOptions, isCompleted: (name: string) => boolean = () => false): void {
+  add(name: string, options: CheckpointOptions): void {
     if (!aName.holds(name)) throw bad(`the name of a checkpoint must be ${aName.is}; got ${shown(name)}`);
     if (this.has(name)) throw bad(`there is a checkpoint "${name}" already`);
     checkOptions(options, rules, { of: `the checkpoint "${name}"` });
@@ -96,8 +96,6 @@ export class Registrations {
       throw bad(`"${name}": \`after\` cannot be combined with \`parallel\``);
     for (const other of [...(after ?? []), ...(insertBefore === undefined ? [] : [insertBefore])])
       if (!this.has(other)) throw bad(`"${name}" names the checkpoint "${other}", which is not registered`);
-    if (insertBefore !== undefined && isCompleted(insertBefore))
-      throw bad(`"${name}" cannot be inserted before "${insertBefore}", which is completed`);
     const at =
       insertBefore === undefined ? this.#list.length : this.#list.findIndex(([other]) => other === insertBefore);
     if (after?.some((other) => this.#list.findIndex(([known]) => known === other) >= at))

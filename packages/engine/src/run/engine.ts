@@ -29,7 +29,7 @@ import type { Facts, Order } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import { Ownership, thisProcess } from './ownership.ts';
 import type { RunOptions } from './run.ts';
-import { listKey, Run } from './run.ts';
+import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
 import type { ListedRun, ResourceOptions, Resources } from './records.ts';
 
@@ -96,8 +96,6 @@ export class Engine extends Run {
   readonly #command: readonly string[] | undefined;
   readonly #registrations: Registrations = new Registrations();
   readonly #resources: Map<string, ResourceOptions> = new Map();
-  /** Names of completed checkpoints, as far as this process knows. */
-  #completed: ReadonlySet<string> = new Set();
   #isRunning: boolean = false;
 
   constructor(cluster: EngineCluster, options: EngineOptions) {
@@ -116,7 +114,7 @@ export class Engine extends Run {
     this.#idle();
     for (const resource of options.resources ?? [])
       if (!this.#resources.has(resource)) throw bad(`"${name}" names the resource "${resource}", which is not there`);
-    this.#registrations.add(name, options, (other) => this.#completed.has(other));
+    this.#registrations.add(name, options);
     return this;
   }
 
@@ -190,10 +188,17 @@ export class Engine extends Run {
       }
       await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed }]);
       // A resume with the earlier command would undo what was accepted with this one.
-      if (status !== taken.status || this.#command !== undefined) await this.#list(status);
+      if (status !== taken.status || this.#command !== undefined)
+        await this.#list(status, this.#pauseAhead(step?.name));
     } finally {
       await owner.close();
     }
+  }
+
+  /** The pause that the last execution has not reached, unless it is before the checkpoint that is `done` now. */
+  async #pauseAhead(done: string | undefined): Promise<string | undefined> {
+    const { pauseBefore } = (await listRuns(this.#cluster)).find(({ name }) => name === this.run) ?? {};
+    return pauseBefore === done ? undefined : pauseBefore;
   }
 
   /**
@@ -259,30 +264,36 @@ export class Engine extends Run {
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
       await conductor.begin();
-      const listed = (isDryRun ? Promise.resolve() : this.#list('running')).then(accept);
-      const result = await conductor.run((status) => listed.then(() => this.#list(status)));
+      const listed = (isDryRun ? Promise.resolve() : this.#list('running', options.pauseBefore)).then(accept);
+      const ended = async (status: RunStatus): Promise<void> => {
+        await listed;
+        const isThere = status === 'paused' && handle.view.steps.every(({ state }) => state !== 'waiting');
+        await this.#list(status, isThere ? undefined : options.pauseBefore);
+      };
+      const result = await conductor.run(ended);
       await listed;
       return result;
     } finally {
-      if (orders.conductor !== undefined) this.#know(await this.overview().catch(() => undefined));
       await owner.close();
     }
   }
 
   /** The list of runs may be on a node that is away, and no run waits long for that. */
-  async #list(status: RunStatus): Promise<void> {
+  async #list(status: RunStatus, ahead: string | undefined | Promise<string | undefined>): Promise<void> {
     const command = this.#command && { command: this.#command };
     const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command };
     const list = this.#cluster.actor(runsKind, listKey);
     const patience = pause(listMs, { clock: this.clock });
-    await Promise.race([list.call('list', run, { timeout: Infinity }).catch(() => undefined), patience]);
+    const listed = Promise.resolve(ahead).then((pauseBefore) =>
+      list.call('list', pauseBefore === undefined ? run : { ...run, pauseBefore }, { timeout: Infinity }),
+    );
+    await Promise.race([listed.catch(() => undefined), patience]);
   }
 
   /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */
   async #survey(facts: Facts, signal?: AbortSignal): Promise<Survey> {
     if (facts.isRemoved === true) throw bad(`the run "${this.run}" is partly removed; remove it again`);
     const checkpoints = this.#registrations.checkpoints();
-    this.#know(facts);
     const described = await describe({
       cluster: this.#cluster,
       checkpoints,
@@ -292,10 +303,6 @@ export class Engine extends Run {
     });
     const known = { checkpoints, completed: facts.completed, begun: facts.leftovers?.begun, ...described };
     return { ...known, changes: changesOf(known) };
-  }
-
-  #know(facts: Facts | undefined): void {
-    this.#completed = new Set(facts?.completed.map(({ name }) => name));
   }
 
   protected override get registered(): Resources {

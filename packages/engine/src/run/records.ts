@@ -24,7 +24,7 @@ export function argsFor(
   { args, moved }: ResourceOptions,
   { token, args: own }: Omit<Snapshot, 'resource'>,
 ): ResourceArgs {
-  return { ...args, ...(moved !== true && own), token };
+  return { ...(moved === true ? args : (own ?? args)), token };
 }
 
 export type Resources = readonly (readonly [name: string, ResourceOptions])[];
@@ -105,6 +105,8 @@ export interface ListedRun {
   readonly time: number;
   /** Words with which `muster runs resume` continues it. */
   readonly command?: readonly string[] | undefined;
+  /** The pause that its last execution was to make, if that has not got so far. */
+  readonly pauseBefore?: string | undefined;
 }
 
 /** Work that has to be done before the run can continue. */

@@ -19,10 +19,19 @@ export interface Removal {
   readonly registered: Resources;
 }
 
-/** Can be repeated after any failure. @throws EngineError `busy`, `bad_options`, `failed` */
+/** Can be repeated after any failure. @throws EngineError `busy`, `bad_options`, `failed`, `cancelled` */
 export async function remove({ cluster, run, clock, secrets, registered }: Removal): Promise<void> {
   const client = new OwnerClient(cluster, run, clock);
-  const { owner, taken } = await Ownership.take({ cluster, run, clock });
+  const cancel = new AbortController();
+  const { signal } = cancel;
+  const { owner, taken } = await Ownership.take({
+    ...{ cluster, run, clock },
+    onOrder: ({ is }) =>
+      void (
+        is === 'cancel' && cancel.abort(new EngineError('cancelled', { detail: 'its removal has to be repeated' }))
+      ),
+    onLoss: (error) => cancel.abort(error),
+  });
   try {
     if (taken.node === undefined)
       throw new EngineError('unavailable', {
@@ -48,6 +57,7 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
       resources: new Map(needed),
       facts: { completed: [], node: taken.node },
     });
+    signal.throwIfAborted();
     if (discards.length > 0) await owner.note([{ is: 'removing' }]);
     const jobs = new JobCalls(cluster, () => undefined);
     for (const [at, { resource, discard, args }] of discards.entries()) {
@@ -64,9 +74,10 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
           dropsValue: true,
           ...(secrets && { secrets }),
         },
-        signal: new AbortController().signal,
+        signal,
         onNotice: () => undefined,
       });
+      signal.throwIfAborted();
       if (ended.is === 'failed') throw new EngineError('failed', { detail: `${attempt.checkpoint}: ${ended.message}` });
     }
     await client.value('remove', { fence: owner.fence });

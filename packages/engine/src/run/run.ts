@@ -146,7 +146,7 @@ export class Run {
 
   /**
    * Removes the run: its document, its log, and through each resource's `discard` its snapshots. Nothing is undone, and a run of the
-   * same name begins anew. @throws EngineError `unknown_run`, `busy`, `failed`
+   * same name begins anew. @throws EngineError `unknown_run`, `busy`, `failed`, `cancelled`
    */
   async remove(): Promise<void> {
     const cluster = this.#cluster as EngineCluster;

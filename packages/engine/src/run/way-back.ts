@@ -78,7 +78,7 @@ export class WayBack {
     if (compensate === undefined && resources.length === 0) return;
     await this.clean(name);
     const { owner, call } = this.#options;
-    const takenWith = Object.fromEntries(resources.map((each) => [each, this.#resource(each).args]));
+    const takenWith = Object.fromEntries(resources.map((each) => [each, this.#resource(each).args ?? {}]));
     let step = { name, job, args, compensate, resources, before: {}, takenWith };
     for (const [at, each] of resources.entries()) {
       // If this snapshot fails, those before it must still be discarded one day.
@@ -87,7 +87,8 @@ export class WayBack {
           { is: 'begun', step: { ...step, resources: [] } },
           { is: 'cleaned', name },
         ]);
-      const token = await call(this.#resource(each).snapshot, `${each}:snapshot`, takenWith[each], true);
+      const resource = this.#resource(each);
+      const token = await call(resource.snapshot, `${each}:snapshot`, resource.args, true);
       step = { ...step, before: { ...step.before, [each]: token } };
     }
     await owner.note([{ is: 'begun', step }]);

@@ -1,5 +1,5 @@
 /** `muster runs remove`: one run by its name, or all old ones. */
-import { MusterError, wallClock } from '@muster/base';
+import { MusterError, onAbort, wallClock } from '@muster/base';
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { ListedRun } from '@muster/engine';
@@ -43,7 +43,9 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
         // It may have been executed while others were removed.
         if ((await listRuns(cluster)).some((run) => run.name === entry.name && run.time > before)) continue;
         try {
-          await new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) }).remove();
+          const run = new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) });
+          const forget = onAbort(terminal.end, () => void run.cancel().catch(() => undefined));
+          await run.remove().finally(forget);
           terminal.out(`${entry.name}: removed\n`);
         } catch (error) {
           const refusal = error instanceof EngineError ? error.code : undefined;

@@ -47,6 +47,7 @@ ${nodesUsage}`,
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0)
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
+    checkRepeats(argv);
     const path = resolve(file);
     const amendment = amendmentOf(args);
     const needsSecrets = amendment === undefined && !args.is('plan');
@@ -62,11 +63,13 @@ ${nodesUsage}`,
       const before = async (): Promise<Arguments> =>
         commandOf((await engines.listRuns(cluster)).find((entry) => entry.name === run));
       const earlier = (amendment ?? backTo) === undefined ? undefined : await before();
-      if (earlier !== undefined) checkDirectory(args, earlier, directory);
+      if (!args.is('plan') && !args.is('dry-run')) checkDirectory(args, earlier ?? (await before()), directory);
       const all = earlier === undefined ? args : withEarlier(args, earlier);
       const options = optionsOf(all);
       const command = wordsToContinue(path, directory, all);
       const engine = new engines.Engine(cluster, { run, command, secrets: secretsOf(all, needsSecrets) });
+      if (backTo !== undefined && (await engine.overview()).status === 'unknown')
+        throw badUsage(`There is no run "${run}" that could go back; muster runs lists all, and --run names one.`);
       await definition.define(engine, jsonOf(all) as never);
       if (amendment !== undefined) {
         await engine[amendment.does](amendment.name);
@@ -78,8 +81,6 @@ ${nodesUsage}`,
         return 0;
       }
       const check = async ({ undo, steps }: Plan): Promise<void> => {
-        // Only a node of this machine works in the directory.
-        if (args.text('nodes') === undefined) checkDirectory(args, await before(), directory);
         // Two modules may export their runs under one name, such as `default`.
         const names = new Set(steps.map((step) => step.name));
         if (args.text('run') !== undefined || undo.every((each) => names.has(each))) return;
@@ -93,6 +94,15 @@ ${nodesUsage}`,
     });
   },
 };
+
+/** Of two equal options the last one counts, and these look as if they added up. */
+function checkRepeats(argv: readonly string[]): void {
+  for (const name of ['accept', 'mark-done', 'from', 'pause-before', 'back-to', 'secrets'])
+    if (argv.filter((word) => word.split('=', 1)[0] === `--${name}`).length > 1)
+      throw badUsage(
+        `--${name} can be given only once; ${name === 'secrets' ? 'put commas between the names' : 'name one checkpoint in each command'}.`,
+      );
+}
 
 /** A program may have given its run any words. */
 export function commandOf({ command = [] }: Pick<ListedRun, 'command'> = {}): Arguments {

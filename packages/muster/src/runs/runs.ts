@@ -102,6 +102,8 @@ ${nodesUsage}`,
         `Unknown verb ${JSON.stringify(verb)}; there are start, resume, remove, ${Object.keys(verbs).join(', ')}.`,
       );
     if (name === undefined) throw badUsage(`Name the run, as in muster runs ${verb} release.`);
+    const extra = words[verb === 'level' ? 2 : 0];
+    if (extra !== undefined) throw badUsage(`muster runs ${verb} takes one run, and not also "${extra}" (see --help).`);
     const { listRuns, Run } = await import('@muster/engine');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
@@ -114,7 +116,8 @@ ${nodesUsage}`,
       throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
     // Of two equal options the last one counts, and the run is where it was found now.
     const more = [...wordsOf(args, ['changed', ...placeOptions]), ...(args.is('yes') ? ['--yes'] : [])];
-    return runCommand.run([...entry.command, ...more], terminal);
+    const pause = entry.pauseBefore === undefined ? [] : [`--pause-before=${entry.pauseBefore}`];
+    return runCommand.run([...entry.command, ...more, ...pause], terminal);
   },
 };
 

@@ -1,0 +1,68 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it, vi } from 'vitest';
+import { clusterHere } from '../testing/cluster-here.ts';
+import { checkpoint } from './checkpoint.ts';
+import { Engine } from './engine.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'muster-way-back-'));
+afterAll(() => rmSync(dir, { recursive: true }));
+
+function world() {
+  const said: unknown[] = [];
+  const jobs = {
+    keep: checkpoint(() => 'dev'),
+    say: checkpoint((args) => void said.push(args)),
+    fail: checkpoint(() => Promise.reject(new Error('no'))),
+    hang: checkpoint((_, ctx) => (said.push('hang'), once(ctx.signal, 'abort'))),
+  };
+  const cluster = clusterHere(jobs, dir);
+  return { said, open: () => new Engine(cluster, { run: 'test' }) };
+}
+
+describe('A resource', () => {
+  it.each([undefined, {}])(
+    'is restored without an argument that it has got after a snapshot with %j',
+    async (first) => {
+      const { said, open } = world();
+      const at = (args: Record<string, string> | undefined) =>
+        open()
+          .resource('db', { snapshot: 'keep', restore: 'say', args })
+          .register('keep', { resources: ['db'] });
+      await at(first).execute().done;
+      await at({ db: 'prod' }).execute({ backTo: 'keep' }).done;
+      expect(said).toEqual([{ token: 'dev' }]);
+    },
+  );
+
+  it.each(['snapshot', 'restore', 'discard'])('whose %s hangs can be cancelled', async (job) => {
+    const { said, open } = world();
+    const engine = open().resource('slow', { snapshot: 'keep', restore: 'say', [job]: 'hang' });
+    const { done } = engine.register('fail', { resources: ['slow'] }).execute();
+    const ended =
+      job === 'discard' ? done.then(() => engine.remove()).catch(String) : done.then(({ status }) => status);
+    await vi.waitFor(() => expect(said).toContain('hang'), { interval: 5, timeout: 30_000 });
+    await engine.cancel();
+    expect(await ended).toContain('cancelled');
+  });
+});
+
+describe('A completed checkpoint', () => {
+  it('stays if another is inserted before it, also after a plan', async () => {
+    const { said, open } = world();
+    const engine = open().register('one', { job: 'say', args: 1 });
+    await engine.execute().done;
+    await engine.plan();
+    await engine.register('zero', { job: 'say', args: 0, insertBefore: 'one' }).execute().done;
+    expect(said).toEqual([1, 0]);
+  });
+
+  it('has changed with the bytes of an ArrayBuffer in its arguments', async () => {
+    const { open } = world();
+    const giving = (byte: number) => open().register('say', { args: { bytes: Uint8Array.of(byte).buffer } });
+    await giving(1).execute().done;
+    expect([(await giving(1).plan()).undo, (await giving(2).plan()).undo]).toEqual([[], ['say']]);
+  });
+});
