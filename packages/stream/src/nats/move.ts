@@ -64,7 +64,9 @@ export class Move {
       );
     if (plan === undefined && (stream === undefined || isLog(stream))) return undefined;
     plan ??= await this.#save(stream as StreamInfo);
-    await this.#restore(plan);
+    // Events that have come since may not fit any more, until somebody raises the stream's limit.
+    const { max_msgs, max_bytes } = isOurs ? stream.config : plan.config;
+    await this.#restore({ ...plan, config: { ...plan.config, max_msgs, max_bytes } });
     return this.#finish();
   }
 

@@ -305,8 +305,8 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
     expect(bytesOf(await take(reader, 4))).toEqual([2, 3, 4, 5]);
   });
 
-  it('a move fails if a producer of the earlier release sends meanwhile, and the next one keeps that event', async () => {
-    const events = await oldTopic();
+  /** As a producer of the earlier release, just before the first event is copied back. */
+  function sendDuringMove(): void {
     let hasSent = false;
     // oxlint-disable-next-line typescript/unbound-method -- called with its own `this` below
     const { store } = NatsConnection.prototype;
@@ -321,7 +321,26 @@ describe.skipIf(lacks('nats-server'))('On nats-server,', { timeout: 60_000 }, ()
       }
       return store.apply(this, all);
     });
+  }
+
+  it('a move fails if a producer of the earlier release sends meanwhile, and the next one keeps that event', async () => {
+    const events = await oldTopic();
+    sendDuringMove();
     await expect(events.move?.('t')).rejects.toThrow(/has changed during its move/);
+    expect(await events.move?.('t')).toBe(5);
+    const reader = await events.subscribe('t', { group: 'b' });
+    expect(bytesOf(await take(reader, 5))).toEqual([2, 3, 4, 5, 9]);
+  });
+
+  it('a move that no longer fits into its topic goes on when the limit has been raised', async () => {
+    const events = await oldTopic();
+    const limit = (count: number): Promise<unknown> =>
+      manage([server], ({ streams }) => streams.update(`p${tests}-events-t`, { max_msgs: count, discard: 'new' }));
+    await limit(4);
+    sendDuringMove();
+    await expect(events.move?.('t')).rejects.toThrow(/has changed during its move/);
+    await expect(events.move?.('t')).rejects.toMatchObject({ code: 'overloaded' });
+    await limit(5);
     expect(await events.move?.('t')).toBe(5);
     const reader = await events.subscribe('t', { group: 'b' });
     expect(bytesOf(await take(reader, 5))).toEqual([2, 3, 4, 5, 9]);
