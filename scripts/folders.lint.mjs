@@ -8,7 +8,9 @@ const mayImport = {
     redis: [],
     nats: [],
   },
-  base: {},
+  base: {
+    os: [],
+  },
   batch: {
     arrow: ['columns'],
     catalog: ['columns'], // upward: columns

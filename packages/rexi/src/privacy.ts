@@ -1,4 +1,5 @@
 /* oxlint-disable no-restricted-globals -- who may read a file depends on the user that this process runs as */
+import { os } from '@muster/base/os';
 import { chmodSync, readFileSync, statSync, type Stats } from 'node:fs';
 import { ClusterError } from '@muster/base';
 
@@ -12,7 +13,7 @@ import { ClusterError } from '@muster/base';
 export type Privacy = 'private' | 'doubtful' | 'group' | 'open';
 
 export function privacyOf(path: string, { mode, uid }: Pick<Stats, 'mode' | 'uid'>): Privacy {
-  if ((mode & 0o077) === 0 || process.platform === 'win32') return 'private';
+  if ((mode & 0o077) === 0 || os.name === 'windows') return 'private';
   const isChangeable = canChange(path, mode);
   // Root can change every file that is not on a read-only mount. It tells a mounted secret by that nobody may write to it.
   const isMounted = uid === 0 && (mode & 0o022) === 0 && (!isChangeable || (mode & 0o222) === 0);

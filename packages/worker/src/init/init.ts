@@ -1,3 +1,4 @@
+import { os } from '@muster/base/os';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +21,7 @@ const notFound = 127;
  */
 export function writeInit(folders: readonly string[] = [tmpdir()]): Init | undefined {
   const program = programs[process.arch];
-  if (program === undefined || process.platform !== 'linux') return undefined;
+  if (program === undefined || os.name !== 'linux') return undefined;
   for (const folder of folders) {
     const init = tryIn(folder, Buffer.from(program, 'base64'));
     if (init !== undefined) return init;
