@@ -2,7 +2,7 @@
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
 import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, posix } from 'node:path';
+import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -130,7 +130,7 @@ export function assemble(compatible, to = root) {
   for (const name of names) {
     for (const file of readdirSync(join(root, 'packages', name, 'dist'), { recursive: true, encoding: 'utf8' })) {
       if (!/\.(c?js|d\.ts)$/.test(file)) continue;
-      const here = `./lib/${name}/${file}`;
+      const here = `./lib/${name}/${file.replaceAll(sep, '/')}`;
       const text = readFileSync(join(root, 'packages', name, 'dist', file), 'utf8');
       const placed = optional(text, here)
         .replace(/(["'])(@muster\/[a-z/]+|#[a-z]+)\1/g, (whole, quote, id) => {

@@ -9,7 +9,7 @@
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
 // --flat-core saves the file that only forwards to the group `core`. It works only where the bundler can merge the two.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
-import { posix, relative } from 'node:path';
+import { isAbsolute, posix, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
 
@@ -40,7 +40,9 @@ function* started() {
   }
 }
 
-const beside = (file, other) => posix.join(posix.dirname(file), other);
+/** Paths become parts of URLs, also on Windows. */
+const slashed = (path) => path.replaceAll(sep, '/');
+const beside = (file, other) => posix.join(posix.dirname(slashed(file)), other);
 
 /** Whatever file a module has become a part of, it finds what it starts. */
 const places = {
@@ -119,7 +121,7 @@ const groups = values.together.map((list, at) => {
   return {
     name: posix.basename(names[0]),
     priority: values.together.length - at,
-    test: (id) => names.some((name) => relative('src', id) === `${name}.ts`),
+    test: (id) => names.some((name) => slashed(relative('src', id)) === `${name}.ts`),
   };
 });
 const bundle = await rolldown({
@@ -128,7 +130,7 @@ const bundle = await rolldown({
   treeshake: { moduleSideEffects: (id, isExternal) => (isExternal ? false : undefined) },
   // Other packages, and what the package's own `imports` choose between, are found when it runs; what the bundler itself
   // needs for newer syntax becomes a part of the bundle.
-  external: (id) => !/^(\.|\/|src\/|\0|@oxc-project\/)/.test(id),
+  external: (id) => !isAbsolute(id) && !/^(\.|src\/|\0|@oxc-project\/)/.test(id),
   platform: 'node',
   transform: { target: 'es2022' },
   plugins: [flatCore, places, shortcuts],

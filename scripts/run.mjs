@@ -4,8 +4,10 @@ import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:os';
+import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { npm, tool } from './tools.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [task = 'start', ...args] = process.argv.slice(2);
@@ -13,10 +15,13 @@ const [task = 'start', ...args] = process.argv.slice(2);
 /** What runs now. */
 let child;
 
+/** On Windows only a terminal sends signals, and one that is passed on would end a process at once. */
+const isFromTerminal = (signal) => process.platform === 'win32' || (signal === 'SIGINT' && process.stdin.isTTY);
+
 // Whoever ends this process means what it runs, which cleans up and is waited for. Ctrl-C goes to all of a terminal's
 // processes: passed on as well, it would come twice, which means "at once" to some.
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'])
-  process.on(signal, () => (signal === 'SIGINT' && process.stdin.isTTY) || child?.kill(signal));
+  process.on(signal, () => isFromTerminal(signal) || child?.kill(signal));
 
 /** Runs a command, in the workspace's root unless told otherwise; a failure ends this process with the same code. */
 async function run(command, words, { quiet = false, env = {}, cwd = root } = {}) {
@@ -50,7 +55,7 @@ async function install() {
   if (existsSync(mark) && readFileSync(mark, 'utf8') === lock) return;
   console.error('Installing dependencies …');
   // What the workspace's own scripts would do comes next, and no dependency needs one.
-  await run('npm', ['ci', '--no-audit', '--no-fund', '--ignore-scripts'], { quiet: true });
+  await run(...npm('ci', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true });
   writeFileSync(mark, lock);
 }
 
@@ -58,7 +63,7 @@ async function install() {
 function nx(words, { quiet = true } = {}) {
   // Otherwise nx forces colours on its tasks, and each Node warns of the contradiction.
   const colours = process.env.NO_COLOR === undefined ? {} : { FORCE_COLOR: '0' };
-  return run('npx', ['nx', ...words, '--outputStyle=static'], {
+  return run(...tool('nx', ...words, '--outputStyle=static'), {
     quiet,
     env: { NX_DAEMON: 'false', NX_TUI: 'false', ...colours },
   });
@@ -80,17 +85,19 @@ async function prepare() {
 async function pack() {
   await nx(['run', 'workspace:pack']);
   const [packed] = readdirSync(`${root}dist`).filter((file) => /^muster-\d/.test(file));
-  console.log(`npm install ${root}dist/${packed}`);
+  console.log(`npm install ${join(root, 'dist', packed)}`);
 }
 
 /** Random programs against the model of a package. They are a unit test, which takes its options from the environment. */
 function model(folder, variable) {
   const options = Object.fromEntries(['minutes', 'seed', 'programs', 'on'].map((name) => [name, { type: 'string' }]));
   const env = { [variable]: JSON.stringify(parseArgs({ args, options }).values) };
-  return run('npx', ['vitest', 'run', '--project=unit', `packages/${folder}/src/model`], { env });
+  return run(...tool('vitest', 'run', '--project=unit', `packages/${folder}/src/model`), { env });
 }
 
 checkNode();
+// As npm does for its scripts, for those who call this one directly.
+process.env.PATH = `${join(root, 'node_modules/.bin')}${delimiter}${process.env.PATH}`;
 // npm 10 prepares a package that it packs even if it was told to ignore scripts: then everything is built already, and may be in use.
 const { npm_command: command, npm_config_ignore_scripts: ignored } = process.env;
 if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit(0);
@@ -105,26 +112,27 @@ const isTest = task === 'test' || task === 'test:long';
 if (!['check', 'pack', 'streams', 'batches', 'runs'].includes(task) && !isBuilt)
   await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.
-if (task === 'start') await run('node', [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
-else if (task === 'test') await run('npx', ['vitest', 'run', ...args]);
-else if (task === 'test:long') await run('npx', ['vitest', 'run', '--config=vitest.long.config.ts', ...args]);
+if (task === 'start')
+  await run(process.execPath, [`${root}apps/demo/dist/main.js`, ...args], { cwd: process.env.INIT_CWD });
+else if (task === 'test') await run(...tool('vitest', 'run', ...args));
+else if (task === 'test:long') await run(...tool('vitest', 'run', '--config=vitest.long.config.ts', ...args));
 else if (task === 'check') await check();
 else if (task === 'pack') await pack();
 else if (task === 'prepare') await prepare();
 else if (task === 'build') console.error('Everything is installed and built.');
-else if (task === 'bench') await run('node', ['test/bench/main.mjs', ...args]);
+else if (task === 'bench') await run(process.execPath, ['test/bench/main.mjs', ...args]);
 else if (task === 'sim')
-  await run('node', ['--conditions=@muster/failpoints', 'packages/testkit/dist/bin/muster-sim.js', ...args]);
+  await run(process.execPath, ['--conditions=@muster/failpoints', 'packages/testkit/dist/bin/muster-sim.js', ...args]);
 else if (task === 'chaos' || task === 'soak')
   await run(
-    'node',
+    process.execPath,
     [`${root}packages/testkit/dist/bin/muster-chaos.js`, ...(task === 'soak' ? ['--soak'] : []), ...args],
     {
       cwd: process.env.INIT_CWD,
     },
   );
-else if (task === 'differ') await run('node', ['packages/testkit/dist/bin/muster-differ.js', ...args]);
-else if (task === 'fuzz') await run('node', ['test/fuzz/main.mjs', ...args]);
+else if (task === 'differ') await run(process.execPath, ['packages/testkit/dist/bin/muster-differ.js', ...args]);
+else if (task === 'fuzz') await run(process.execPath, ['test/fuzz/main.mjs', ...args]);
 else if (task === 'streams') await model('stream', 'MUSTER_STREAMS');
 else if (task === 'batches') await model('batch', 'MUSTER_BATCHES');
 else if (task === 'runs') await model('engine', 'MUSTER_RUNS');

@@ -1,5 +1,5 @@
 // Set up before each file, for the report at the end of the run.
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { afterAll } from 'vitest';
 
 declare module 'vitest' {
@@ -10,6 +10,8 @@ declare module 'vitest' {
 }
 
 function seconds(): number {
+  // Only Linux counts the descendants.
+  if (!existsSync('/proc/self/stat')) return (process.cpuUsage().user + process.cpuUsage().system) / 1e6;
   const stat = readFileSync('/proc/self/stat', 'latin1');
   const ticks = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 16);
   return ticks.reduce((sum, each) => sum + Number(each), 0) / 100;
