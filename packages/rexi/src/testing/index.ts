@@ -18,5 +18,5 @@ export { Gate } from '../handshake/gate.ts';
 export { requestTo } from '../transport/memory.ts';
 export { answerOf } from '../handshake/verdict.ts';
 export { race } from '../transport/dial-race.ts';
-export { abstract as abstractSocket } from '../transport/ws-options.ts';
+export { abstractSocket } from './abstract-socket.ts';
 export { dialFailed, listenFailed } from '../transport/failure.ts';

@@ -16,8 +16,12 @@ export function dialCancelled(address: string, reason: unknown): ClusterError {
 }
 
 /** The error for a connection that the operating system or resolver refused. */
-export function dialFailed(address: string, cause: Error & { code?: string }): ClusterError {
-  const detail = cause.code ?? cause.message;
+export function dialFailed(
+  address: string,
+  cause: Error & { code?: string | undefined },
+  code: string | undefined = cause.code,
+): ClusterError {
+  const detail = code ?? cause.message;
   return new ClusterError('unreachable', `${address} cannot be reached: ${advice(detail)}`, { detail, cause });
 }
 

@@ -1,5 +1,6 @@
 import { request, type IncomingMessage } from 'node:http';
 import { connect, type ConnectOpts, type IpcSocketConnectOpts, type Socket } from 'node:net';
+import { os } from '@muster/base/os';
 import { authorityOf } from '../handshake/authority.ts';
 import { reply, type HandshakeAnswer, type CredentialHeaders } from '../handshake/client.ts';
 import { subprotocol } from '../handshake/transcript.ts';
@@ -9,7 +10,7 @@ import { dialFailed } from './failure.ts';
 import { SocketReads } from './socket-reads.ts';
 import { UnixLink } from './unix-link.ts';
 import type { WsTools } from './ws-dial.ts';
-import { abstract, abstractUnfilled, answerOf, headersOf, maxHeaderSize } from './ws-options.ts';
+import { answerOf, headersOf, maxHeaderSize } from './ws-options.ts';
 
 /** A listener's answer and its socket. */
 interface Answered {
@@ -40,11 +41,13 @@ export function unixDial(address: string, name: string, options: DialOptions, to
 /** Connects to the process that has the name, also one of the first release. */
 async function connected(address: string, name: string, lost: AbortSignal, { onread }: SocketReads): Promise<Socket> {
   try {
-    return await opened({ ...abstract(name), onread }, lost).catch(() =>
-      opened({ ...abstractUnfilled(name), onread }, lost),
-    );
+    const [path, older] = os.sockets.pathsOf(name);
+    const first = opened({ path, onread }, lost);
+    return await (older === undefined ? first : first.catch(() => opened({ path: older, onread }, lost)));
   } catch (error) {
-    throw dialFailed(address, error as Error);
+    const cause = error as NodeJS.ErrnoException;
+    // Callers know by one detail that a name has no owner.
+    throw dialFailed(address, cause, cause.code === 'ENOENT' ? 'ECONNREFUSED' : undefined);
   }
 }
 

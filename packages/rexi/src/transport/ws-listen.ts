@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { createServer, STATUS_CODES, type IncomingMessage, type Server, type ServerOptions } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { os, type HeldName } from '@muster/base/os';
 import { WebSocketServer, type WebSocket } from 'ws';
 import { authority, authorityOf, authoritySet, hostAndPort, schemeOf, unixName } from '../handshake/authority.ts';
 import { buildHeader } from '../handshake/build.ts';
@@ -19,7 +21,7 @@ import { UnixLink } from './unix-link.ts';
 import { needsTls, type WsTools } from './ws-dial.ts';
 import { WsLink } from './ws-link.ts';
 import type { WsLimits } from './ws-limits.ts';
-import { abstract, maxHeaderSize, socketOptions } from './ws-options.ts';
+import { maxHeaderSize, socketOptions } from './ws-options.ts';
 import { Lobby } from './ws-lobby.ts';
 
 /**
@@ -34,7 +36,8 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   const settings = limitsFor(tools.limits);
   const server = front?.server(settings) ?? createServer(settings);
   server.maxConnections = tools.limits.connections;
-  const bound = await bind(server, address, unix === undefined ? wanted : abstract(unix));
+  const held = await bind(server, address, unix ?? wanted);
+  const bound = unix ?? (server.address() as AddressInfo);
   const name = typeof bound === 'string' ? authorityOf(address) : authority(wanted.host, bound.port);
   const names = new Set([name, ...advertised]);
   if (typeof bound !== 'string')
@@ -43,7 +46,7 @@ export async function wsListen(address: string, options: ListenOptions, tools: W
   const entrance = new Entrance(gate, { ...options, isPlain: unix !== undefined }, tools, front);
   entrance.serve(server);
   const renewal = front?.follow(tools.clock, options.renewed);
-  const close = (): Promise<void> => (renewal?.cancel(), entrance.close(server));
+  const close = (): Promise<void> => (renewal?.cancel(), entrance.close(held));
   if (unix !== undefined) return { address, close };
   const dial = (to: string, more: ServiceDialOptions): ServiceDial => {
     const { identity, secret } = options;
@@ -72,19 +75,19 @@ function limitsFor({ handshake }: WsLimits): ServerOptions {
   };
 }
 
-type BindTarget = { readonly host: string; readonly port: number } | { readonly path: string };
+/** A name of this machine, or a port. */
+type BindTarget = string | { readonly host: string; readonly port: number };
 
-function bind(server: Server, address: string, at: BindTarget): Promise<AddressInfo | string> {
-  return new Promise((resolve, reject) => {
-    const failed = (error: Error): void => reject(listenFailed(address, error));
-    server.once('error', failed);
-    server.listen({ ...at }, () => {
-      server.off('error', failed);
-      // If no file descriptor is left for a connection, the connection fails, not the process.
-      server.on('error', () => undefined);
-      resolve(server.address() as AddressInfo | string);
-    });
-  });
+async function bind(server: Server, address: string, at: BindTarget): Promise<HeldName> {
+  // If no file descriptor is left for a connection, the connection fails, not the process.
+  server.on('error', () => undefined);
+  try {
+    if (typeof at === 'string') return await os.sockets.listen(server, at);
+    await once(server.listen({ ...at }), 'listening');
+    return server;
+  } catch (error) {
+    throw listenFailed(address, error as Error);
+  }
 }
 
 interface DoorOptions extends Pick<ListenOptions, 'accept' | 'refused'> {
@@ -129,7 +132,7 @@ class Entrance {
   }
 
   // oxlint-disable-next-line require-await -- the seam is asynchronous: another transport may have to wait
-  async close(server: Server): Promise<void> {
+  async close(server: HeldName): Promise<void> {
     this.#lobby.clear();
     // The callback would wait for existing links. The port is already free.
     server.close();

@@ -20,22 +20,6 @@ export function socketOptions(limits: WsLimits): ClientOptions & ServerOptions {
   return options;
 }
 
-/** Bytes of a unix socket's address in Linux. */
-const pathLength = 108;
-
-/**
- * A name in the abstract namespace of unix sockets, as sockets want it. Node 20 fills the address with zeros, and newer versions do not;
- * these would be two names. So they are always there.
- */
-export function abstract(name: string): { readonly path: string } {
-  return { path: `\0${name}`.padEnd(pathLength, '\0') };
-}
-
-/** The name as the first release binds it on Node 22 and newer. */
-export function abstractUnfilled(name: string): { readonly path: string } {
-  return { path: `\0${name}` };
-}
-
 /** The headers of a request. */
 export function headersOf(shown: CredentialHeaders | undefined): Record<string, string> {
   if (shown === undefined) return {};

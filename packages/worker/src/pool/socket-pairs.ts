@@ -1,5 +1,6 @@
-import type { Server, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
+import { os, type HeldName } from '@muster/base/os';
 import { readMemory, spoil, systemEntropy } from '@muster/rexi';
 
 /** Two connected sockets. */
@@ -23,20 +24,17 @@ function newToken(): Buffer {
  * collections for that cost as much as handing on the rows. Only a socket that connects can read into memory of ours.
  */
 export class SocketPairs {
-  /** In the abstract namespace: no file, and no limit on the length of the path. */
-  readonly #path: string = `\0muster-${newToken().toString('hex')}`;
+  readonly #name: string = `muster-${newToken().toString('hex')}`;
   /** For all sockets, since each chunk is handled before the next one is read. */
   readonly #memory: Buffer = readMemory(262_144);
-  readonly #server: Server;
-  readonly #listening: Promise<void>;
+  readonly #listening: Promise<HeldName>;
   /** By the token with which each one begins, because any process of this machine could connect. */
   readonly #expected: Map<string, (far: Socket) => void> = new Map();
 
   constructor() {
-    this.#server = createServer((far) => this.#accept(far)).unref();
-    this.#listening = new Promise((resolve, reject) => {
-      this.#server.once('error', reject).listen(this.#path, resolve);
-    });
+    const server = createServer((far) => this.#accept(far)).unref();
+    server.on('error', () => undefined); // A connection that cannot be accepted fails, not the process.
+    this.#listening = os.sockets.listen(server, this.#name);
     this.#listening.catch(() => undefined); // `open` reports it.
   }
 
@@ -50,7 +48,8 @@ export class SocketPairs {
       spoil(chunk);
       return true;
     };
-    const near = connect({ path: this.#path, onread: { buffer: this.#memory, callback } });
+    const [path] = os.sockets.pathsOf(this.#name);
+    const near = connect({ path, onread: { buffer: this.#memory, callback } });
     let pair: SocketPair | undefined;
     try {
       const far = await new Promise<Socket>((resolve, reject) => {
@@ -67,7 +66,7 @@ export class SocketPairs {
   }
 
   close(): void {
-    this.#server.close();
+    this.#listening.then((held) => held.close()).catch(() => undefined);
   }
 
   #accept(far: Socket): void {

@@ -1,0 +1,14 @@
+import { listenAt, type Sockets } from '../sockets.ts';
+
+/** Bytes of a unix socket's address. */
+const pathLength = 108;
+
+/** Node 20 fills the address with zeros, and newer versions do not; these would be two names. So they are always there. */
+const filled = (name: string): string => `\0${name}`.padEnd(pathLength, '\0');
+
+/** Names in the abstract namespace: no file, and the kernel frees them. */
+export const sockets: Sockets = {
+  // The second is the name as the first release binds it on Node 22 and newer.
+  pathsOf: (name) => [filled(name), `\0${name}`],
+  listen: (server, name) => listenAt(server, filled(name)),
+};

@@ -1,0 +1,19 @@
+/* oxlint-disable no-restricted-globals -- a thin shell around the system */
+import { digestOf, listenAt, type Sockets } from '../sockets.ts';
+
+let user: string | undefined;
+
+/** All users share the names of pipes, and have no numbers. Accounts of two domains may have one name, but not one home. */
+function pathOf(name: string): string {
+  if (user === undefined) {
+    const { username, homedir } = process.getBuiltinModule('node:os').userInfo();
+    user = `${username}\0${homedir}`;
+  }
+  return `\\\\.\\pipe\\muster-${digestOf(`${user}\0${name}`)}`;
+}
+
+/** Named pipes. libuv asks for the first instance of a pipe, which Windows refuses while another one exists. */
+export const sockets: Sockets = {
+  pathsOf: (name) => [pathOf(name)],
+  listen: (server, name) => listenAt(server, pathOf(name)),
+};
