@@ -8,6 +8,7 @@
 //
 // A package may have an entry `core` with a part of its exports. A file that needs no others imports that, so its process loads less.
 // --flat-core saves the file that only forwards to the group `core`. It works only where the bundler can merge the two.
+// --inline names an entry of another package that becomes a part of this one. No other package may depend on its state.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { isAbsolute, posix, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -15,7 +16,11 @@ import { rolldown } from 'rolldown';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { together: { type: 'string', multiple: true, default: [] }, 'flat-core': { type: 'boolean' } },
+  options: {
+    together: { type: 'string', multiple: true, default: [] },
+    'flat-core': { type: 'boolean' },
+    inline: { type: 'string' },
+  },
 });
 const { bin, exports, imports } = JSON.parse(readFileSync('package.json', 'utf8'));
 
@@ -130,7 +135,8 @@ const bundle = await rolldown({
   treeshake: { moduleSideEffects: (id, isExternal) => (isExternal ? false : undefined) },
   // Other packages, and what the package's own `imports` choose between, are found when it runs; what the bundler itself
   // needs for newer syntax becomes a part of the bundle.
-  external: (id) => !isAbsolute(id) && !/^(\.|src\/|\0|@oxc-project\/)/.test(id),
+  external: (id) => id !== values.inline && !isAbsolute(id) && !/^(\.|src\/|\0|@oxc-project\/)/.test(id),
+  resolve: { conditionNames: ['@muster/source'] },
   platform: 'node',
   transform: { target: 'es2022' },
   plugins: [flatCore, places, shortcuts],

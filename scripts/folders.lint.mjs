@@ -134,11 +134,11 @@ const mayImport = {
     bin: ['chaos', 'differ', 'faults', 'planted', 'seeds', 'variants'],
   },
   worker: {
-    addon: [],
     imprint: [],
     init: [],
     log: [],
     reaper: [],
+    addon: ['reaper'],
     supervisor: [],
     watchdog: ['reaper'],
     wire: ['type executor'], // upward: executor
@@ -149,7 +149,7 @@ const mayImport = {
     pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
     inline: ['executor', 'job', 'pool', 'wire'],
     node: ['actor', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
-    bin: ['actor', 'init', 'job', 'log', 'node', 'pool'],
+    bin: ['actor', 'addon', 'init', 'job', 'log', 'node', 'pool', 'reaper'],
   },
 };
 

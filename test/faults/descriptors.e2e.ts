@@ -13,8 +13,7 @@ async function withFewDescriptors(program: string): Promise<unknown> {
     import { once } from 'node:events';
     import { setTimeout as pause } from 'node:timers/promises';
     import { systemClock } from '@muster/rexi';
-    import { findDescendants, TreeKiller } from '${dist}reaper/tree-killer.js';
-    import { statOf } from '${dist}reaper/processes.js';
+    import { processes, statOf } from '${dist}reaper/processes.js';
     const held = [];
     function exhaust() {
       try {
@@ -62,7 +61,7 @@ describe('A process without a descriptor left', () => {
   it('counts nobody as gone that it cannot look at', async () => {
     const said = await withFewDescriptors(`
       exhaust();
-      const blind = [codeOf(() => statOf(process.pid)), codeOf(() => findDescendants({ pid: process.pid, start: 0, marker: 'none' }))];
+      const blind = [codeOf(() => statOf(process.pid)), codeOf(() => processes.view().membersOf({ pid: process.pid, start: 0, marker: 'none' }))];
       release();
       console.log(JSON.stringify([...blind, alive(process.pid), statOf(2 ** 22) === undefined]));
     `);
@@ -81,7 +80,7 @@ describe('A process without a descriptor left', () => {
       await once(leader.stdout, 'close'); // It would give back a descriptor when the leader dies.
       exhaust();
       let over = false;
-      const killed = new TreeKiller(systemClock).kill(prey).then(() => (over = true));
+      const killed = processes.killer(systemClock).kill(prey).then(() => (over = true));
       await once(leader, 'exit');
       await pause(300);
       const early = over;

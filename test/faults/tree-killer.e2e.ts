@@ -2,9 +2,8 @@ import type { ChildProcess } from 'node:child_process';
 import { spawn, spawnSync } from 'node:child_process';
 import { systemClock } from '@muster/rexi';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { ProcessTree } from '../../packages/worker/dist/reaper/tree-killer.js';
-import { killOwnTree, TreeKiller } from '../../packages/worker/dist/reaper/tree-killer.js';
-import { statOf } from '../../packages/worker/dist/reaper/processes.js';
+import type { ProcessTree } from '../../packages/worker/dist/reaper/processes.js';
+import { processes, statOf } from '../../packages/worker/dist/reaper/processes.js';
 import { eventually, isAlive, marked, sweep } from '../harness/executor-rig.ts';
 
 /** A clock of which the process dies after its first turn: what it was to do later it never does. */
@@ -17,12 +16,12 @@ const mortal = {
 /** Says how much a process that ends itself stands back while it is at it, and whether it may change that at all. */
 const lastWords = `
   import { getPriority, setPriority } from 'node:os';
-  import { killOwnTree } from ${JSON.stringify(new URL('../../packages/worker/dist/reaper/tree-killer.js', import.meta.url))};
+  import { processes } from ${JSON.stringify(new URL('../../packages/worker/dist/reaper/processes.js', import.meta.url))};
   let may = true;
   setPriority(11);
   try { setPriority(10); } catch { may = false; }
   process.kill = () => process.stdout.write(JSON.stringify({ may, niceness: getPriority() }));
-  killOwnTree({ pid: process.pid, start: 0, marker: 'MUSTER_EXECUTOR=none' });
+  processes.killOwn({ pid: process.pid, start: 0, marker: 'MUSTER_EXECUTOR=none' });
 `;
 
 let scenes = 0;
@@ -82,14 +81,14 @@ describe('what has left the group and the parent of a process that is killed', (
 
   it('is killed first, so that it does not survive if the killer dies after that', async () => {
     using scene = await started();
-    void new TreeKiller(mortal).kill(scene.prey);
+    void processes.killer(mortal).kill(scene.prey);
     await eventually('nothing is left', () => scene.left.length === 0);
   });
 
   it('dies before the leader, whose watchdog is there for it as long as it lives', async () => {
     using scene = await started();
     const { escaped } = scene;
-    void new TreeKiller(mortal).kill(scene.prey);
+    void processes.killer(mortal).kill(scene.prey);
     await eventually('nothing is left', () => scene.left.length === 0);
     expect(struck.slice(0, 2)).toEqual([escaped, -(scene.leader.pid as number)]);
   });
@@ -98,7 +97,7 @@ describe('what has left the group and the parent of a process that is killed', (
     using scene = await started(waiting);
     const { escaped } = scene;
     await eventually('the leader waits for its child', () => scene.left.length === 3);
-    void new TreeKiller(mortal).kill(scene.prey);
+    void processes.killer(mortal).kill(scene.prey);
     await eventually('nothing is left', () => scene.left.length === 0);
     expect(struck.slice(0, 2)).toEqual([escaped, -(scene.leader.pid as number)]);
   });
@@ -106,7 +105,7 @@ describe('what has left the group and the parent of a process that is killed', (
   it('dies with the first blow on each of many, all of which are looked for at once', async () => {
     using first = await started();
     using second = await started();
-    const treeKiller = new TreeKiller(mortal);
+    const treeKiller = processes.killer(mortal);
     for (const { prey } of [first, second]) void treeKiller.kill(prey);
     await eventually('nothing is left', () => [...first.left, ...second.left].length === 0);
   });
@@ -119,7 +118,7 @@ describe('what has left the group and the parent of a process that is killed', (
       struck.push(pid);
       return true;
     });
-    killOwnTree(prey);
+    processes.killOwn(prey);
     vi.restoreAllMocks();
     expect(struck).toEqual([escaped, -(scene.leader.pid as number)]);
   });
@@ -136,7 +135,7 @@ describe('a process that has started nothing', () => {
     await eventually('both are there', () => scene.left.length === 2);
     const kill = vi.spyOn(process, 'kill');
     onTestFinished(() => kill.mockRestore());
-    await new TreeKiller(systemClock).kill(prey);
+    await processes.killer(systemClock).kill(prey);
     expect(kill.mock.calls.slice(0, 2).map(([pid]) => pid)).toEqual([-(leader.pid as number), stray.pid]);
     expect(scene.left).toEqual([]);
   });

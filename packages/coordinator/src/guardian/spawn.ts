@@ -25,9 +25,12 @@ const markerVariable = 'MUSTER_GUARDIAN';
 
 /**
  * Reads the program from the pipe, because its files may have been bundled, packaged or replaced since this process
- * started.
+ * started. It counts the bytes: the answers take the same pipe, and Windows cannot close one direction alone.
  */
-const loader = 'require("node:vm").runInThisContext(require("node:fs").readFileSync(3, "utf8"))(require)';
+function loaderOf(bytes: number): string {
+  const read = `for(let at=0;at<${bytes};)at+=require("node:fs").readSync(3,text,at,${bytes}-at)||process.exit(0)`;
+  return `{const text=Buffer.alloc(${bytes});${read};require("node:vm").runInThisContext(text.toString())(require)}`;
+}
 
 /** The name in `ps`. */
 const title = 'muster/guardian/main.js';
@@ -82,7 +85,7 @@ function start({ said, exited }: ProcessEvents): StartedProcess {
   let errorOutput = '';
   errors.setEncoding('utf8').on('data', (text: string) => (errorOutput = (errorOutput + text).slice(-maxErrorOutput)));
   channel.on('data', lineReader<FromProcess>(said));
-  channel.end(program);
+  channel.write(program);
   const failure = new Promise<Error>((resolve) => child.once('error', resolve));
   // 'close' follows the exit, after all output was read.
   void once(child, 'close').then(
@@ -115,8 +118,9 @@ function startChild(): ChildProcess | Error {
     return new Error(`${process.execPath} is not a plain Node: it started this program again instead of the guardian`);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !removedVariables.includes(name)));
   try {
-    const child = spawn(process.execPath, ['-e', loader, title], {
+    const child = spawn(process.execPath, ['-e', loaderOf(Buffer.byteLength(program)), title], {
       detached: true,
+      windowsHide: true,
       stdio: ['pipe', 'ignore', 'pipe', 'pipe', 'ipc'],
       env: { ...env, [markerVariable]: '1' },
       cwd: '/',

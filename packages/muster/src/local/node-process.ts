@@ -72,6 +72,7 @@ export class NodeProcess {
     const init = initOfChildren();
     this.#child = fork(ownFile(command), [temporary, ...own, ...args], {
       detached: true,
+      ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
       ...(init && { execPath: init.path }),
       execArgv: init === undefined ? [] : [init.node],
       stdio: ['ignore', 'pipe', 'pipe', 'ipc', 'pipe'],

@@ -4,10 +4,13 @@ import { createRequire } from 'node:module';
 import { text } from 'node:stream/consumers';
 import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
+import { describeSystem } from '../node/system.ts';
+import { loadJobObjects } from '../addon/write-addon.ts';
 import { startNode } from '../node/start.ts';
 import type { Log } from '../log/log.ts';
 import { pinoLog } from '../log/pino-log.ts';
 import { poolSettings } from '../pool/pool-options.ts';
+import { processes } from '../reaper/processes.ts';
 import { loadEnvFiles } from './environment.ts';
 import type { LineStream } from './line-stream.ts';
 import { lineStream } from './line-stream.ts';
@@ -42,7 +45,7 @@ async function obey(signals: Signals): Promise<void> {
     return console.log(await reload(process.argv.slice(3)));
   }
   const options = readOptions(process.argv.slice(2));
-  if (options.only !== undefined) return console.log(informationFor(options));
+  if (options.only !== undefined) return console.log(await informationFor(options));
   loadEnvFiles(options.envFiles);
   formatsWritten(); // Reports an unsupported setting before anything is stored.
   const lines = lineStream(options.jsonFd ?? standardError);
@@ -69,11 +72,12 @@ async function obey(signals: Signals): Promise<void> {
   );
 }
 
-function informationFor(options: WorkerOptions): string {
+async function informationFor(options: WorkerOptions): Promise<string> {
   if (options.only === 'help') return usage;
   if (options.only === 'version') return String(createRequire(import.meta.url)('../../package.json').version);
   if (options.only === 'config') return JSON.stringify(constants(options.constants), undefined, 2);
-  return describeNode(nodeOptions(options));
+  await loadJobObjects();
+  return [describeNode(nodeOptions(options)), ...describeSystem()].join('\n');
 }
 
 async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerNode> {
@@ -134,7 +138,7 @@ function obeySignals(signals: Signals, { node, lines, terminal, options }: Runni
     void (ends === 1 ? node.drain() : node.close());
   };
   const hangUp = async (): Promise<void> => ((await terminal.isClosed()) ? end() : reloadAll({ node, options, lines }));
-  signals.handle((signal) => (signal === 'SIGHUP' ? void hangUp() : end()));
+  signals.handle((signal) => (signal === processes.signals.reload ? void hangUp() : end()));
   // An operator may have drained it.
   void node.closed
     .then((failure) => {

@@ -1,5 +1,6 @@
 import { badUsage, flag, parseCommandLine, text } from '@muster/base/cli';
-import { ownerOf } from '../pool/life.ts';
+import { residentOf } from '../pool/life.ts';
+import { processes } from '../reaper/processes.ts';
 
 export const reloadUsage = `muster-worker reload: a node of this machine loads its jobs module anew, and its certificates, as on SIGHUP.
 
@@ -12,15 +13,15 @@ export const reloadUsage = `muster-worker reload: a node of this machine loads i
 
 Running jobs finish with the previous module. The node's log contains the result; muster reload waits for it.`;
 
-/** Sends the signal. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
+/** Asks the node. Resolves with a message for the user. @throws ClusterError `bad_options` if there is no such node */
 export async function reload(argv: readonly string[]): Promise<string> {
   const options = { id: text, 'data-dir': text, help: flag };
   const { id, 'data-dir': given, help } = parseCommandLine({ args: [...argv], options }).values;
   if (help === true) return reloadUsage;
   const dataDir = given ?? (id === undefined ? undefined : `.muster/${id}`);
   if (dataDir === undefined || dataDir === '') throw badUsage('--data-dir is missing, or --id (see --help).');
-  const pid = await ownerOf(dataDir);
-  if (pid === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
-  process.kill(pid, 'SIGHUP');
-  return `The node (process ${pid}) reloads its jobs; its log contains the result.`;
+  const node = await residentOf(dataDir);
+  if (node === undefined) throw badUsage(`No node runs on the data directory ${dataDir}.`);
+  await processes.askToReload(node);
+  return `The node (process ${node.pid}) reloads its jobs; its log contains the result.`;
 }

@@ -1,6 +1,6 @@
-type NodeSignal = 'SIGTERM' | 'SIGINT' | 'SIGHUP';
+import { processes } from '../reaper/processes.ts';
 
-const all: readonly NodeSignal[] = ['SIGTERM', 'SIGINT', 'SIGHUP'];
+const { end, reload } = processes.signals;
 
 /**
  * Handles a node's signals before its modules are loaded. Without a listener, SIGHUP would end a starting node, and the first process
@@ -8,24 +8,24 @@ const all: readonly NodeSignal[] = ['SIGTERM', 'SIGINT', 'SIGHUP'];
  */
 export class Signals {
   #isHungUp = false;
-  #handle: (signal: NodeSignal) => void = (signal) => {
-    if (signal === 'SIGHUP') this.#isHungUp = true;
+  #handle: (signal: string) => void = (signal) => {
+    if (signal === reload) this.#isHungUp = true;
     else process.exit(0); // No job runs yet. The reaper and the watchdogs end all started processes.
   };
-  readonly #listener = (signal: NodeSignal): void => this.#handle(signal);
+  readonly #listeners = [...end, reload].map((signal) => ({ signal, hear: (): void => this.#handle(signal) }));
 
   constructor() {
-    for (const signal of all) process.on(signal, this.#listener);
+    for (const { signal, hear } of this.#listeners) process.on(signal, hear);
   }
 
   /** Passes signals to the node, including an earlier SIGHUP. */
-  handle(handle: (signal: NodeSignal) => void): void {
+  handle(handle: (signal: string) => void): void {
     this.#handle = handle;
-    if (this.#isHungUp) handle('SIGHUP');
+    if (this.#isHungUp) handle(reload);
   }
 
   /** Restores the default behaviour, because there will be no node. */
   release(): void {
-    for (const signal of all) process.off(signal, this.#listener);
+    for (const { signal, hear } of this.#listeners) process.off(signal, hear);
   }
 }

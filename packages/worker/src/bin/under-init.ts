@@ -19,7 +19,7 @@ export function runUnderInit(signals: Signals): boolean {
   const child = spawn(init.path, command, { stdio: 'inherit', detached: true });
   child.once('spawn', () => init.remove());
   child.once('exit', (code, signal) => process.exit(code ?? 128 + constants.signals[signal ?? 'SIGKILL']));
-  signals.handle((signal) => void child.kill(signal));
+  signals.handle((signal) => void child.kill(signal as NodeJS.Signals));
   for (const signal of others) process.on(signal, () => void child.kill(signal));
   return true;
 }

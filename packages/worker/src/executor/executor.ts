@@ -3,6 +3,7 @@
  * run: a pool of child processes in production, scripted executors in tests and simulation.
  */
 
+import type { TreeUsage } from '../reaper/processes.ts';
 import type { ExecutorState, HoldFacts, Trace } from '@muster/rexi';
 import type { ActorOrder } from '../actor/actor-order.ts';
 import type { ActorRules } from '../actor/rules.ts';
@@ -51,24 +52,9 @@ export interface Make {
 }
 
 /** The resource usage of an executor and its known descendants. */
-export interface Usage {
-  /** Bytes that are resident, with pages that several of its processes share counted for each of them. */
-  readonly memory: number;
-  /**
-   * Bytes that belong to its processes together: shared pages count once, and those of files, which the kernel can drop, not at all. To
-   * read it takes milliseconds. Absent: it is not known.
-   */
-  readonly ownMemory?: number | undefined;
-  /** Processor time in seconds since its start. */
-  readonly cpu: number;
-  /** Number of files that the executor itself has open. */
-  readonly files: number;
-  /** Number of other processes. */
-  readonly processes: number;
+export interface Usage extends TreeUsage {
   /** Whether the kernel has killed one of the processes because of the running job's memory limit. Default: no. */
   readonly starved?: boolean;
-  /** Whether its main thread runs, or waits for a processor. Default: no. */
-  readonly isRunnable?: boolean;
 }
 
 /** Why an executor has ended: it was `killed`, it has `died`, or its only job exceeded a limit. */

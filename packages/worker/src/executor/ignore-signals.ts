@@ -1,3 +1,5 @@
+import { processes } from '../reaper/processes.ts';
+
 /**
  * Keeps the signals from this process that end a node. Process managers and terminals send them to all processes of a node, whose jobs may
  * finish all the same: the agent ends an executor when its time has come. Code of users cannot hear them either, since many a
@@ -15,4 +17,4 @@ export function ignoreSignals(): void {
   process.emit = emit;
 }
 
-const ignored: readonly string[] = ['SIGTERM', 'SIGINT', 'SIGHUP'];
+const ignored: readonly string[] = [...processes.signals.end, 'SIGHUP'];

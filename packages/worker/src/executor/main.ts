@@ -10,9 +10,9 @@ import { startWatchdog } from '../watchdog/watchdog.ts';
 
 ignoreSignals();
 // An agent of the first release names no directory: it has started this process in the right one.
-const [scratch, addon = '', compiled = ''] = process.argv.splice(2);
-if (scratch !== undefined) process.chdir(scratch);
-const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon) });
+const [workIn, addon = '', compiled = '', scratch = process.cwd()] = process.argv.splice(2);
+if (workIn !== undefined) process.chdir(workIn);
+const watchdog = startWatchdog({ hasAddon: addon !== '' && loadAddon(addon), scratch });
 if (compiled !== '') useCompiled(compiled);
 const { serve } = await import('./serve.ts');
 // Behind all modules of ours: each that is loaded later costs two threads some time.

@@ -19,7 +19,7 @@ import { Runtime } from './runtime.ts';
 import { Surroundings } from './leftovers/surroundings.ts';
 import { withPosition } from './syntax.ts';
 import { Turn } from './turn.ts';
-import { findDescendants } from '../reaper/tree-killer.ts';
+import { processes } from '../reaper/processes.ts';
 import type { Watchdog } from '../watchdog/watchdog.ts';
 import { ownTree } from '../watchdog/watchdog.ts';
 import type { FromExecutor, Init } from '../wire/messages.ts';
@@ -46,7 +46,11 @@ const onread = { buffer: memory, callback: read };
 const options = { fd: agentPipe, readable: true, writable: true, onread };
 const socket = new Socket(options).pause();
 const turn = new Turn(systemClock);
-const outbox = new Outbox(new DirectSink(socket, agentPipe), turn.flush, maxUnusedSlabs);
+const outbox = new Outbox(
+  processes.writesDirectly ? new DirectSink(socket, agentPipe) : socket,
+  turn.flush,
+  maxUnusedSlabs,
+);
 const tree = ownTree();
 const leftovers = new LeftoverCheck({
   clock: systemClock,
@@ -54,7 +58,8 @@ const leftovers = new LeftoverCheck({
   isWriting: () => socket.writableLength > 0,
   surroundings: new Surroundings(),
   tenants: () => runtime,
-  descendants: () => findDescendants(tree),
+  descendants: (view) => view.membersOf(tree),
+  detached: (pid) => processes.detached(tree, pid),
   found: (why) => runtime?.spoil(why),
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
 });

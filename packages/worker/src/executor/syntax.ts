@@ -28,8 +28,11 @@ async function outputOf(jobs: string): Promise<string> {
   const source = `import ${JSON.stringify(jobs)}; import { none } from 'data:text/javascript,';`;
   const args = [...process.execArgv, '--input-type=module', '--eval', source];
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { timeout: timeoutMs, killSignal: 'SIGKILL' }, (_error, _out, printed) =>
-      resolve(printed),
+    execFile(
+      process.execPath,
+      args,
+      { timeout: timeoutMs, killSignal: 'SIGKILL', windowsHide: true },
+      (_error, _out, printed) => resolve(printed),
     );
   });
 }

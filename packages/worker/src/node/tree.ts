@@ -43,7 +43,8 @@ import { InlineFaults } from './inline-faults.ts';
 import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
-import { Limits, unenforced } from './jobs/limits.ts';
+import { Limits } from './jobs/limits.ts';
+import { warnOfLimits } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
@@ -70,6 +71,8 @@ export class NodeTree {
   readonly #entropy: Entropy;
   readonly #transport: Transport;
   readonly #lanes: Lanes;
+  /** Undefined: its executors are no processes. */
+  #warnOfLimits: (() => void) | undefined;
   readonly #limits: Limits;
   readonly #watch: LaneWatch;
   readonly #log: Log;
@@ -147,6 +150,7 @@ export class NodeTree {
     await this.#addLanes();
     this.agent.announceJobs();
     this.agent.jobs.actors.renew();
+    this.#warnOfLimits?.();
     this.#log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
   }
 
@@ -237,9 +241,9 @@ export class NodeTree {
     };
     const executors = seams.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;
-    const blind = unenforced(this.#limits.names(executors.jobs.values()));
-    if (blind.length > 0 && seams.executors === undefined)
-      warn(`Limits of ${blind.join(', ')} are not enforced: /proc cannot be read on this machine.`);
+    if (seams.executors === undefined)
+      this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), warn);
+    this.#warnOfLimits?.();
     const watch = new PoolWatch(this.#clock, executors);
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };
   }

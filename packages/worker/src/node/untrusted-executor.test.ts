@@ -13,7 +13,7 @@ import type { ExecutorListener } from '../pool/pool-slot.ts';
 import type { Spawned } from '../pool/spawn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
 import { executorCodec } from '../wire/message-codec.ts';
-import type { TreeKiller } from '../reaper/tree-killer.ts';
+import type { TreeKiller } from '../reaper/processes.ts';
 
 const codec = new ValueCodec();
 const none = new Uint8Array(0);

@@ -1,4 +1,5 @@
-import { resolve } from 'node:path';
+import { resolve, sep } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { looksLikeRoleKey } from '@muster/rexi';
 
 /** Which variables of the node's environment its jobs see. */
@@ -34,8 +35,17 @@ export function preloadsPackage(options: readonly string[]): boolean {
  * run in another one.
  */
 export function withAbsolutePaths(options: readonly string[], directory: string): string[] {
-  const absolute = (_: string, option: string, path: string): string => `${option}${resolve(directory, path)}`;
+  const absolute = (_: string, option: string, path: string): string => {
+    const whole = resolve(directory, path);
+    // An import would take the letter of a drive for the scheme of a URL.
+    return `${option}${sep === '/' || /-r(?:equire)?.$/s.test(option) ? whole : pathToFileURL(whole).href}`;
+  };
   return options.length === 0 ? [] : options.join('\0').replaceAll(preload, absolute).split('\0');
+}
+
+/** Windows ignores case, and spells `Path` so. */
+function isSameVariable(one: string, other: string): boolean {
+  return one === other || (sep !== '/' && one.toUpperCase() === other.toUpperCase());
 }
 
 /** The environment of an executor, for a node in this directory. Its jobs inherit it, and so do the programs that they start. */
@@ -47,7 +57,8 @@ export function environmentOfJobs(
   const isSecret = (value: string): boolean => secrets.includes(value.trim()) || looksLikeRoleKey(value);
   const seen: NodeJS.ProcessEnv = {};
   for (const [name, value = ''] of Object.entries(ofNode))
-    if (name === always || (names === undefined ? !isSecret(value) : names.includes(name))) seen[name] = value;
+    if (name === always || (names === undefined ? !isSecret(value) : names.some((one) => isSameVariable(one, name))))
+      seen[name] = value;
   const { NODE_OPTIONS: options } = seen;
   if (options !== undefined)
     seen['NODE_OPTIONS'] = withAbsolutePaths([options.replaceAll(debugging, '').trim()], directory).join();

@@ -4,7 +4,8 @@ import { SerialMap, writeAtOnce } from '@muster/rexi';
 import type { Breach } from '../job/limits.ts';
 import { describeBreach } from '../job/limits.ts';
 import type { ExecutorGroups } from '../reaper/groups.ts';
-import type { TreeKiller, ProcessTree } from '../reaper/tree-killer.ts';
+import type { ProcessTree, TreeKiller, UsageMeter } from '../reaper/processes.ts';
+import { processes } from '../reaper/processes.ts';
 import { MemoryGroup } from '../reaper/memory-group.ts';
 import type { ExecutorEvents, Fault, Isolation, Make, Task, Totals, Usage } from '../executor/executor.ts';
 import { Inbox, InvalidMessage, maxFrameBytes } from '../wire/inbox.ts';
@@ -17,7 +18,6 @@ import type { TaskMessage } from '../wire/dispatch.ts';
 import { isEnd, runOf, dispatch } from '../wire/dispatch.ts';
 import { announced, firstAside } from '../wire/messages.ts';
 import { jobOver } from '../wire/refusal.ts';
-import { UsageMeter } from './usage-meter.ts';
 import { readEntries } from '../executor/job-entries.ts';
 import type { Broken, Capability, FromExecutor, Init, Loaded, ToExecutor, Verdict } from '../wire/messages.ts';
 import type { MessageCodecs } from '../wire/message-codec.ts';
@@ -43,6 +43,9 @@ const maxExitMs = 3_000;
 
 /** An executor is killed if so many checks, this many ms apart, find it in one timer of an ended job. One may be early, if the agent stalls. */
 const strayChecks = { count: 3, ms: 1_000 };
+
+/** The exit code of a Node that aborts on Windows, which has no signal for that. */
+const aborted = 134;
 
 /** An executor, as seen by its agent: its process, its socket, and the listeners of its tasks. */
 export class ExecutorProcess implements PooledExecutor {
@@ -86,7 +89,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.id = id;
     this.#tree = spawned.prey;
     this.#make = make;
-    this.#meter = new UsageMeter(spawned.prey);
+    this.#meter = processes.meter(spawned.prey);
     this.#spawned = spawned;
     this.#clock = clock;
     this.#treeKiller = treeKiller;
@@ -111,7 +114,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   /** The executor has its own cgroups from now on. */
   enclosed(enclosure: ExecutorGroups): void {
-    this.#tree = { ...this.#tree, ...enclosure };
+    this.#tree = { ...this.#tree, ...enclosure, group: enclosure.group ?? this.#tree.group };
     this.#memory = MemoryGroup.of(enclosure.memory);
   }
 
@@ -214,8 +217,8 @@ export class ExecutorProcess implements PooledExecutor {
   }
 
   /** The exceeded limit. Undefined: it did not die because of one. */
-  #breach(signal: NodeJS.Signals | null): Breach | undefined {
-    if (signal === 'SIGABRT') return heapBreach(this.#spawned.cwd, this.#make);
+  #breach(code: number | null, signal: NodeJS.Signals | null): Breach | undefined {
+    if (signal === 'SIGABRT' || code === aborted) return heapBreach(this.#spawned.cwd, this.#make);
     const most = signal === 'SIGKILL' && this.#memory?.starved === true ? this.#memory.most : undefined;
     return most === undefined ? undefined : { limit: 'memory', used: most, most };
   }
@@ -237,7 +240,7 @@ export class ExecutorProcess implements PooledExecutor {
     const closed = new Promise<void>((resolve) => void socket.once('end', resolve).once('close', resolve));
     const cause = await new Promise<string>((resolve) => {
       child.once('exit', (code, signal) => {
-        if (this.#fault === 'died') this.#fault = this.#breach(signal) ?? 'died';
+        if (this.#fault === 'died') this.#fault = this.#breach(code, signal) ?? 'died';
         resolve(causeOf(code, signal));
       });
     });

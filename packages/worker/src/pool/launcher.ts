@@ -4,11 +4,11 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Clock } from '@muster/rexi';
 import { Groups, removeGroups } from '../reaper/groups.ts';
-import { renice } from '../reaper/processes.ts';
-import { findDescendants, TreeKiller } from '../reaper/tree-killer.ts';
+import type { TreeKiller } from '../reaper/processes.ts';
+import { processes } from '../reaper/processes.ts';
 import type { Reaper } from '../reaper/reaper.ts';
 import { startReaper } from '../reaper/reaper.ts';
-import { writeAddon } from '../addon/write-addon.ts';
+import { loadJobObjects, writeAddon } from '../addon/write-addon.ts';
 import type { Make } from '../executor/executor.ts';
 import { ExecutorProcess } from './executor-process.ts';
 import type { Life } from './life.ts';
@@ -63,16 +63,22 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   #imprint = '';
   #ids = 0;
 
-  private constructor(options: LaunchOptions, around: Around, treeKiller: TreeKiller, life: Life) {
+  private constructor(
+    options: LaunchOptions,
+    around: Around,
+    treeKiller: TreeKiller,
+    life: Life,
+    addon: string | undefined,
+  ) {
     this.#options = options;
     this.#around = around;
     this.#treeKiller = treeKiller;
     this.#life = life;
     this.#groups = Groups.open(life.scratch);
     this.#modules = new OwnModules(life.scratch, around.clock);
-    this.#addon = writeAddon(life.scratch);
+    this.#addon = addon ?? writeAddon(life.scratch);
     const pathOf = (module: string): string => this.#modules.pathOf(module);
-    this.#reaper = startReaper({ ...around, lease: options.lease ?? 5_000, ...life, pathOf });
+    this.#reaper = startReaper({ ...around, lease: options.lease ?? 5_000, ...life, addon, pathOf });
   }
 
   /**
@@ -81,9 +87,12 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
    */
   static async open(options: LaunchOptions, around: Around): Promise<Launcher> {
     const { node, dataDir, execArgv } = options;
-    const treeKiller = new TreeKiller(around.clock);
+    const addon = await loadJobObjects();
+    const { warning } = processes.abilities();
+    if (warning !== undefined) around.warn(warning);
+    const treeKiller = processes.killer(around.clock);
     const life = await beginLife({ node, dataDir, execArgv, treeKiller, warn: around.warn });
-    return new Launcher(options, around, treeKiller, life);
+    return new Launcher(options, around, treeKiller, life, addon);
   }
 
   async launch(keeper: ExecutorListener, make: Make): Promise<ExecutorProcess> {
@@ -109,7 +118,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     if (id === 1) this.#options.meanwhile?.();
     const loaded: ExecutorListener['loaded'] = (...table) => {
       // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
-      renice(spawned.prey.pid, niceness);
+      processes.renice(spawned.prey.pid, niceness);
       keeper.loaded(...table);
     };
     const { clock } = this.#around;
@@ -136,7 +145,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
 
   hasDescendants({ prey }: ExecutorProcess): boolean {
     try {
-      return findDescendants(prey).length > 0;
+      return processes.view().membersOf(prey).length > 0;
     } catch {
       return true; // If this is unknown, the executor is not reused.
     }
@@ -161,7 +170,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   async close(): Promise<void> {
     this.#pairs.close();
     await this.#reaper.close();
-    await rm(this.#life.scratch, { recursive: true, force: true });
+    await rm(this.#life.scratch, { recursive: true, force: true, maxRetries: 10 }).finally(this.#life.end);
   }
 
   #dir(id: number): string {
@@ -174,7 +183,7 @@ async function removeDirectory(dir: string): Promise<void> {
   try {
     rmdirSync(dir);
   } catch {
-    await rm(dir, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true, maxRetries: 10 });
   }
 }
 

@@ -1,12 +1,12 @@
 /* oxlint-disable no-restricted-imports -- the shell of the executor processes */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, symlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ClusterError } from '@muster/rexi';
-import type { TreeKiller, ProcessTree } from '../reaper/tree-killer.ts';
-import { allPids, environmentOf, isAlive, startOf, statOf } from '../reaper/processes.ts';
+import type { Resident, TreeKiller } from '../reaper/processes.ts';
+import { processes } from '../reaper/processes.ts';
 import { markerName, reaperMarkerName } from '../reaper/markers.ts';
 import { preloadsPackage } from './environment.ts';
 
@@ -32,16 +32,15 @@ export interface Life {
   readonly mark: string;
   /** The working directory of its executors. */
   readonly scratch: string;
+  /** To be called after its scratch directory was removed. */
+  readonly end: () => void;
 }
 
 /** The parts of a scratch directory's name. */
-interface ScratchName {
+interface ScratchName extends Resident {
   readonly dir: string;
   /** PID and start time identify the agent's process until the machine reboots. */
-  readonly pid: number;
-  readonly start: number;
   readonly boot: string;
-  readonly name: string;
 }
 
 /**
@@ -58,21 +57,24 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
   await checkFormat(home);
   const name = randomBytes(8).toString('hex');
   const { pid } = process;
-  const scratch = join(home, `executors-${pid}-${startOf(pid)}-${boot()}-${name}`);
+  const start = processes.startOf(pid);
+  const scratch = join(home, `executors-${pid}-${start}-${processes.boot()}-${name}`);
+  const end = await processes.reside({ pid, start, name });
   // Each node first creates its own directory, then looks for others. If two start together, at least one sees the
   // other.
-  await mkdir(scratch, { recursive: true, mode: 0o700 });
   try {
+    await mkdir(scratch, { recursive: true, mode: 0o700 });
     const others = (await readdir(home)).flatMap(parseScratchName).filter((trace) => trace.name !== name);
-    const owner = others.find(isRunning);
+    const owner = await findRunning(others);
     if (owner !== undefined) throw inUse(dataDir, owner.pid);
     await Promise.all(others.map((trace) => cleanUp(join(home, trace.dir), trace, around)));
     if (preloadsPackage([...execArgv, process.env['NODE_OPTIONS'] ?? ''])) await linkPackages(scratch);
   } catch (error) {
-    await rm(scratch, { recursive: true, force: true });
+    await rm(scratch, { recursive: true, force: true }).catch(() => undefined); // The first error says more.
+    end();
     throw error;
   }
-  return { mark: `${node}/${name}`, scratch };
+  return { mark: `${node}/${name}`, scratch, end };
 }
 
 /**
@@ -81,7 +83,7 @@ export async function beginLife({ node, dataDir, execArgv = [], ...around }: Lif
 async function linkPackages(scratch: string): Promise<void> {
   for (let folder = process.cwd(); ; folder = dirname(folder)) {
     const packages = join(folder, 'node_modules');
-    if (existsSync(packages)) return symlink(packages, join(scratch, 'node_modules'));
+    if (existsSync(packages)) return symlink(packages, join(scratch, 'node_modules'), 'junction');
     if (folder === dirname(folder)) return;
   }
 }
@@ -96,8 +98,13 @@ async function checkFormat(home: string): Promise<void> {
 
 /** The PID of the node that uses a data directory. Undefined: none does. */
 export async function ownerOf(dataDir: string): Promise<number | undefined> {
+  return (await residentOf(dataDir))?.pid;
+}
+
+/** The node that uses a data directory. Undefined: none does. */
+export async function residentOf(dataDir: string): Promise<Resident | undefined> {
   const names = await readdir(resolve(dataDir)).catch(() => []);
-  return names.flatMap(parseScratchName).find(isRunning)?.pid;
+  return findRunning(names.flatMap(parseScratchName));
 }
 
 function inUse(dataDir: string, pid: number): ClusterError {
@@ -115,9 +122,9 @@ function parseScratchName(dir: string): ScratchName[] {
   return [{ dir, pid: Number(pid), start: Number(start), boot: of, name }];
 }
 
-function isRunning(trace: ScratchName): boolean {
-  const stat = trace.boot === boot() ? statOf(trace.pid) : undefined;
-  return stat !== undefined && isAlive(stat) && stat.start === trace.start;
+async function findRunning(traces: readonly ScratchName[]): Promise<ScratchName | undefined> {
+  for (const trace of traces) if (trace.boot === processes.boot() && (await processes.isRunning(trace))) return trace;
+  return undefined;
 }
 
 /** Ends all processes of a previous run, and removes its scratch directory. */
@@ -129,32 +136,18 @@ async function cleanUp(scratch: string, { name }: ScratchName, { treeKiller, war
   over.abort();
   if (end === 'too long')
     return warn(`Processes of a previous node in ${scratch} do not end; the next start tries again.`);
-  await rm(scratch, { recursive: true, force: true });
+  // On Windows, a process that still ends keeps its working directory.
+  await rm(scratch, { recursive: true, force: true, maxRetries: 10 });
 }
 
 /** The reaper comes last, because it may be doing the same. */
 async function killAll(life: string, treeKiller: TreeKiller): Promise<void> {
   for (const variable of [markerName, reaperMarkerName]) {
-    for (let left = processesWith(variable, life); left.length > 0; left = processesWith(variable, life))
+    for (
+      let left = processes.marked(variable, `/${life}`);
+      left.length > 0;
+      left = processes.marked(variable, `/${life}`)
+    )
       await Promise.all(left.map((prey) => treeKiller.kill(prey)));
-  }
-}
-
-/** Processes with the marker of a run. */
-function processesWith(variable: string, life: string): ProcessTree[] {
-  const pattern = new RegExp(`\0(${variable}=[^\0]*/${life}(?:-\\d+)?)\0`);
-  return allPids().flatMap((pid) => {
-    const [, marker] = pattern.exec(environmentOf(pid)) ?? [];
-    const stat = marker === undefined ? undefined : statOf(pid);
-    return marker !== undefined && stat !== undefined && isAlive(stat) ? [{ pid, start: stat.start, marker }] : [];
-  });
-}
-
-/** Start times count from the boot of the machine. */
-function boot(): string {
-  try {
-    return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').slice(0, 8);
-  } catch {
-    return '00000000';
   }
 }

@@ -3,14 +3,14 @@ import { spawn, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { SocketPair } from './socket-pairs.ts';
-import type { ProcessTree } from '../reaper/tree-killer.ts';
+import type { ProcessTree } from '../reaper/processes.ts';
 import type { Make } from '../executor/executor.ts';
 import { heapReport } from '../executor/heap-report.ts';
 import { markerName } from '../reaper/markers.ts';
 import { capacity } from './capacity.ts';
 import type { EnvironmentRules } from './environment.ts';
 import { environmentOfJobs, withAbsolutePaths } from './environment.ts';
-import { startOf } from '../reaper/processes.ts';
+import { processes } from '../reaper/processes.ts';
 
 export interface SpawnOptions {
   readonly pair: SocketPair;
@@ -67,7 +67,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
   const { pair, main, mark, cwd, addon = '', compiled = '', env, execArgv, make } = wanted;
   const directory = startDirectory(cwd);
   const options = [...heapReport(cwd), ...resolving, helpers, ...withAbsolutePaths(execArgv, directory)];
-  const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled], make);
+  const [command, ...args] = commandOf([...options, main, wanted.workIn ?? cwd, addon, compiled, cwd], make);
   const child = spawn(command, args, {
     cwd: directory,
     env: { ...environmentOfJobs(process.env, directory, env), [markerName]: mark },
@@ -75,7 +75,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     // nothing is said there, and its end, which nobody but the agent holds, is the agent's. The last is for
     // questions whose answers its main thread waits for.
     stdio: ['ignore', 2, 2, pair.far, 'pipe', 'pipe'],
-    detached: true,
+    ...processes.leading,
   });
   pair.far.destroy(); // It has its own.
   return new Promise((resolve, reject) => {
@@ -87,7 +87,7 @@ export function spawnExecutor(wanted: SpawnOptions): Promise<Spawned> {
     const aside = (child.stdio as unknown as Socket[])[5] as Socket;
     quiet(leash);
     try {
-      const prey: ProcessTree = { pid, start: startOf(pid), marker: `${markerName}=${mark}` };
+      const prey = processes.adopt(child as ChildProcess & { pid: number }, `${markerName}=${mark}`, cwd);
       resolve({ child, cwd, socket: pair.near, receive: (take) => void (pair.take = take), leash, aside, prey });
     } catch (error) {
       discard(child);

@@ -1,13 +1,13 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Groups, isEmpty, killMembers } from './groups.ts';
-import { startOf } from './processes.ts';
+import { Groups } from './groups.ts';
+import { processes } from './processes.ts';
 
 const { pid } = process;
 const life = (owner: number, start: number): string => `${owner}-${start}-0123abcd-0123456789abcdef`;
-const scratch = `/data/executors-${life(pid, startOf(pid))}`;
+const scratch = `/data/executors-${life(pid, processes.startOf(pid))}`;
 
 /** A directory that replaces the kernel's, with these groups. */
 function parentWith(...groups: string[]): string {
@@ -21,7 +21,7 @@ describe('Cgroups of executors', () => {
   it('use one group for both purposes if the kernel limits memory there', async () => {
     const parent = parentWith();
     const enclosure = await Groups.open(scratch, { group: parent, memory: parent }).create(7, 42);
-    const group = join(parent, `muster-${life(pid, startOf(pid))}-7`);
+    const group = join(parent, `muster-${life(pid, processes.startOf(pid))}-7`);
     expect(enclosure).toEqual({ group, memory: group });
     expect(readFileSync(join(group, 'cgroup.procs'), 'utf8')).toBe('42');
   });
@@ -32,30 +32,9 @@ describe('Cgroups of executors', () => {
     expect(readdirSync(memory)).toEqual([]);
   });
 
-  it('are empty only if the kernel says so', () => {
-    const group = parentWith();
-    writeFileSync(join(group, 'cgroup.procs'), '');
-    expect([isEmpty(group), isEmpty(join(group, 'none')), isEmpty(undefined)]).toEqual([true, false, false]);
-    writeFileSync(join(group, 'cgroup.procs'), '42\n');
-    expect(isEmpty(group)).toBe(false);
-  });
-
-  it('are killed as a whole only if the kernel can do that', () => {
-    const group = parentWith();
-    expect([killMembers(group), killMembers(join(group, 'none')), killMembers(undefined)]).toEqual([
-      false,
-      false,
-      false,
-    ]);
-    expect(readdirSync(group)).toEqual([]);
-    writeFileSync(join(group, 'cgroup.kill'), '');
-    expect(killMembers(group)).toBe(true);
-    expect(readFileSync(join(group, 'cgroup.kill'), 'utf8')).toBe('1');
-  });
-
   it('of both kinds are removed by the next node if a node was killed with its reaper, and no others', () => {
-    const dead = `muster-${life(pid, startOf(pid) + 1)}-1`;
-    const alive = `muster-${life(pid, startOf(pid))}-1`;
+    const dead = `muster-${life(pid, processes.startOf(pid) + 1)}-1`;
+    const alive = `muster-${life(pid, processes.startOf(pid))}-1`;
     const parents = { group: parentWith(dead, alive, 'muster-else'), memory: parentWith(dead, alive) };
     Groups.open(scratch, parents);
     expect(readdirSync(parents.group).sort()).toEqual([alive, 'muster-else'].sort());

@@ -1,4 +1,4 @@
-import { closeSync, constants, openSync, readdirSync, readFileSync, rmdirSync, writeSync } from 'node:fs';
+import { readdirSync, rmdirSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from '@muster/rexi';
@@ -64,42 +64,6 @@ async function enter(parent: string | undefined, name: string, pid: number): Pro
   }
 }
 
-/** The PIDs in a group. */
-export function membersOf(group: string | undefined): number[] {
-  if (group === undefined) return [];
-  try {
-    return readFileSync(join(group, 'cgroup.procs'), 'latin1').split('\n').filter(Boolean).map(Number);
-  } catch {
-    return []; // The group was removed.
-  }
-}
-
-/** Whether the group exists and contains no process. */
-export function isEmpty(group: string | undefined): boolean {
-  if (group === undefined) return false;
-  try {
-    return readFileSync(join(group, 'cgroup.procs'), 'latin1') === '';
-  } catch {
-    return false; // Not known.
-  }
-}
-
-/** Kills all processes in a group at once. Returns false if there is no group, or if the kernel (before 5.14) cannot do that. */
-export function killMembers(group: string | undefined): boolean {
-  if (group === undefined) return false;
-  try {
-    // `writeFileSync` would delay the kill by as long again.
-    const file = openSync(`${group}/cgroup.kill`, constants.O_WRONLY);
-    try {
-      return writeSync(file, '1') > 0;
-    } finally {
-      closeSync(file);
-    }
-  } catch {
-    return false;
-  }
-}
-
 /** Number of attempts and the pause in ms for removing the groups of killed processes. */
 const [maxAttempts, pauseMs] = [50, 10];
 
@@ -108,7 +72,8 @@ const [maxAttempts, pauseMs] = [50, 10];
  * in use remains, and the next node removes it.
  */
 export async function removeGroups({ group, memory }: ExecutorGroups, clock: Clock): Promise<void> {
-  let left = [...new Set([group, memory])];
+  // A job object of Windows has a name, and no path.
+  let left = [...new Set([group, memory])].filter((one) => one?.startsWith('/'));
   for (let look = 0; look < maxAttempts; look += 1) {
     left = left.filter((one) => one !== undefined && !removeGroup(one));
     if (left.length === 0) return;

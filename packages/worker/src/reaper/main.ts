@@ -8,7 +8,7 @@ import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '@muster/rexi';
 import { removeGroups } from './groups.ts';
-import { TreeKiller } from './tree-killer.ts';
+import { processes } from './processes.ts';
 import type { ReaperEffect, ReaperEvent, ReaperState } from './reaper-core.ts';
 import { interval, newReaper, reap } from './reaper-core.ts';
 import type { ToReaper } from './messages.ts';
@@ -23,7 +23,9 @@ const clock: Clock = {
   soon: (run) => void setImmediate(run),
 };
 
-const treeKiller = new TreeKiller(clock);
+const [addon] = process.argv.slice(2);
+if (addon !== undefined) processes.useAddon?.(addon);
+const treeKiller = processes.killer(clock);
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 let state: ReaperState = newReaper(clock.now());
 let looking: NodeJS.Timeout | undefined;
@@ -42,7 +44,7 @@ function perform(effect: ReaperEffect): void {
 async function finish({ trees: charges, dirs, why }: Extract<ReaperEffect, { readonly do: 'reap' }>): Promise<void> {
   await Promise.all(charges.map(({ prey }) => treeKiller.kill(prey)));
   await Promise.all(charges.map(({ prey }) => removeGroups(prey, clock)));
-  await Promise.all(dirs.map((dir) => rm(dir, { recursive: true, force: true, maxRetries: 3 })));
+  await Promise.all(dirs.map((dir) => rm(dir, { recursive: true, force: true, maxRetries: 10 })));
   if (charges.length > 0) process.stderr.write(`The reaper killed ${charges.length} executors: ${why}.\n`);
   process.exit(0);
 }

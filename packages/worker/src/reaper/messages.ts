@@ -1,4 +1,4 @@
-import type { ProcessTree } from './tree-killer.ts';
+import type { ProcessTree } from './processes.ts';
 
 /**
  * Messages of an agent to its reaper: one JSON object per line over fd 3. Paths are absolute, times are in ms. After an

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { virtualClock } from '../../../rexi/src/testing/virtual-clock.ts';
-import type { ProcessTree } from './tree-killer.ts';
+import type { ProcessTree } from './processes.ts';
 import type { ReaperEffect, ReaperEvent, ReaperState } from './reaper-core.ts';
 import { interval, newReaper, reap } from './reaper-core.ts';
 import type { ToReaper } from './messages.ts';

@@ -1,4 +1,4 @@
-import type { ProcessTree } from './tree-killer.ts';
+import type { ProcessTree } from './processes.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
 
 /** A process tree to kill, and its working directory. */

@@ -4,7 +4,8 @@ import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '@muster/rexi';
 import { reaperMarkerName } from './markers.ts';
-import type { ProcessTree } from './tree-killer.ts';
+import type { ProcessTree } from './processes.ts';
+import { processes } from './processes.ts';
 import type { WatchedTree, Watch } from './reaper-core.ts';
 import { silence } from './reaper-core.ts';
 import type { FromReaper, ToReaper } from './messages.ts';
@@ -18,6 +19,8 @@ export interface ReaperOptions {
   readonly mark: string;
   /** Removed when the agent has ended. */
   readonly scratch: string;
+  /** The path of the addon that it needs to kill, see `loadJobObjects`. */
+  readonly addon?: string | undefined;
   /** Receives warnings. */
   readonly warn: (line: string) => void;
   /** The path from which a module of this build is started. */
@@ -143,10 +146,13 @@ class ReaperClient implements Reaper {
    * option of V8, Node compiles its own modules anew.
    */
   #spawn(): ChildProcess {
-    return spawn(process.execPath, [this.#options.pathOf(main)], {
+    const { pathOf, addon, mark } = this.#options;
+    return spawn(process.execPath, [pathOf(main), ...(addon === undefined ? [] : [addon])], {
       cwd: '/',
-      env: { [reaperMarkerName]: this.#options.mark },
-      stdio: ['ignore', 'ignore', 2, 'pipe'],
+      env: { ...processes.variables, [reaperMarkerName]: mark },
+      // On Windows, a read that waits on a plain pipe holds up the writes.
+      stdio: ['ignore', 'ignore', 2, 'overlapped'],
+      windowsHide: true,
       detached: true,
     });
   }

@@ -4,10 +4,10 @@
  */
 import { Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { ProcessTree } from '../reaper/tree-killer.ts';
-import { killOwnTree } from '../reaper/tree-killer.ts';
+import type { ProcessTree } from '../reaper/processes.ts';
+import { processes } from '../reaper/processes.ts';
 
-const killProcess = (): void => killOwnTree(workerData as ProcessTree);
+const killProcess = (): void => processes.killOwn(workerData as ProcessTree);
 
 const pipe = new Socket({ fd: 4, readable: true, writable: false });
 pipe.on('end', killProcess).on('close', killProcess).on('error', killProcess);

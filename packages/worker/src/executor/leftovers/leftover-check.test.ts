@@ -1,10 +1,8 @@
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import { virtualClock } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
-import { childrenOfThreads, Forks } from './forks.ts';
 import { LeftoverCheck } from './leftover-check.ts';
 import { Turn } from '../turn.ts';
 
@@ -53,20 +51,5 @@ describe('leftovers of a job', () => {
 
   it('include other unfinished writes, after a short delay', async () => {
     expect(await saidAtOnce(() => false)).toEqual([]);
-  });
-
-  it('may include a process after one was started, however many jobs started none before', () => {
-    // Other test files in this process may have children.
-    const others = new Set(childrenOfThreads(new Set()));
-    const forks = new Forks();
-    forks.settle();
-    const said: string[] = [];
-    const look = (): void => void said.push(forks.happened((pid) => others.has(pid), false) ? 'forked' : 'clean');
-    look();
-    look();
-    spawnSync('true');
-    look();
-    look();
-    expect(said).toEqual(['clean', 'clean', 'forked', 'clean']);
   });
 });

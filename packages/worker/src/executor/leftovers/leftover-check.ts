@@ -2,13 +2,14 @@ import { subscribe } from 'node:diagnostics_channel';
 import { syncBuiltinESMExports } from 'node:module';
 import type { Worker } from 'node:worker_threads';
 import type { Clock, Timer } from '@muster/rexi';
+import type { Forks, ProcessView } from '../../reaper/processes.ts';
+import { processes } from '../../reaper/processes.ts';
 import type { Verdict } from '../../wire/messages.ts';
 import type { Holder } from '../job-contexts.ts';
 import { currentHolder, isNoJob, outside, resumeTracking } from '../job-contexts.ts';
 import type { Turn } from '../turn.ts';
 import type { Follower } from './belongings.ts';
 import { Belongings } from './belongings.ts';
-import { Forks } from './forks.ts';
 import { Connections } from './connections.ts';
 import { followRequests } from './requests.ts';
 import type { Open } from './open-resources.ts';
@@ -55,7 +56,9 @@ export interface LeftoverOptions {
   /** Undefined: the jobs module is still loading. */
   readonly tenants: () => Tenants | undefined;
   /** Finds all processes that this one has started. */
-  readonly descendants: () => number[];
+  readonly descendants: (view: ProcessView) => number[];
+  /** User code has started a child that leads a group of its own. */
+  readonly detached?: (pid: number) => void;
   /** A look has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */
@@ -78,7 +81,7 @@ export class LeftoverCheck {
   readonly #keptWorkers: Set<Worker> = new Set();
   readonly #resources: OpenResources = new OpenResources();
   readonly #belongings: Belongings = new Belongings();
-  readonly #forks: Forks = new Forks();
+  readonly #forks: Forks = processes.forks();
   readonly #watchers: Watchers = new Watchers(this.#belongings);
   readonly #programs: Programs;
   readonly #connections: Connections;
@@ -96,11 +99,12 @@ export class LeftoverCheck {
   /** Bytes that had arrived on connections at the last look, if no job has run since. */
   #received: number | undefined;
   #programLooks = 0;
+  #programsSeenAt = -Infinity;
   /** The last job that has started something while its promises were not tracked. */
   #stray: Holder | undefined;
 
   constructor(options: LeftoverOptions) {
-    const { tenants, descendants } = options;
+    const { tenants, descendants, detached } = options;
     this.#options = options;
     this.#anybody = {
       title: 'a job',
@@ -118,7 +122,7 @@ export class LeftoverCheck {
         this.#lookAfter(lookMs.soon);
       },
     };
-    this.#programs = new Programs(descendants);
+    this.#programs = new Programs({ descendants, detached, started: () => this.#forks.note() });
     this.#connections = new Connections(this.#follower, this.#anybody, () => options.clock.now());
     subscribe('worker_threads', (made) => this.#followThread((made as { readonly worker: Worker }).worker));
   }
@@ -255,6 +259,9 @@ export class LeftoverCheck {
   }
 
   #lookAtPrograms(): string | undefined {
+    const now = this.#options.clock.now();
+    if (now - this.#programsSeenAt < processes.viewPauseMs) return undefined;
+    if (this.#programs.isDue) this.#programsSeenAt = now;
     const why = this.#programs.left(false);
     this.#programLooks = why === undefined ? 0 : this.#programLooks + 1;
     return this.#programLooks < maxProgramLooks ? undefined : why;
@@ -274,6 +281,7 @@ export class LeftoverCheck {
     if (holder !== undefined) this.#belongings.add({ holder, what: 'a thread', isOpen: () => worker.threadId !== -1 });
     const threads = isNoJob() ? this.#keptWorkers : this.#workers;
     threads.add(worker);
+    if (!isNoJob()) this.#forks.note();
     if (isNoJob()) this.#programs.followThread(worker, holder ?? jobsModule);
     worker.once('exit', () => threads.delete(worker));
   }

@@ -4,23 +4,29 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Worker } from 'node:worker_threads';
 import { isObject } from '@muster/rexi';
 import { markerName } from '../../reaper/markers.ts';
-import { descendantsOf, environmentOf, statOf } from '../../reaper/processes.ts';
+import type { ProcessView } from '../../reaper/processes.ts';
+import { processes } from '../../reaper/processes.ts';
 import type { Holder } from '../job-contexts.ts';
 import type { Follower } from './belongings.ts';
-import { childrenOfThreads } from './forks.ts';
 
 /** The variable that says who has started a program. Its descendants inherit it, and are found by it when they have left their parent. */
 const starterName = 'MUSTER_STARTED_BY';
-const starterIn = new RegExp(`\0${starterName}=(\\d+)\0`);
-
-const mainThread: ReadonlySet<string> = new Set([String(process.pid)]);
 
 /** The method of Node that starts a child. Its types do not contain it. */
-type Spawning = ChildProcess & { spawn(options: { envPairs?: string[] }): unknown };
+type Spawning = ChildProcess & { spawn(options: { envPairs?: string[]; detached?: boolean }): unknown };
+
+export interface ProgramsOptions {
+  /** Finds all processes that this one has started, however indirectly, and may throw. */
+  readonly descendants: (view: ProcessView) => number[];
+  /** Somebody starts a program. */
+  readonly started: () => void;
+  /** A child leads a group of its own. */
+  readonly detached?: ((pid: number) => void) | undefined;
+}
 
 /** The programs that user code has started. Those of the jobs module and of loaded values may stay. */
 export class Programs {
-  readonly #descendants: () => number[];
+  readonly #options: ProgramsOptions;
   /** Running children, by PID. */
   readonly #children: Map<number, Holder> = new Map();
   /** Holders that have started a program, by their number. They are forgotten after a search finds nothing of them. */
@@ -30,9 +36,8 @@ export class Programs {
   readonly #threads: Map<Worker, Holder> = new Map();
   #lastNumber = 0;
 
-  /** `descendants` finds all processes that this one has started, however indirectly, and may throw. */
-  constructor(descendants: () => number[]) {
-    this.#descendants = descendants;
+  constructor(options: ProgramsOptions) {
+    this.#options = options;
   }
 
   /** Whether programs may be running that are no leftovers. */
@@ -65,6 +70,7 @@ export class Programs {
   /** Follows all children from now on. `starter`: who starts one now, if that is known. */
   follow(follower: Pick<Follower, 'note'>, starter: () => Holder | undefined): void {
     const marked = (): { readonly holder: Holder; readonly number: number } | undefined => {
+      this.#options.started();
       const holder = starter();
       if (holder !== undefined) follower.note(holder, { what: 'starts programs' });
       return holder && { holder, number: this.#numberOf(holder) };
@@ -72,7 +78,7 @@ export class Programs {
     subscribe('child_process', (message) => {
       const { process: child } = message as { readonly process: Spawning };
       const mark = marked();
-      if (mark !== undefined) this.#followChild(child, mark.holder, mark.number);
+      this.#followChild(child, mark);
     });
     // These publish nothing, and may start a daemon.
     for (const name of ['spawnSync', 'execSync', 'execFileSync'] as const) {
@@ -107,16 +113,18 @@ export class Programs {
 
   /** The holder of each running descendant. Servers overwrite their environment, so their parent counts first. */
   #holders(): (Holder | undefined)[] {
+    const view = processes.view();
     const known = new Map<number, Holder>();
     const children = new Map(this.#children);
     // A thread of an ended job is a leftover itself.
     const ofThreads = this.#threadHolder;
-    if (ofThreads !== undefined) for (const pid of childrenOfThreads(mainThread)) children.set(pid, ofThreads);
-    for (const [child, holder] of children) for (const pid of [child, ...descendantsOf(child)]) known.set(pid, holder);
-    return this.#descendants().flatMap((pid) => {
-      const holder = known.get(pid) ?? this.#starters.get(Number(starterIn.exec(environmentOf(pid))?.[1]));
+    if (ofThreads !== undefined) for (const pid of view.childrenOfThreads()) children.set(pid, ofThreads);
+    for (const [child, holder] of children)
+      for (const pid of [child, ...view.descendantsOf(child)]) known.set(pid, holder);
+    return this.#options.descendants(view).flatMap((pid) => {
+      const holder = known.get(pid) ?? this.#starters.get(view.numberIn(pid, starterName) ?? 0);
       // One that has ended since it was listed has no environment any more.
-      return holder === undefined && (statOf(pid)?.resident ?? 0) === 0 ? [] : [holder];
+      return holder === undefined && view.hasEnded(pid) ? [] : [holder];
     });
   }
 
@@ -127,20 +135,22 @@ export class Programs {
     return number;
   }
 
-  #followChild(child: Spawning, holder: Holder, number: number): void {
+  #followChild(child: Spawning, mark: { readonly holder: Holder; readonly number: number } | undefined): void {
     const spawn = child.spawn.bind(child);
     child.spawn = (options) => {
       const { envPairs } = options;
       // An environment that the caller has made from nothing stays as it is.
-      if (envPairs?.some((pair) => pair.startsWith(`${markerName}=`)) === true)
+      if (mark !== undefined && envPairs?.some((pair) => pair.startsWith(`${markerName}=`)) === true)
         options.envPairs = [
           ...envPairs.filter((pair) => !pair.startsWith(`${starterName}=`)),
-          `${starterName}=${number}`,
+          `${starterName}=${mark.number}`,
         ];
       const result = spawn(options);
       const { pid } = child;
       if (pid === undefined) return result;
-      this.#children.set(pid, holder);
+      if (options.detached === true) this.#options.detached?.(pid);
+      if (mark === undefined) return result;
+      this.#children.set(pid, mark.holder);
       child.once('exit', () => this.#children.delete(pid));
       return result;
     };

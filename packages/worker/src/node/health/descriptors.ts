@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs';
 import type { Clock } from '@muster/rexi';
-import { ownFiles } from '../../reaper/processes.ts';
+import { processes } from '../../reaper/processes.ts';
 
 /** File descriptors that are reserved for kills, links and running jobs. */
 const reserve = 64;
@@ -22,7 +21,7 @@ export class Descriptors {
   #countedAt = -Infinity;
   #shortage: string | undefined;
 
-  constructor(clock: Clock, files: Files = { open: ownFiles, most: maxFiles() }) {
+  constructor(clock: Clock, files: Files = processes.ownFiles() ?? { open: () => 0, most: Infinity }) {
     this.#clock = clock;
     this.#files = files;
   }
@@ -48,15 +47,5 @@ export class Descriptors {
     } catch {
       return this.#files.most;
     }
-  }
-}
-
-/** The limit of open files for this process. Infinity: unknown. */
-function maxFiles(): number {
-  try {
-    const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1')) ?? [];
-    return soft === undefined ? Infinity : Number(soft);
-  } catch {
-    return Infinity;
   }
 }

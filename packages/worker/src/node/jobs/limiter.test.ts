@@ -350,11 +350,12 @@ describe('A job whose executors die', () => {
   });
 });
 
-describe('Without /proc', () => {
-  it('only the limits that need it are reported as unsupported', () => {
+describe('On a system that does not measure everything', () => {
+  it('only the limits that need the rest are reported as unsupported', () => {
     const limits = new Limits({ memory: 2 ** 30, rows: 5 }, { crowd: { limits: { cpu: 1, heap: 2 ** 25 } } });
     const entries = new JobsBench({ scripts: { hasty: scripts.hasty } }).executors.jobs.values();
-    expect(unenforced(limits.names(entries), '/nowhere')).toEqual(['memory', 'cpu']);
-    expect(unenforced(limits.names([]))).toEqual([]);
+    expect(unenforced(limits.names(entries), [])).toEqual(['memory', 'cpu']);
+    expect(unenforced(limits.names(entries), ['cpu'])).toEqual(['memory']);
+    expect(unenforced(limits.names([]), ['memory', 'cpu'])).toEqual([]);
   });
 });

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import type { JobEntry, Make } from '../../executor/executor.ts';
 import type { JobLimits } from '../../job/limits.ts';
 import { sampled, strictest } from '../../job/limits.ts';
@@ -37,14 +36,9 @@ export class Limits {
   }
 }
 
-/** The limits that cannot be enforced here, because processes cannot be inspected. */
-export function unenforced(names: ReadonlySet<string>, proc = '/proc'): string[] {
-  try {
-    readFileSync(`${proc}/self/stat`);
-    return [];
-  } catch {
-    return sampled.filter((name) => names.has(name));
-  }
+/** The limits that cannot be enforced by a system that measures only these things. */
+export function unenforced(names: ReadonlySet<string>, measures: readonly string[]): string[] {
+  return sampled.filter((name) => names.has(name) && !measures.includes(name));
 }
 
 /** The limits that are start options of an executor. */

@@ -16,8 +16,10 @@ export interface SamplerOptions {
 interface Watched {
   readonly executor: Executor;
   readonly limits: JobLimits;
-  /** CPU seconds that its executor had used before. */
-  readonly computed: number;
+  /** When the job began. */
+  readonly since: number;
+  /** CPU seconds that its executor had used before. Undefined: the system measures later, and the first result counts. */
+  computed: number | undefined;
 }
 
 /** Samples the executors of all jobs with process limits. It does nothing if there are none. */
@@ -38,8 +40,9 @@ export class Sampler {
   /** The job starts in this executor. */
   watch(job: Job, executor: Executor, limits: JobLimits): void {
     if (!isSampled(limits)) return;
-    const computed = limits.cpu === undefined ? 0 : (executor.usage()?.cpu ?? 0);
-    this.#watched.set(job, { executor, limits, computed });
+    const usage = limits.cpu === undefined ? undefined : executor.usage();
+    const computed = usage?.age === undefined ? (usage?.cpu ?? 0) : undefined;
+    this.#watched.set(job, { executor, limits, since: this.#options.clock.now(), computed });
     this.#timer ??= this.#options.clock.after(intervalMs, () => this.#sample());
   }
 
@@ -53,7 +56,7 @@ export class Sampler {
   breachOf(job: Job): Breach | undefined {
     const watched = this.#watched.get(job);
     const usage = watched?.executor.usage();
-    return watched && usage && breach(watched, usage);
+    return watched && usage && breach(watched, usage, this.#options.clock.now());
   }
 
   #sample(): void {
@@ -63,13 +66,17 @@ export class Sampler {
       const { executor } = watched;
       if (!seen.has(executor)) seen.set(executor, executor.usage());
       const usage = seen.get(executor);
-      const found = usage && breach(watched, usage);
+      const found = usage && breach(watched, usage, this.#options.clock.now());
       if (found !== undefined) this.#options.exceeded(job, found);
     }
   }
 }
 
-function breach({ limits, computed }: Watched, usage: Usage): Breach | undefined {
+function breach(watched: Watched, usage: Usage, now: number): Breach | undefined {
+  // What was measured before the job began may be another job's.
+  if ((usage.age ?? 0) > now - watched.since) return undefined;
+  const { limits } = watched;
+  const computed = (watched.computed ??= usage.cpu);
   const { memory } = limits;
   if (usage.starved === true && memory !== undefined)
     return { limit: 'memory', used: Math.max(memory, usage.memory), most: memory };

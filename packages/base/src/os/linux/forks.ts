@@ -15,6 +15,10 @@ export class Forks {
     this.#base = readStat();
   }
 
+  note(): void {
+    // The kernel counts.
+  }
+
   /** Whether the process has had children since the last look. One that has ended may have left others. */
   happened(isKept: (pid: number) => boolean, keepsThreads: boolean): boolean {
     // Read first, because processes that start meanwhile have a higher number.

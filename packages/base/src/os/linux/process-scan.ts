@@ -1,5 +1,5 @@
-import { allPids, inodeOf, isAlive, statOf } from './processes.ts';
-import type { ProcessStat } from './processes.ts';
+import { allPids, inodeOf, isAlive, statOf } from './proc.ts';
+import type { ProcessStat } from './proc.ts';
 
 interface OldProcess {
   /** The inode of its directory in /proc, which changes if the PID is reused. */

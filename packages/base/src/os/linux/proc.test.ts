@@ -1,6 +1,6 @@
 import { execSync, spawn } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
-import { environmentOf } from './processes.ts';
+import { environmentOf } from './proc.ts';
 
 it('The environment of a process is read while it starts one program after the other', () => {
   const lacking: number[] = [];

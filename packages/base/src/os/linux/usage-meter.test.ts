@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { startOf } from '../reaper/processes.ts';
+import { startOf } from './proc.ts';
 import { UsageMeter } from './usage-meter.ts';
 
 /** Bytes that the shell holds. */

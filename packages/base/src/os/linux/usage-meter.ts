@@ -1,7 +1,6 @@
-import { childrenOf, isAlive, openFilesOf, ownMemoryOf, statOf } from '../reaper/processes.ts';
-import type { ProcessStat } from '../reaper/processes.ts';
-import type { ProcessTree } from '../reaper/tree-killer.ts';
-import type { Usage } from '../executor/executor.ts';
+import { childrenOf, isAlive, openFilesOf, ownMemoryOf, statOf } from './proc.ts';
+import type { ProcessStat } from './proc.ts';
+import type { ProcessTree, TreeUsage } from '../processes.ts';
 
 /**
  * Measures the usage of a process and its descendants in /proc. A descendant that has left its parent still counts if it was seen
@@ -19,7 +18,7 @@ export class UsageMeter {
   }
 
   /** Undefined: the process is gone, or cannot be measured now. */
-  read(): Usage | undefined {
+  read(): TreeUsage | undefined {
     try {
       return this.#read();
     } catch {
@@ -27,7 +26,7 @@ export class UsageMeter {
     }
   }
 
-  #read(): Usage | undefined {
+  #read(): TreeUsage | undefined {
     const { pid, start } = this.#prey;
     const own = statOf(pid);
     if (own?.start !== start || !isAlive(own)) return undefined;

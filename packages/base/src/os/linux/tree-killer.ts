@@ -1,21 +1,9 @@
-import type { Clock } from '@muster/rexi';
+import type { Clock } from '../../seams.ts';
+import type { ProcessTree } from '../processes.ts';
 import { ProcessScan } from './process-scan.ts';
-import type { ExecutorGroups } from './groups.ts';
-import { isEmpty, killMembers, membersOf } from './groups.ts';
-import { childrenOf, descendantsOf, environmentOf, resetPriority, isAlive, renice, statOf } from './processes.ts';
-import type { ProcessStat } from './processes.ts';
-
-/**
- * A process with the marks that identify its descendants. Executors lead their own process group; what a previous node has left
- * may not.
- */
-export interface ProcessTree extends ExecutorGroups {
-  readonly pid: number;
-  /** Start time from /proc, see `ProcessStat`. */
-  readonly start: number;
-  /** `NAME=value` in the environment of the process and its descendants. */
-  readonly marker: string;
-}
+import { isEmpty, killMembers, membersOf } from './cgroups.ts';
+import { childrenOf, descendantsOf, environmentOf, resetPriority, isAlive, renice, statOf } from './proc.ts';
+import type { ProcessStat } from './proc.ts';
 
 interface Kill {
   readonly tree: ProcessTree;

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { ProcessScan } from './process-scan.ts';
-import { startOf } from './processes.ts';
+import { startOf } from './proc.ts';
 
 it('A process scan finds all processes that are young enough, whatever it remembers about older ones', () => {
   const scan = new ProcessScan();

@@ -1,0 +1,74 @@
+import { readFileSync } from 'node:fs';
+import type { Processes, ProcessTree, ProcessView } from '../processes.ts';
+import { childrenOfThreads, Forks } from './forks.ts';
+import { allPids, descendantsOf, environmentOf, isAlive, ownFiles, renice, startOf, statOf } from './proc.ts';
+import { findDescendants, killOwnTree, TreeKiller } from './tree-killer.ts';
+import { UsageMeter } from './usage-meter.ts';
+
+/** Linux tells everything in /proc, at once. */
+export function linuxProcesses(): Processes {
+  return {
+    abilities: () => ({
+      measures: readOr('/proc/self/stat') === undefined ? [] : ['memory', 'cpu', 'files', 'processes'],
+      sampleMs: 100,
+      finds: 'by cgroup if there is one, and by parent, process group and environment in /proc',
+      escapes: 'without cgroups, a process that detaches itself and clears its environment',
+    }),
+    leading: { detached: true, windowsHide: false },
+    variables: {},
+    writesDirectly: true,
+    adopt: ({ pid }, marker) => ({ pid, start: startOf(pid), marker }),
+    ownTree: (marker) => ({ pid: process.pid, start: startOf(process.pid), marker }),
+    detached: () => undefined,
+    killer: (clock) => new TreeKiller(clock),
+    killOwn: killOwnTree,
+    meter: (tree) => new UsageMeter(tree),
+    view: () => view,
+    viewPauseMs: 0,
+    forks: () => new Forks(),
+    marked,
+    renice,
+    ownFiles() {
+      const [, soft] = /^Max open files +(\d+)/m.exec(readOr('/proc/self/limits') ?? '') ?? [];
+      return soft === undefined ? undefined : { open: ownFiles, most: Number(soft) };
+    },
+    startOf,
+    // Start times count from the boot of the machine.
+    boot: () => readOr('/proc/sys/kernel/random/boot_id')?.slice(0, 8) ?? '00000000',
+    reside: async () => () => undefined,
+    async isRunning({ pid, start }) {
+      const stat = statOf(pid);
+      return stat !== undefined && isAlive(stat) && stat.start === start;
+    },
+    askToReload: async ({ pid }) => void process.kill(pid, 'SIGHUP'),
+    signals: { end: ['SIGTERM', 'SIGINT'], reload: 'SIGHUP' },
+  };
+}
+
+const view: ProcessView = {
+  membersOf: findDescendants,
+  descendantsOf,
+  childrenOfThreads: () => childrenOfThreads(new Set([String(process.pid)])),
+  numberIn(pid, variable) {
+    const [, value] = new RegExp(`\0${variable}=(\\d+)\0`).exec(environmentOf(pid)) ?? [];
+    return value === undefined ? undefined : Number(value);
+  },
+  hasEnded: (pid) => (statOf(pid)?.resident ?? 0) === 0,
+};
+
+function marked(variable: string, ending: string): ProcessTree[] {
+  const pattern = new RegExp(`\0(${variable}=[^\0]*${ending}(?:-\\d+)?)\0`);
+  return allPids().flatMap((pid) => {
+    const [, marker] = pattern.exec(environmentOf(pid)) ?? [];
+    const stat = marker === undefined ? undefined : statOf(pid);
+    return marker !== undefined && stat !== undefined && isAlive(stat) ? [{ pid, start: stat.start, marker }] : [];
+  });
+}
+
+function readOr(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,251 @@
+import { appendFileSync, readFileSync } from 'node:fs';
+import type { Clock } from '../../seams.ts';
+import { descendantsIn, notedForks, renice, send } from '../portable-processes.ts';
+import type { Processes, ProcessTree, ProcessView, TreeKiller, UsageMeter } from '../processes.ts';
+import type { Row } from './ps.ts';
+import { Ps } from './ps.ts';
+import type { Known } from './trees.ts';
+import { findTree, leadsGroup, wasThere } from './trees.ts';
+
+const sampleMs = 500;
+
+/** macOS has process groups, and `ps` for everything else. */
+export function macosProcesses(): Processes {
+  const ps = new Ps();
+  const samples = new Samples(ps);
+  const treeOf = (pid: number, marker: string, scratch: string): ProcessTree => {
+    return { pid, start: seconds(), marker, ledger: `${scratch}/.detached` };
+  };
+  return {
+    abilities: () => ({
+      measures: ['memory', 'cpu', 'processes'],
+      sampleMs,
+      finds: 'by process group, and by parent and environment with ps',
+      escapes: 'a process that has left both its group and its parent, if its environment is cleared or hidden',
+    }),
+    leading: { detached: true, windowsHide: false },
+    variables: { PATH: ps.path },
+    writesDirectly: true,
+    adopt: ({ pid }, marker, scratch) => treeOf(pid, marker, scratch),
+    ownTree: (marker, scratch) => treeOf(process.pid, marker, scratch),
+    detached: noteInLedger,
+    killer: (clock) => new PsKiller(ps, clock),
+    killOwn: (tree) => killOwn(ps, tree),
+    meter: (tree) => meterOf(samples, tree),
+    view: () => viewOf(ps.now()),
+    viewPauseMs: sampleMs,
+    forks: notedForks,
+    marked(variable, ending) {
+      const pattern = new RegExp(` (${variable}=\\S*${ending}(?:-\\d+)?) `);
+      return ps.now().flatMap(({ pid, start, words }) => {
+        const [, marker] = pattern.exec(words) ?? [];
+        return marker === undefined ? [] : { pid, start, marker };
+      });
+    },
+    renice,
+    ownFiles: () => undefined,
+    startOf: seconds,
+    boot: () => '00000000',
+    reside: async () => () => undefined,
+    isRunning: async ({ pid, start }) =>
+      (await ps.soon({ hasWords: false })).some((row) => row.pid === pid && wasThere(row, start)),
+    askToReload: async ({ pid }) => void process.kill(pid, 'SIGHUP'),
+    signals: { end: ['SIGTERM', 'SIGINT'], reload: 'SIGHUP' },
+  };
+}
+
+function seconds(): number {
+  return Math.floor(Date.now() / 1_000);
+}
+
+/** macOS hides the environment of its own programs, such as `sh`. Once their parent is dead, only this note tells whose they are. */
+function noteInLedger({ ledger }: ProcessTree, pid: number): void {
+  try {
+    if (ledger !== undefined) appendFileSync(ledger, `${pid} ${seconds()}\n`);
+  } catch {
+    // Its parent and its marker remain.
+  }
+}
+
+function readLedger({ ledger }: ProcessTree): Known {
+  try {
+    const notes = ledger === undefined ? [] : readFileSync(ledger, 'latin1').matchAll(/^(\d+) (\d+)\n/gm);
+    return new Map(Array.from(notes, ([, pid, time]) => [Number(pid), Number(time)]));
+  } catch {
+    return new Map(); // It has detached nothing.
+  }
+}
+
+function viewOf(table: readonly Row[]): ProcessView {
+  const rowOf = (pid: number): Row | undefined => table.find((row) => row.pid === pid);
+  return {
+    membersOf: (tree) => findTree(table, tree, readLedger(tree)).flatMap(({ pid }) => (pid === tree.pid ? [] : pid)),
+    descendantsOf: (pid) => descendantsIn(table, pid),
+    childrenOfThreads: () => [],
+    numberIn(pid, variable) {
+      const [, value] = new RegExp(` ${variable}=(\\d+) `).exec(rowOf(pid)?.words ?? '') ?? [];
+      return value === undefined ? undefined : Number(value);
+    },
+    hasEnded: (pid) => rowOf(pid) === undefined,
+  };
+}
+
+/** With their groups, which hold what they have started since the table was made. */
+function killOutsiders(found: readonly Row[], tree: ProcessTree): void {
+  for (const { pid, group } of found) if (group !== tree.pid) send(group === pid ? -pid : pid, 'SIGKILL');
+}
+
+/** Maximum number of searches before the process kills itself. */
+const maxSearches = 10;
+
+function killOwn(ps: Ps, tree: ProcessTree): void {
+  try {
+    const known = readLedger(tree);
+    for (let search = 0; search < maxSearches; search += 1) {
+      const outsiders = findTree(ps.now(), tree, known).filter(({ group }) => group !== tree.pid);
+      if (outsiders.length === 0) return;
+      killOutsiders(outsiders, tree);
+    }
+  } finally {
+    send(-tree.pid, 'SIGKILL');
+  }
+}
+
+interface Kill {
+  readonly tree: ProcessTree;
+  readonly known: Known;
+  readonly done: () => void;
+  failures: number;
+}
+
+/** The pause between two searches in ms. It doubles from the first value to the last. */
+const [firstPause, lastPause] = [20, 1_000];
+
+/** A group is killed after this time in ms, even if `ps` has not yet told who the children are. */
+const maxListingMs = 500;
+
+/** After so many failures of `ps`, the end of the group has to do. */
+const maxFailures = 8;
+
+/** Lists the descendants while their parents live, kills them, and looks again until none is left. All kills share the searches. */
+class PsKiller implements TreeKiller {
+  readonly #ps: Ps;
+  readonly #clock: Clock;
+  readonly #kills: Set<Kill> = new Set();
+  #pause: number = firstPause;
+  #isSearching = false;
+  #wake: (() => void) | undefined;
+
+  constructor(ps: Ps, clock: Clock) {
+    this.#ps = ps;
+    this.#clock = clock;
+  }
+
+  async kill(tree: ProcessTree): Promise<void> {
+    const late = this.#clock.after(maxListingMs, () => send(-tree.pid, 'SIGKILL'));
+    await new Promise<void>((done) => {
+      this.#kills.add({ tree, known: new Map(), done, failures: 0 });
+      this.#pause = firstPause;
+      this.#wake?.();
+      if (!this.#isSearching) void this.#searchUntilDone();
+    });
+    late.cancel();
+  }
+
+  died(): void {
+    // The next search is near, and one for all deaths is enough.
+  }
+
+  async #searchUntilDone(): Promise<void> {
+    this.#isSearching = true;
+    await new Promise<void>((go) => this.#clock.soon(go));
+    while (this.#kills.size > 0) {
+      // A table says nothing about kills that came after it was begun.
+      const kills = [...this.#kills];
+      const table = await this.#ps.soon({ hasWords: true }).catch(() => undefined);
+      for (const kill of kills) {
+        if (!(table === undefined ? killBlindly(kill) : killListed(kill, table))) continue;
+        this.#kills.delete(kill);
+        kill.done();
+      }
+      if (this.#kills.size > 0) await this.#rest();
+    }
+    this.#isSearching = false;
+  }
+
+  /** The clock's timers would not keep a reaper alive whose agent has gone. */
+  #rest(): Promise<void> {
+    const pause = this.#pause;
+    this.#pause = Math.min(2 * pause, lastPause);
+    return new Promise((go) => {
+      const timer = setTimeout(go, pause);
+      this.#wake = () => (clearTimeout(timer), go());
+    });
+  }
+}
+
+/** Returns whether nothing was left. The group comes last: otherwise its watchdog could not finish the work of a killer that dies. */
+function killListed({ tree, known }: Kill, table: readonly Row[]): boolean {
+  for (const [pid, time] of readLedger(tree)) if (!known.has(pid)) known.set(pid, time);
+  const found = findTree(table, tree, known);
+  killOutsiders(found, tree);
+  if (found.length > 0 && leadsGroup(table, tree)) send(-tree.pid, 'SIGKILL');
+  return found.length === 0;
+}
+
+function killBlindly(kill: Kill): boolean {
+  kill.failures += 1;
+  return !send(-kill.tree.pid, 'SIGKILL') && kill.failures >= maxFailures;
+}
+
+/** The latest table, for all meters. A new one is made only while somebody asks. */
+class Samples {
+  readonly #ps: Ps;
+  #latest: { readonly table: readonly Row[]; readonly at: number } = { table: [], at: -Infinity };
+  #nextAt = -Infinity;
+
+  constructor(ps: Ps) {
+    this.#ps = ps;
+  }
+
+  get latest(): { readonly table: readonly Row[]; readonly at: number } {
+    if (performance.now() >= this.#nextAt) void this.#take();
+    return this.#latest;
+  }
+
+  async #take(): Promise<void> {
+    const at = performance.now();
+    this.#nextAt = Infinity;
+    const table = await this.#ps.soon({ hasWords: false }).catch(() => undefined);
+    if (table !== undefined) this.#latest = { table, at };
+    this.#nextAt = Math.max(at + sampleMs, performance.now() + sampleMs / 2);
+  }
+}
+
+function meterOf(samples: Samples, tree: ProcessTree): UsageMeter {
+  const since = performance.now();
+  const known: Known = new Map();
+  /** `ps` forgets the time of a process that has ended, so what was last seen of it is kept. */
+  let cpuOf = new Map<number, number>();
+  let cpuOfEnded = 0;
+  return {
+    read() {
+      const { table, at } = samples.latest;
+      if (at < since) return { memory: 0, cpu: 0, files: 0, processes: 0, age: Infinity };
+      const all = findTree(table, tree, known);
+      const own = all.find(({ pid }) => pid === tree.pid);
+      if (own === undefined) return undefined;
+      const before = cpuOf;
+      cpuOf = new Map(all.map(({ pid, cpuSeconds }) => [pid, cpuSeconds]));
+      for (const [pid, cpu] of before) if (!cpuOf.has(pid)) cpuOfEnded += cpu;
+      return {
+        memory: all.reduce((sum, { resident }) => sum + resident, 0),
+        cpu: all.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, cpuOfEnded),
+        files: 0,
+        processes: all.length - 1,
+        isRunnable: own.isRunnable,
+        age: performance.now() - at,
+      };
+    },
+  };
+}

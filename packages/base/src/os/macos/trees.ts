@@ -1,0 +1,40 @@
+/** Which processes of a table belong to a tree. */
+import type { ProcessTree } from '../processes.ts';
+import type { Row } from './ps.ts';
+
+/** Start times are whole seconds, and some systems round twice. */
+const slackSeconds = 2;
+
+/**
+ * Whether this is the process that had its PID at a time, in seconds since the epoch. A successor has started later. So nobody has to
+ * ask `ps` when a process starts.
+ */
+export function wasThere({ start }: Row, time: number): boolean {
+  return start <= time + slackSeconds;
+}
+
+/** PIDs of a tree, each with a time at which it had them. */
+export type Known = Map<number, number>;
+
+/**
+ * The running processes of a tree: the known ones, those with its marker, those in its group, and all children and groups of these. They
+ * become known, so that they are found again when their parent has died.
+ */
+export function findTree(table: readonly Row[], tree: ProcessTree, known: Known = new Map()): Row[] {
+  const leads = leadsGroup(table, tree);
+  const isRoot = (row: Row): boolean =>
+    (row.pid === tree.pid && leads) ||
+    (row.group === tree.pid && leads) ||
+    wasThere(row, known.get(row.pid) ?? -Infinity) ||
+    row.words.includes(` ${tree.marker} `);
+  const found = new Set(table.filter(isRoot));
+  for (const { pid } of found) for (const row of table) if (row.parent === pid || row.group === pid) found.add(row);
+  known.clear();
+  for (const { pid, start } of found) known.set(pid, start);
+  return [...found];
+}
+
+/** Whether the group still belongs to this tree. Its number is not reused while the group has members. */
+export function leadsGroup(table: readonly Row[], { pid, start }: ProcessTree): boolean {
+  return table.every((row) => row.pid !== pid || wasThere(row, start));
+}

@@ -1,0 +1,143 @@
+/** Processes: how a system lists, measures and kills them. */
+import type { ChildProcess } from 'node:child_process';
+import type { Clock } from '../seams.ts';
+
+/** A process with the marks that identify its descendants. It is plain data, and means the same in every process of the machine. */
+export interface ProcessTree {
+  readonly pid: number;
+  /** Tells it from a later process with the same PID, see `Processes.startOf`. */
+  readonly start: number;
+  /** `NAME=value` in the environment of the process and its descendants. Unique. */
+  readonly marker: string;
+  /** Linux: its cgroup (v2). Windows: the name of its job object. Absent: it has none. */
+  readonly group?: string | undefined;
+  /** Linux: the cgroup that limits its memory: the same, or one of v1. */
+  readonly memory?: string | undefined;
+  /** macOS: the file in which it notes the children that it has detached. */
+  readonly ledger?: string | undefined;
+}
+
+export interface TreeKiller {
+  /** Kills a process tree, also if its first process has ended. Resolves when none of its processes is alive. */
+  kill(tree: ProcessTree): Promise<void>;
+  /** The first process of a tree has died, so the next search can start now. */
+  died(): void;
+}
+
+/** What a process and its descendants use. */
+export interface TreeUsage {
+  /** Bytes that are resident, with pages that several of its processes share counted for each of them. */
+  readonly memory: number;
+  /**
+   * Bytes that belong to its processes together: shared pages count once, and those of files, which the kernel can drop, not at all. To
+   * read it takes milliseconds. Absent: it is not known.
+   */
+  readonly ownMemory?: number | undefined;
+  /** Processor time in seconds since its start. */
+  readonly cpu: number;
+  /** Number of files that the first process has open. */
+  readonly files: number;
+  /** Number of other processes. */
+  readonly processes: number;
+  /** Whether its main thread runs, or waits for a processor. Default: no. */
+  readonly isRunnable?: boolean;
+  /** Milliseconds since the measuring began. Infinity: nothing is measured yet. Absent: it was measured now. */
+  readonly age?: number;
+}
+
+export interface UsageMeter {
+  /** Never waits. Undefined: the process is gone, or cannot be measured now. */
+  read(): TreeUsage | undefined;
+}
+
+/** One look at the processes of the machine. Use it at once. Its methods throw if the system cannot answer. */
+export interface ProcessView {
+  /** All running descendants of a tree, also those that have left their parent. */
+  membersOf(tree: ProcessTree): number[];
+  /** The descendants of a process whose parents are still alive. */
+  descendantsOf(pid: number): number[];
+  /** The children that other threads of this process than the main one have started. Empty if the system does not tell them apart. */
+  childrenOfThreads(): number[];
+  /** The value of a variable that holds a number. Undefined: it is not set, or cannot be read. */
+  numberIn(pid: number, variable: string): number | undefined;
+  hasEnded(pid: number): boolean;
+}
+
+/** Tells quickly whether this process may have started others. */
+export interface Forks {
+  /** What has ended so far does not count. */
+  settle(): void;
+  /** Node has started a program or a thread. */
+  note(): void;
+  /** Whether the process has had children since the last look. One that has ended may have left others. */
+  happened(isKept: (pid: number) => boolean, keepsThreads: boolean): boolean;
+}
+
+/** A running node, as other processes know it from its data directory. */
+export interface Resident {
+  readonly pid: number;
+  readonly start: number;
+  /** Random, in hexadecimal digits. */
+  readonly name: string;
+}
+
+export interface Abilities {
+  /** What `UsageMeter` measures. */
+  readonly measures: readonly ('memory' | 'cpu' | 'files' | 'processes')[];
+  /** Time between two measurements in ms. */
+  readonly sampleMs: number;
+  /** How descendants are found, for people. */
+  readonly finds: string;
+  /** What a kill misses, for people. */
+  readonly escapes: string;
+  /** Set if the system does less than it usually does. */
+  readonly warning?: string;
+}
+
+export interface Processes {
+  /** Of this process, after `useAddon`. */
+  abilities(): Abilities;
+  /** Present if the system needs native code for trees: loads it, and returns whether it could. */
+  readonly useAddon?: (path: string) => boolean;
+
+  /** Options of `spawn` for the first process of a tree. */
+  readonly leading: { readonly detached: boolean; readonly windowsHide: boolean };
+  /** Variables that a process needs to look at others. */
+  readonly variables: Readonly<Record<string, string>>;
+  /** Whether `writeSync` may be used on the descriptor of a socket that is also read. */
+  readonly writesDirectly: boolean;
+  /** Makes a tree of a child that was just started with `leading`. It must be killed in the end. `scratch`: its own folder. @throws */
+  adopt(child: ChildProcess & { readonly pid: number }, marker: string, scratch: string): ProcessTree;
+  /** The tree of this process, which its parent has adopted with the same arguments. */
+  ownTree(marker: string, scratch: string): ProcessTree;
+  /** This process has started a child that leads a group of its own. */
+  detached(own: ProcessTree, pid: number): void;
+
+  killer(clock: Clock): TreeKiller;
+  /** For a process that ends itself and cannot wait: kills its descendants, and then itself. */
+  killOwn(tree: ProcessTree): void;
+  meter(tree: ProcessTree): UsageMeter;
+  view(): ProcessView;
+  /** The least time between two regular views, in ms. */
+  readonly viewPauseMs: number;
+  forks(): Forks;
+  /** The trees of all processes whose value of a variable has this ending, or that and `-NUMBER`. */
+  marked(variable: string, ending: string): ProcessTree[];
+  /** Lowers the priority of a tree's first process, 0 to 19. Errors are ignored. */
+  renice(pid: number, niceness: number): void;
+  /** Number of open files of this process, and their limit. Undefined: not known. `open` throws if no descriptor is left to find out. */
+  ownFiles(): { readonly open: () => number; readonly most: number } | undefined;
+
+  /** A number that tells a running process from later ones with its PID. @throws the system's error */
+  startOf(pid: number): number;
+  /** Eight hexadecimal digits that change when start times lose their meaning. */
+  boot(): string;
+  /** From now on, until the returned function is called or the process ends, others find this node. */
+  reside(resident: Resident): Promise<() => void>;
+  /** @throws the system's error if that cannot be determined */
+  isRunning(resident: Resident): Promise<boolean>;
+  /** Makes the node's process emit `signals.reload`. */
+  askToReload(resident: Resident): Promise<void>;
+  /** The events of `process` that ask it to end, and to reload. */
+  readonly signals: { readonly end: readonly NodeJS.Signals[]; readonly reload: string };
+}
