@@ -4,16 +4,18 @@ import { Code } from './code-hash.ts';
 
 type Files = Readonly<Record<string, string>>;
 
-/** The hash of the export `a` of the first file. */
-function hashOf(files: Files): string | undefined {
+/** The first file is the jobs module. */
+function codeOf(files: Files): Code {
   const at = (path: string) => files[posix.relative('/', path)];
   return new Code({
     entry: `/${Object.keys(files)[0]}`,
     read: (path) => at(path) ?? '',
     resolve: (from, name) =>
       [posix.join(posix.dirname(from), name), `/node_modules/${name}.js`].find((path) => at(path) !== undefined),
-  }).hashOf('a');
+  });
 }
+
+const hashOf = (files: Files) => codeOf(files).hashOf('a');
 
 /** `«before|after»` marks what is edited. */
 function hashesOf(given: string | Files) {
@@ -66,6 +68,7 @@ describe('The code of a checkpoint has changed with', () => {
     ['a whole module', { 'j.mjs': `import * as m from './m.mjs'; ${a('m[args]')}`, 'm.mjs': 'export const x = «1|2»' }],
     ['a file that it imports itself', { 'j.mjs': a(`import('./m.mjs').then(f)`), 'm.mjs': 'export let x = «1|2»' }],
     ['a script that it imports', { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': 'await query("«A|B»")' }],
+    ['a script whose name has backticks', { 'j.mjs': a('await import(`./m.mjs`)'), 'm.mjs': 'query("«A|B»")' }],
     ['a script that also exports', { 'j.mjs': a(`await import('./m.mjs')`), 'm.mjs': 'export let x; query("«A|B»")' }],
     [
       'a script of a script',
@@ -133,6 +136,15 @@ describe('The code of a checkpoint has changed with', () => {
     const [before, after] = hashesOf(files);
     expect(after).not.toBe(before);
   });
+});
+
+it.each([
+  [`ctx.isDryRun || (await import('./m.mjs'))`, true],
+  [`args.isDue && require('./m.mjs')`, true],
+  [`cached ??= await import('./m.mjs')`, false],
+  [`const { f } = await import('./m.mjs')`, false],
+])('Whether %s runs a script is %s', (body, runsScripts) => {
+  expect(codeOf({ 'j.mjs': a(body), 'm.mjs': 'query()' }).runsScripts('a')).toBe(runsScripts);
 });
 
 describe('The code of a checkpoint has not changed with', () => {

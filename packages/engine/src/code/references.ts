@@ -34,6 +34,7 @@ function fileOf(node: Syntax, loaders: Loaders): string | undefined {
   if (!isLoad(node, loaders)) return undefined;
   const source = node.source ?? node.arguments?.[0];
   if (source?.type === 'Literal') return String(source.value);
+  if (source?.quasis?.length === 1) return String(source.quasis[0]?.value);
   const url = source?.property?.name === 'href' ? source.object : source;
   const [name, base] = url?.callee?.name === 'URL' ? (url.arguments ?? []) : [];
   const isOwn = base?.object?.type === 'MetaProperty' && name?.type === 'Literal';
@@ -50,8 +51,9 @@ export function* scriptsIn(node: Syntax, loaders: Loaders, isLate: boolean = fal
     const name = fileOf(node, loaders);
     yield name === undefined ? undefined : { is: node.source === undefined ? 'require' : 'import', name, path: [] };
   }
+  const assigned = node.type === 'LogicalExpression' ? undefined : (node.init ?? node.right);
   // The members of `import()` without `await` are those of a promise.
-  const taken = node.init ?? node.right ?? (node.object?.type === 'ImportExpression' ? undefined : node.object);
+  const taken = assigned ?? (node.object?.type === 'ImportExpression' ? undefined : node.object);
   for (const child of childrenOf(node))
     if (child !== taken || !isLoad(child.argument ?? child, loaders))
       yield* scriptsIn(child, loaders, isLate || isFunction(node));

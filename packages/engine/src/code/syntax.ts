@@ -16,6 +16,7 @@ export interface Syntax {
   readonly elements?: readonly (Syntax | null)[];
   readonly params?: readonly Syntax[];
   readonly properties?: readonly Syntax[];
+  readonly quasis?: readonly Syntax[];
   readonly specifiers?: readonly Syntax[];
   readonly argument?: Syntax;
   readonly callee?: Syntax;

@@ -17,7 +17,7 @@ const copied = /\.(?:[cm]?[jt]s|json)$/;
  * comments or strings do no harm.
  */
 const importPattern =
-  /\b(?:from\s*|import\s*(?:\(\s*(?:new URL\(\s*)?(?=["']\.))?|(require)\s*\(\s*)(["'])([^"'\n]+)\2/g;
+  /\b(?:from\s*|import\s*(?:\(\s*(?:new URL\(\s*)?(?=["'`]\.))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\2/g;
 
 /** Only ES modules contain these. */
 const esmPattern = /(?:^|[;}])\s*(?:import|export)\b/m;
