@@ -53,6 +53,8 @@ export interface Conflict {
 export interface EngineErrorContext {
   readonly detail?: string | undefined;
   readonly conflicts?: readonly Conflict[] | undefined;
+  /** Advice in the place of the usual one. */
+  readonly todo?: string | undefined;
   readonly cause?: unknown;
 }
 
@@ -70,7 +72,8 @@ export class EngineError extends MusterError<EngineErrorCode> {
 
   constructor(code: EngineErrorCode, context: EngineErrorContext = {}) {
     const { detail, conflicts = [] } = context;
-    const { says, todo } = engineCodes[code];
+    const { says } = engineCodes[code];
+    const todo = context.todo ?? engineCodes[code].todo;
     // The detail of a wrong argument says all that there is to say.
     const isWhole = code === 'bad_options' && detail !== undefined;
     const sentence = isWhole ? detail : `${says}${detail === undefined ? '' : `: ${detail}`}`;

@@ -45,7 +45,7 @@ export interface ExecuteOptions extends PlanOptions {
   readonly stopOnError?: boolean | undefined;
   /** Checkpoints that run at the same time. Default 8. */
   readonly concurrency?: number | undefined;
-  /** Take the run from a process that still has it. Default: false. */
+  /** Take the run from a process that still has it. A dry run never does. Default: false. */
   readonly takeOver?: boolean | undefined;
   /** Asked before anything is undone. Unless it answers true, the execution ends as `cancelled`, and nothing has changed. */
   readonly confirm?: ((plan: Plan) => boolean | Promise<boolean>) | undefined;
@@ -138,11 +138,18 @@ export class Engine extends Run {
    * What `execute` would do, and why. It runs nothing.
    * @example
    * console.log(String(await engine.plan({ from: 'install' })));
-   * @throws EngineError `bad_options`, `changed`
+   * @throws EngineError `bad_options`, `changed`, `unknown_run`
    */
   async plan(options: PlanOptions = {}): Promise<Plan> {
     checkOptions(options, rules, { of: 'plan' });
+    if (options.backTo !== undefined) await this.#checkKnown();
     return this.#plan(await this.#survey(await this.facts()), options);
+  }
+
+  /** Asks before the run is taken, which would store a run of this name. @throws EngineError `unknown_run` */
+  async #checkKnown(): Promise<void> {
+    const { status, completed } = await this.overview();
+    if (status === 'unknown' && completed.length === 0) throw new EngineError('unknown_run', { detail: this.run });
   }
 
   async #plan(survey: Survey, options: PlanOptions, signal?: AbortSignal): Promise<Plan> {
@@ -161,7 +168,7 @@ export class Engine extends Run {
 
   /**
    * Lets a completed checkpoint stay completed as it is registered now, or although it is not registered any more.
-   * @throws EngineError `bad_options` if it is not completed, `busy`
+   * @throws EngineError `bad_options` if it is not completed, `busy`, `unknown_run`
    */
   async accept(name: string): Promise<void> {
     await this.#amend(name, false);
@@ -177,6 +184,7 @@ export class Engine extends Run {
 
   async #amend(name: string, completes: boolean): Promise<void> {
     this.#idle();
+    if (!completes) await this.#checkKnown();
     const { owner, taken } = await Ownership.take({ cluster: this.#cluster, run: this.run, clock: this.clock });
     try {
       const survey = await this.#survey(taken);
@@ -196,7 +204,7 @@ export class Engine extends Run {
   }
 
   /** The pause that the last execution has not reached, unless it is before the checkpoint that is `done` now. */
-  async #pauseAhead(done: string | undefined): Promise<string | undefined> {
+  async #pauseAhead(done?: string): Promise<string | undefined> {
     const { pauseBefore } = (await listRuns(this.#cluster)).find(({ name }) => name === this.run) ?? {};
     return pauseBefore === done ? undefined : pauseBefore;
   }
@@ -231,8 +239,9 @@ export class Engine extends Run {
     const { dryRun: isDryRun = false, stopOnError = true, concurrency = 8, takeOver = false, confirm } = options;
     const { signal } = orders.cancel;
     const place = { run: this.run, cluster: this.#cluster, clock: this.clock, isDryRun };
+    if (options.backTo !== undefined) await this.#checkKnown();
     const { owner, taken } = await Ownership.take({
-      ...{ ...place, isForced: takeOver, signal },
+      ...{ ...place, isForced: takeOver && !isDryRun, signal },
       onOrder: (order) => pass(order, orders),
       onLoss: (error) => orders.conductor?.abandon(error),
     });
@@ -264,11 +273,14 @@ export class Engine extends Run {
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
       await conductor.begin();
-      const listed = (isDryRun ? Promise.resolve() : this.#list('running', options.pauseBefore)).then(accept);
+      // Going back comes no nearer to an earlier pause.
+      const isBack = options.backTo !== undefined && !isDryRun;
+      const ahead = isBack ? this.#pauseAhead() : options.pauseBefore;
+      const listed = (isDryRun ? Promise.resolve() : this.#list('running', ahead)).then(accept);
       const ended = async (status: RunStatus): Promise<void> => {
         await listed;
         const isThere = status === 'paused' && handle.view.steps.every(({ state }) => state !== 'waiting');
-        await this.#list(status, isThere ? undefined : options.pauseBefore);
+        await this.#list(status, isThere && !isBack ? undefined : ahead);
       };
       const result = await conductor.run(ended);
       await listed;

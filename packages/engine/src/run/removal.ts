@@ -28,7 +28,8 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
     ...{ cluster, run, clock },
     onOrder: ({ is }) =>
       void (
-        is === 'cancel' && cancel.abort(new EngineError('cancelled', { detail: 'its removal has to be repeated' }))
+        is === 'cancel' &&
+        cancel.abort(new EngineError('cancelled', { todo: 'Remove it again to finish its removal.' }))
       ),
     onLoss: (error) => cancel.abort(error),
   });
@@ -78,7 +79,11 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
         onNotice: () => undefined,
       });
       signal.throwIfAborted();
-      if (ended.is === 'failed') throw new EngineError('failed', { detail: `${attempt.checkpoint}: ${ended.message}` });
+      if (ended.is === 'failed')
+        throw new EngineError('failed', {
+          detail: `${attempt.checkpoint}: ${ended.message}`,
+          todo: 'Correct the cause, and remove the run again.',
+        });
     }
     await client.value('remove', { fence: owner.fence });
   } finally {

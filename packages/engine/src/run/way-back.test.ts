@@ -6,6 +6,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
+import { listRuns, Run } from './run.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'muster-way-back-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -19,7 +20,7 @@ function world() {
     hang: checkpoint((_, ctx) => (said.push('hang'), once(ctx.signal, 'abort'))),
   };
   const cluster = clusterHere(jobs, dir);
-  return { said, open: () => new Engine(cluster, { run: 'test' }) };
+  return { said, cluster, open: () => new Engine(cluster, { run: 'test' }) };
 }
 
 describe('A resource', () => {
@@ -46,6 +47,42 @@ describe('A resource', () => {
     await vi.waitFor(() => expect(said).toContain('hang'), { interval: 5, timeout: 30_000 });
     await engine.cancel();
     expect(await ended).toContain('cancelled');
+  });
+});
+
+describe('A run', () => {
+  it('keeps a pause that it has not reached when it goes back', async () => {
+    const { cluster, open } = world();
+    const engine = open().register('keep').register('fail').register('say');
+    await engine.execute({ pauseBefore: 'say' }).done;
+    await engine.execute({ backTo: 'keep' }).done;
+    expect(await listRuns(cluster)).toMatchObject([{ status: 'paused', pauseBefore: 'say' }]);
+  });
+
+  it('that is unknown cannot go back or accept a change, and stays unknown', async () => {
+    const { cluster, open } = world();
+    const engine = open().register('keep');
+    const unknown = { code: 'unknown_run' };
+    await expect(engine.plan({ backTo: 'keep' })).rejects.toMatchObject(unknown);
+    await expect(engine.execute({ backTo: 'keep' }).done).rejects.toMatchObject(unknown);
+    await expect(engine.accept('keep')).rejects.toMatchObject(unknown);
+    await expect(new Run(cluster, { run: 'test' }).log()).rejects.toMatchObject(unknown);
+  });
+
+  it('is not taken from its execution by a dry run', async () => {
+    const { said, open } = world();
+    const real = open().register('hang').execute();
+    await vi.waitFor(() => expect(said).toContain('hang'), { interval: 5, timeout: 30_000 });
+    const dry = open().register('say').execute({ dryRun: true, takeOver: true });
+    await expect(dry.done).rejects.toMatchObject({ code: 'busy' });
+    await real.cancel();
+    expect((await real.done).status).toBe('cancelled');
+  });
+
+  it('whose removal has failed is to be removed again, not executed', async () => {
+    const engine = world().open().resource('db', { snapshot: 'keep', restore: 'say', discard: 'fail' });
+    await engine.register('keep', { resources: ['db'] }).execute().done;
+    await expect(engine.remove()).rejects.toThrow('remove the run again');
   });
 });
 
