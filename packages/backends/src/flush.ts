@@ -1,18 +1,30 @@
-import { open, realpath, stat } from 'node:fs/promises';
+import { realpath, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { retry, systemClock, systemEntropy } from '@muster/base';
+import { os } from '@muster/base/os';
 
-/** Errors of file systems that cannot flush a directory, such as some of the network. They offer nothing better. */
-const unsupported: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
-const forbidden: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM']);
+const forbidden: ReadonlySet<unknown> = new Set(['EACCES', 'EPERM', 'EBUSY', 'EROFS']);
 
 /** Waits until the disk has the bytes of a file, or the names in a directory. */
-export async function flush(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync().catch(unless(unsupported));
-  } finally {
-    await handle.close();
-  }
+export function flush(path: string): Promise<void> {
+  return os.files.flush(path);
+}
+
+/** Tries again for some seconds while the system says that somebody has a file open, as only Windows does. */
+export function whenFree<T>(work: () => Promise<T>): Promise<T> {
+  return retry(work, {
+    clock: systemClock,
+    entropy: systemEntropy,
+    holdsProcess: true,
+    backoff: { first: 2, max: 100 },
+    isTemporary: (error, attempt) => attempt < 100 && os.files.isBusy(error),
+  });
+}
+
+/** Gives a flushed file the name of another in the same directory, and waits until the disk knows. */
+export async function replaceFile(draft: string, path: string): Promise<void> {
+  await whenFree(() => rename(draft, path));
+  await flush(dirname(path));
 }
 
 /**

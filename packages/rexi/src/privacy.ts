@@ -7,13 +7,15 @@ import { ClusterError } from '@muster/base';
  * Who can read a file or enter a directory:
  * - `private`: nobody who should not. Container platforms mount secrets that belong to root and have mode 0440, 0444 or 0644; nobody else is
  *   in the container.
- * - `doubtful`: others than its owner, and this process cannot change that.
+ * - `doubtful`: others than its owner, and this process cannot change that. On Windows: whatever lies outside the user's profile.
  * - `group`, `open`: its group, or all users. `chmod` would help.
  */
 export type Privacy = 'private' | 'doubtful' | 'group' | 'open';
 
 export function privacyOf(path: string, { mode, uid }: Pick<Stats, 'mode' | 'uid'>): Privacy {
-  if ((mode & 0o077) === 0 || os.name === 'windows') return 'private';
+  const isSheltered = os.files.isSheltered(path);
+  if (isSheltered !== undefined) return isSheltered ? 'private' : 'doubtful';
+  if ((mode & 0o077) === 0) return 'private';
   const isChangeable = canChange(path, mode);
   // Root can change every file that is not on a read-only mount. It tells a mounted secret by that nobody may write to it.
   const isMounted = uid === 0 && (mode & 0o022) === 0 && (!isChangeable || (mode & 0o222) === 0);
@@ -53,7 +55,7 @@ export function readSecretFile(path: string): string {
     const privacy = privacyOf(path, found);
     const mode = `mode ${(found.mode & 0o777).toString(8).padStart(4, '0')}`;
     if (privacy === 'open') throw bad(`All users can read the secret in ${path} (${mode}); run: chmod 600 ${path}`);
-    if (privacy !== 'private') warnOnce(path, `Not only its owner can read the secret in ${path} (${mode}).`);
+    if (privacy !== 'private') warnOfOthers(path, `Not only its owner can read the secret in ${path} (${mode}).`);
     return readFileSync(path, 'utf8');
   } catch (error) {
     if (error instanceof ClusterError) throw error;
@@ -64,10 +66,16 @@ export function readSecretFile(path: string): string {
 const warned: Set<string> = new Set();
 
 /** Warns once of each path, since certificates are read again and again. */
-export function warnOnce(path: string, text: string): void {
+export function warnOnce(path: string, text: string, code: string = 'MUSTER_PRIVACY'): void {
   if (warned.has(path)) return;
   warned.add(path);
-  process.emitWarning(text, { code: 'MUSTER_PRIVACY' });
+  process.emitWarning(text, { code });
+}
+
+/** Warns of a path that is not private. `text` is for systems whose modes tell. */
+export function warnOfOthers(path: string, text: string): void {
+  const outside = `${path} is outside your user profile, so other users may be able to read and change it. Move it there, or check it with icacls.`;
+  warnOnce(path, os.files.isSheltered(path) === undefined ? text : outside);
 }
 
 function bad(message: string, cause?: unknown): ClusterError {

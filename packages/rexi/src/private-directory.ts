@@ -1,7 +1,7 @@
 import { lstat } from 'node:fs/promises';
 import { ClusterError } from '@muster/base';
 import { makeDirectory } from './make-directory.ts';
-import { isOfFsGroup, ownUser, privacyOf, warnOnce } from './privacy.ts';
+import { isOfFsGroup, ownUser, privacyOf, warnOfOthers, warnOnce } from './privacy.ts';
 
 /**
  * Creates a directory that only its owner can access, unless it exists. Volumes of container platforms belong to root,
@@ -25,7 +25,10 @@ export async function privateDirectory(path: string): Promise<void> {
   }
   if (privacy === 'group' || privacy === 'open') throw refused(path, `is open to others; run: chmod 700 ${path}`);
   if (privacy === 'doubtful')
-    warnOnce(path, `Not only this user can enter the directory ${path}; a new directory inside it would be private.`);
+    warnOfOthers(
+      path,
+      `Not only this user can enter the directory ${path}; a new directory inside it would be private.`,
+    );
 }
 
 function refused(path: string, why: string): ClusterError {

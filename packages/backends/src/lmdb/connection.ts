@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
+import { os } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
 import { flush, flushPath } from '../flush.ts';
 import { importPeer } from '../import-peer.ts';
@@ -23,15 +24,21 @@ export class LmdbConnection {
   // oxlint-disable-next-line no-restricted-globals -- it is in the lock file
   readonly pid: number = process.pid;
   readonly #shared: SharedDatabase;
-  /** This user wants flushes, and shares the database with one who has opened it without. */
+  /**
+   * This user wants flushes, and LMDB's are not enough: it shares the database with one who has opened it without, or the page that ends a
+   * commit, which LMDB only writes through, may stay in the cache of the drive.
+   */
   readonly #mustFlush: boolean;
+  /** The end of the latest flush, and the one that has not begun yet. */
+  #flushing: Promise<unknown> = Promise.resolve();
+  #nextFlush: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   private constructor(shared: SharedDatabase, { path, fsync }: DatabaseOptions) {
     this.path = path;
     this.database = shared.database;
     this.#shared = shared;
-    this.#mustFlush = fsync && !shared.fsync;
+    this.#mustFlush = fsync && !(shared.fsync && os.files.writesThrough);
   }
 
   /**
@@ -61,7 +68,7 @@ export class LmdbConnection {
     try {
       reserve.take(change);
       const isWritten = await gate.write(write);
-      if (this.#mustFlush) await flush(this.path);
+      if (this.#mustFlush) await this.#flush();
       return isWritten;
     } catch (error) {
       // The reason is in a promise, which would end the process if nobody handled it.
@@ -71,6 +78,14 @@ export class LmdbConnection {
     } finally {
       reserve.done(change);
     }
+  }
+
+  /** Commits share a flush, but only one that begins after them. */
+  #flush(): Promise<void> {
+    if (this.#nextFlush !== undefined) return this.#nextFlush;
+    const next = this.#flushing.then(() => ((this.#nextFlush = undefined), flush(this.path)));
+    this.#flushing = next.catch(() => undefined);
+    return (this.#nextFlush = next);
   }
 
   /** Makes room for a later write, and keeps it until the returned function is called. @throws BackendError `full`, `refused` */

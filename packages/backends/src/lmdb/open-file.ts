@@ -1,6 +1,7 @@
-import { constants, platform } from 'node:os';
+import { constants } from 'node:os';
 import type * as Lmdb from 'lmdb';
 import { retry, systemClock, systemEntropy } from '@muster/base';
+import { os } from '@muster/base/os';
 import { BackendError } from '../backend-error.ts';
 import { checkRoomForReader, makeRoom, maxReaders } from './lock-file.ts';
 
@@ -63,7 +64,8 @@ async function openLikeOtherThreads(library: typeof Lmdb, options: DatabaseOptio
 /** In two steps, because the library's `open` keeps the file open for good if the second one fails. */
 async function openOnce(library: typeof Lmdb, options: DatabaseOptions): Promise<OpenFile> {
   const { path, fsync, useVersions = false } = options;
-  const flushes = { noSync: !fsync, overlappingSync: fsync && platform() !== 'win32' };
+  // Where a flush has to follow each commit, LMDB must have written all of it by then.
+  const flushes = { noSync: !fsync, overlappingSync: fsync && os.files.writesThrough };
   const settings = { ...flushes, path, encoding: 'binary', maxReaders, useVersions, isRoot: true } as const;
   const Store = library.openAsClass({ ...settings }) as unknown as StoreClass;
   try {

@@ -1,7 +1,10 @@
 /* oxlint-disable no-restricted-globals -- the shell around what a checkpoint and its commands print */
 import { ChildProcess, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
-import { Worker } from 'node:worker_threads';
+import type * as net from 'node:net';
+import { Worker, type MessagePort } from 'node:worker_threads';
+import { systemEntropy } from '@muster/base';
+import { os } from '@muster/base/os';
 import { causesOf, shown } from './failure.ts';
 import { masked } from './mask.ts';
 import type { Spool } from './spool.ts';
@@ -36,22 +39,22 @@ function splitter(forms: readonly string[], take: (lines: readonly string[]) => 
   return { add, flush };
 }
 
-interface RelayData {
-  readonly pipe: number;
+interface RelayData<Pipe> {
+  readonly pipe: Pipe;
   readonly file: number;
   readonly forms: readonly string[];
   /** The number of the last request to empty the pipe, that of the last answer, whether it is the last, and the lost lines. */
   readonly shared: Int32Array;
 }
 
-/** The thread that copies the pipe to the spool. It gets the source of this function, which must use nothing around it. */
-function relay(
-  { pipe, file, forms, shared }: RelayData,
-  { readSync, writeFileSync }: typeof fs,
+/** Makes lines of the spool from what commands print. A thread gets the source of this function and the next two, which must use nothing around them. */
+function spooler(
+  { file, forms, shared }: RelayData<unknown>,
+  { writeFileSync }: typeof fs,
   split: typeof splitter,
   mask: typeof masked,
-): void {
-  const lines = split(forms, (texts) => {
+): Splitter {
+  return split(forms, (texts) => {
     const line = (text: string): string =>
       `${JSON.stringify({ time: Date.now(), level: 'info', message: mask(text, forms) })}\n`;
     try {
@@ -60,6 +63,10 @@ function relay(
       Atomics.add(shared, 3, texts.length);
     }
   });
+}
+
+/** The thread that copies a pipe of `mkfifo` to the spool. */
+function relay({ pipe, shared }: RelayData<number>, lines: Splitter, { readSync }: typeof fs): void {
   const buffer = new Uint8Array(2 ** 20);
   const copy = (): number => {
     try {
@@ -83,6 +90,27 @@ function relay(
   }
 }
 
+/** The same for a pipe of Windows, which cannot be read without waiting. A message tells of each request. */
+function servePipe(
+  { pipe, shared }: RelayData<string>,
+  lines: Splitter,
+  { createServer }: typeof net,
+  port: MessagePort,
+): void {
+  const answer = (): void => {
+    const asked = Atomics.load(shared, 0);
+    if (Atomics.load(shared, 2) === 1) lines.flush(true);
+    Atomics.store(shared, 1, asked);
+    Atomics.notify(shared, 1);
+  };
+  const idle = setTimeout(() => lines.flush(false), 1_000);
+  const server = createServer((socket) => {
+    server.close();
+    socket.on('data', (chunk) => (lines.add(chunk), idle.refresh()));
+  });
+  server.listen(pipe, () => (answer(), port.on('message', answer)));
+}
+
 /** Milliseconds that the thread may take for an answer. */
 const patience = 10_000;
 
@@ -93,43 +121,73 @@ const patience = 10_000;
 class Pipe {
   /** For commands. */
   readonly input: number;
-  readonly #output: number;
+  /** Undefined: the thread has made the pipe, and is its server. */
+  readonly #output: number | undefined;
   readonly #shared: Int32Array = new Int32Array(new SharedArrayBuffer(16));
   readonly #thread: Worker;
   #isBroken: boolean = false;
 
   /** @throws the system's error */
   constructor(spool: Spool) {
-    const file = spool.open();
+    const data = { file: spool.open(), forms: spool.forms, shared: this.#shared };
+    if (os.files.pipes === 'served') {
+      const [pipe] = os.sockets.pathsOf(Buffer.from(systemEntropy.bytes(16)).toString('hex'));
+      Atomics.store(this.#shared, 0, 1);
+      this.#thread = this.#start({ ...data, pipe }, servePipe, "require('node:net'), threads.parentPort");
+      try {
+        this.#awaitAnswer(1);
+        this.input = fs.openSync(pipe, fs.constants.O_WRONLY);
+      } catch (error) {
+        void this.#thread.terminate();
+        throw error;
+      }
+      return;
+    }
     const path = `${spool.path}-pipe`;
     spawnSync('mkfifo', ['-m', '600', path], { stdio: 'ignore' });
     this.#output = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
     this.input = fs.openSync(path, fs.constants.O_WRONLY);
     fs.rmSync(path);
-    const workerData: RelayData = { pipe: this.#output, file, forms: spool.forms, shared: this.#shared };
-    const tools = `require('node:fs'), ${String(splitter)}, ${String(masked)}`;
-    const source = `(${String(relay)})(require('node:worker_threads').workerData, ${tools})`;
-    this.#thread = new Worker(source, { eval: true, workerData, execArgv: [], env: {} });
-    this.#thread.on('error', () => (this.#isBroken = true));
+    this.#thread = this.#start({ ...data, pipe: this.#output }, relay, 'fs');
+  }
+
+  #start(workerData: RelayData<unknown>, main: typeof relay | typeof servePipe, tools: string): Worker {
+    const source = `const [threads, fs] = [require('node:worker_threads'), require('node:fs')];
+      const lines = (${String(spooler)})(threads.workerData, fs, ${String(splitter)}, ${String(masked)});
+      (${String(main)})(threads.workerData, lines, ${tools})`;
+    const thread = new Worker(source, { eval: true, workerData, execArgv: [], env: {} });
+    return thread.on('error', () => (this.#isBroken = true));
   }
 
   /** Returns when the spool has what commands have printed so far. False: the thread does not answer. */
   empty(isLast: boolean = false): boolean {
     const shared = this.#shared;
     if (this.#isBroken || Atomics.load(shared, 2) === 1) return false;
+    const isServed = this.#output === undefined;
+    try {
+      // This returns when the thread has read all that is in the pipe.
+      if (isServed) fs.fsyncSync(this.input);
+    } catch {
+      this.#isBroken = true;
+    }
     const asked = Atomics.add(shared, 0, 1) + 1;
     if (isLast) Atomics.store(shared, 2, 1);
-    Atomics.notify(shared, 0);
-    for (let seen; !this.#isBroken && (seen = Atomics.load(shared, 1)) !== asked;)
-      this.#isBroken = Atomics.wait(shared, 1, seen, patience) === 'timed-out';
+    if (isServed) this.#thread.postMessage(undefined, []);
+    else Atomics.notify(shared, 0);
+    this.#awaitAnswer(asked);
     return !this.#isBroken;
+  }
+
+  #awaitAnswer(asked: number): void {
+    for (let seen; !this.#isBroken && (seen = Atomics.load(this.#shared, 1)) !== asked;)
+      this.#isBroken = Atomics.wait(this.#shared, 1, seen, patience) === 'timed-out';
   }
 
   /** Resolves with the number of lines that could not be written. */
   async close(): Promise<number> {
     this.empty(true);
     await this.#thread.terminate();
-    for (const end of [this.input, this.#output]) fs.closeSync(end);
+    for (const end of [this.input, this.#output]) if (end !== undefined) fs.closeSync(end);
     return Atomics.load(this.#shared, 3);
   }
 }
@@ -213,7 +271,8 @@ export class Output {
       try {
         this.#pipe = new Pipe(this.#spool);
       } catch (error) {
-        const message = 'The output of commands is in that of the node, since `mkfifo` has made no pipe for it.';
+        const maker = os.files.pipes === 'served' ? 'the system' : '`mkfifo`';
+        const message = `The output of commands is in that of the node, since ${maker} has made no pipe for it.`;
         this.#spool.write('warn', message, { cause: String(error) });
       }
     }

@@ -281,8 +281,10 @@ function isAlive(writer: Header | undefined): boolean {
   return writer?.start !== undefined && startOf(writer.pid) === writer.start;
 }
 
-/** When a process has started. Undefined: it has ended. */
+/** When a process has started. Undefined: it has ended. Empty: only /proc tells at once; a reused id then costs a reader `dyingMs`. */
 function startOf(pid: number): string | undefined {
+  // oxlint-disable-next-line no-restricted-globals -- the signal 0 only asks
+  if (!fs.existsSync('/proc/self/stat')) return quietly(() => (process.kill(pid, 0), ''));
   const stat = quietly(() => fs.readFileSync(`/proc/${pid}/stat`, 'latin1')) ?? '';
   const facts = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return facts[0] === 'Z' ? undefined : facts[19];

@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { hasLoneSurrogate } from '@muster/base';
+import { os } from '@muster/base/os';
 
 /** A record of a log on its way to the database. */
 export interface Frame {
@@ -58,19 +59,22 @@ export function* unpackFrames(bytes: Buffer): Generator<Frame> {
 /** A file with records that the database does not have yet. It is written again from its beginning when the database has them. */
 export class AheadFile {
   readonly #file: FileHandle;
+  readonly #mustFlush: boolean;
   #end = 0;
   #size: number;
 
-  private constructor(file: FileHandle, size: number) {
+  private constructor(file: FileHandle, size: number, mustFlush: boolean) {
     this.#file = file;
+    this.#mustFlush = mustFlush;
     this.#size = size;
   }
 
   /** `isSafe`: a write ends when it has reached the disk. */
   static async open(path: string, isSafe: boolean): Promise<AheadFile> {
     const { O_RDWR, O_CREAT, O_DSYNC } = constants;
-    const file = await open(path, O_RDWR | O_CREAT | (isSafe ? O_DSYNC : 0), 0o600);
-    return new AheadFile(file, (await file.stat()).size);
+    const { writesThrough } = os.files;
+    const file = await open(path, O_RDWR | O_CREAT | (isSafe && writesThrough ? O_DSYNC : 0), 0o600);
+    return new AheadFile(file, (await file.stat()).size, isSafe && !writesThrough);
   }
 
   /** Writes frames behind those that are there. If it fails, the next ones take their place. */
@@ -83,6 +87,7 @@ export class AheadFile {
       this.#size = size;
     }
     await this.#writeAt(this.#end, bytes);
+    if (this.#mustFlush) await this.#file.datasync();
     this.#end = end;
   }
 

@@ -11,6 +11,7 @@ import { badUsage } from '@muster/base/cli';
 import { createHash } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { os } from '@muster/base/os';
 
 export interface ActorLog {
   /** `kind/key`. */
@@ -46,8 +47,7 @@ export async function writeBackup(path: string, logs: AsyncIterable<ActorLog>): 
     await file.writeFile(`${text}${JSON.stringify({ sha256: hash.update(text).digest('hex') })}\n`);
     await file.sync();
     await rename(draft, path);
-    await using directory = await open(dirname(path));
-    await directory.sync();
+    await os.files.flush(dirname(path));
     return count;
   } catch (cause) {
     await rm(draft, { force: true });

@@ -72,7 +72,7 @@ export class KeptBuild {
       writeFileSync(path, bytes, { mode: 0o600 });
     }
     // Other packages are found one folder further up.
-    if (this.#others !== '') symlinkSync(this.#others, join(dirname(root), 'node_modules'));
+    if (this.#others !== '') link(this.#others, join(dirname(root), 'node_modules'));
   }
 
   /** The path of a module in a folder that `write` filled. */
@@ -80,6 +80,15 @@ export class KeptBuild {
     const path = fileURLToPath(module);
     const file = this.#files.get(path);
     return file === undefined ? path : join(root, 'node_modules', file.name);
+  }
+}
+
+/** Windows lets every user make junctions, but not symbolic links. Without links the build runs too, until it imports another package. */
+function link(target: string, path: string): void {
+  try {
+    symlinkSync(target, path, 'junction');
+  } catch (error) {
+    if (!['ENOTSUP', 'EISDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
   }
 }
 

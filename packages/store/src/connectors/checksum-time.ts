@@ -1,4 +1,8 @@
+import type { Stats } from 'node:fs';
 import { crc32 } from 'node:zlib';
+import { os } from '@muster/base/os';
+
+type Times = Pick<Stats, 'atimeMs' | 'mtimeMs'>;
 
 /**
  * The checksum of each file is its access time: seconds after 2106-02-07, which no real access has. The file itself
@@ -7,28 +11,44 @@ import { crc32 } from 'node:zlib';
  *
  * Linux does not change access times that are in the future, unless a file system is mounted with `strictatime`. Files
  * without such a time have no checksum: those of c64b955, most copies, and those of file systems that end earlier.
+ *
+ * On Windows it is the time of the last change, from 2072 to 2106: Node reads no later time there.
  */
-const start = 2 ** 32;
+const isAccess = os.files.spareTime === 'access';
+const [start, span] = isAccess ? [2 ** 32, 2 ** 32] : [3 * 2 ** 30, 2 ** 30];
 /** In seconds: how far rounding to a day and another time zone can move a time together. */
 const drift = 2 * 86_400;
 /** In seconds. All time zones differ by multiples of it. */
 const quarterHour = 900;
 
-/** The access time in seconds that says a checksum. @param checksum as `Checksum` returns it */
+/** The time in seconds that says a checksum. @param checksum as `Checksum` returns it */
 export function timeOf(checksum: string): number {
-  return start + crc32(checksum);
+  return start + (crc32(checksum) % span);
 }
 
-/** The access time of a file in seconds, if it can be a checksum. */
-export function checksumTime({ atimeMs }: { readonly atimeMs: number }): number | undefined {
-  const time = Math.floor(atimeMs / 1_000);
-  return time >= start && time < start + 2 ** 32 ? time : undefined;
+/** The latest time that a checksum can be. */
+export const latestTime: number = start + span - 1;
+
+/** The times of access and change, in seconds, by which a file says a time of `timeOf`. */
+export function timesWith(time: number, { atimeMs, mtimeMs }: Times): [accessed: number, changed: number] {
+  return isAccess ? [time, mtimeMs / 1_000] : [atimeMs / 1_000, time];
+}
+
+/** When a file was last written, in ms, although that time may be its checksum. */
+export function writtenAt(file: Times & Pick<Stats, 'ctimeMs'>): number {
+  return isAccess || checksumTime(file) === undefined ? file.mtimeMs : file.ctimeMs;
+}
+
+/** The time of a file in seconds, if it can be a checksum. */
+export function checksumTime({ atimeMs, mtimeMs }: Times): number | undefined {
+  const time = Math.floor((isAccess ? atimeMs : mtimeMs) / 1_000);
+  return time >= start && time < start + span ? time : undefined;
 }
 
 /**
  * Whether a file with the time `stored` is intact, if its bytes give the time `computed`. File systems and archives round
  * times, move them to another zone, and cut them at their last year: FAT and exFAT at 2107. Damage gives a random time,
- * which passes for one of these in 1 of 10,000 cases.
+ * which passes for one of these in 1 of 10,000 cases; on Windows in 1 of 3,000.
  */
 export function fits(stored: number, computed: number): boolean {
   return Math.abs(stored - computed) <= drift || (stored < computed && isEndOfYear(stored));

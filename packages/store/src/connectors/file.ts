@@ -1,10 +1,11 @@
 import { hash } from 'node:crypto';
 import { lstat as lookAt, rename, unlink } from 'node:fs';
-import { lstat, readdir, rm } from 'node:fs/promises';
+import { lstat, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { flush, flushPath } from '@muster/backends';
 import { aSwitch, aText, systemEntropy } from '@muster/base';
-import { privateDirectory } from '@muster/rexi';
+import { os } from '@muster/base/os';
+import { privateDirectory, warnOnce } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
 import { BackendConnector, type ConnectorSeams } from '../backend/backend-connector.ts';
 import type { Connector } from '../connector.ts';
@@ -14,7 +15,7 @@ import { Checksum } from '../backend/checksum.ts';
 import { IdSource } from '../id-source.ts';
 import { CheckedFiles } from './checked-files.ts';
 import { limitTo } from '../backend/backend.ts';
-import { checksumTime, fits, timeOf } from './checksum-time.ts';
+import { checksumTime, fits, latestTime, timeOf, timesWith, writtenAt } from './checksum-time.ts';
 import {
   called,
   callsFor,
@@ -35,7 +36,7 @@ export interface FileConnectorOptions extends ConnectorSeams {
   /** Whether a put has reached the disk when it returns; otherwise it survives the process but not the power. Default false. */
   readonly fsync?: boolean;
   /**
-   * Whether each object gets a checksum, as the access time of its file, by which damage is found after a power failure.
+   * Whether each object gets a checksum, as a time of its file, by which damage is found after a power failure.
    * Default true.
    */
   readonly checksums?: boolean;
@@ -59,8 +60,10 @@ export async function fileConnector(options: FileConnectorOptions): Promise<Conn
   const { name = 'file', fsync = false, checksums = true, directory: given, clock, entropy, report } = options;
   const directory = resolve(given);
   await prepare(directory, fsync);
-  const backend = new FileBackend({ directory, fsync, checksums, calls: await callsFor(directory) });
+  const calls = await callsFor(directory);
+  const backend = new FileBackend({ directory, fsync, checksums, calls });
   await backend.collect();
+  if (checksums && !calls.isLocal) await backend.checkTimes();
   return new BackendConnector({
     clock,
     entropy,
@@ -160,7 +163,7 @@ class FileBackend implements Backend {
 
   async #keep(descriptor: number, checksum: string): Promise<void> {
     try {
-      await this.#calls.setTimes(descriptor, timeOf(checksum), statsOf(descriptor).mtimeMs / 1_000);
+      await this.#calls.setTimes(descriptor, ...timesWith(timeOf(checksum), statsOf(descriptor)));
     } catch (error) {
       if (!withoutTimes.has((error as NodeJS.ErrnoException).code)) throw error;
     }
@@ -196,10 +199,10 @@ class FileBackend implements Backend {
     return prepare(this.#directory, this.#fsync);
   }
 
-  /** The rest of the process has too many files open. */
+  /** The rest of the process has too many files open, or Windows minds that somebody has this one open. */
   isTemporary(error: unknown): boolean {
     const { code } = error as NodeJS.ErrnoException;
-    return code === 'EMFILE' || code === 'ENFILE';
+    return code === 'EMFILE' || code === 'ENFILE' || os.files.isBusy(error);
   }
 
   async close(): Promise<void> {}
@@ -216,8 +219,24 @@ class FileBackend implements Backend {
     const now = await this.#now();
     for (const path of unfinished.map((name) => join(this.#directory, name))) {
       const found = await orNothing(lstat(path));
-      if (found !== undefined && now - found.mtimeMs > abandoned) await rm(path, { force: true });
+      if (found !== undefined && now - writtenAt(found) > abandoned) await rm(path, { force: true });
     }
+  }
+
+  /** Warns if the file system forgets checksums. Where no file can be made, the first put says why. */
+  async checkTimes(): Promise<void> {
+    const probe = this.#newPath();
+    const isKept = await this.#keepsTime(probe).catch(({ code }: NodeJS.ErrnoException) => !withoutTimes.has(code));
+    await rm(probe, { force: true }).catch(() => {});
+    const text = `The file system of ${this.#directory} does not keep the times that are the checksums of objects, so damage is not found. Set checksums: false, and fsync: true against power failures.`;
+    if (!isKept) warnOnce(`times of ${this.#directory}`, text, 'MUSTER_CHECKSUMS');
+  }
+
+  async #keepsTime(probe: string): Promise<boolean> {
+    await writeFile(probe, 'x', { flag: 'wx', mode: 0o600 });
+    await utimes(probe, ...timesWith(latestTime - 86_400, await lstat(probe)));
+    await readFile(probe);
+    return checksumTime(await lstat(probe)) === latestTime - 86_400;
   }
 
   async #now(): Promise<number> {

@@ -203,7 +203,10 @@ async function reach(
 export function unlessNobody(address: string, error: unknown): undefined {
   const { detail = '' } = error instanceof ClusterError ? error : {};
   const isHere = address.startsWith('unix:');
-  if (detail === 'ECONNREFUSED' || (isHere && ['ECONNRESET', 'EPIPE', 'socket hang up'].includes(detail)))
+  if (
+    detail === 'ECONNREFUSED' ||
+    (isHere && ['ECONNRESET', 'EPIPE', 'ENOTCONN', 'EOF', 'socket hang up'].includes(detail))
+  )
     return undefined;
   throw error;
 }

@@ -1,5 +1,6 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { os } from '@muster/base/os';
 import { ClusterError, newIdentity } from '@muster/rexi';
 import { StoreError } from '../errors.ts';
 import { addressOfName } from './names.ts';
@@ -130,7 +131,8 @@ function stop(child: ChildProcess): Promise<void> {
   child.ref();
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   if (child.connected) child.send('stop', () => undefined);
-  child.kill('SIGTERM'); // For a server of the first release, which may have been installed meanwhile.
+  // For a server of the first release, which may have been installed meanwhile, and ran only there. Windows would end a server at once.
+  if (os.name === 'linux') child.kill('SIGTERM');
   return ended;
 }
 

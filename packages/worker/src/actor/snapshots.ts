@@ -1,8 +1,8 @@
 // oxlint-disable-next-line no-restricted-imports -- names of temporary files
 import { createHash, randomUUID } from 'node:crypto';
-import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush } from '@muster/backends';
+import { flush, replaceFile, whenFree } from '@muster/backends';
 import { ClusterError, makeDirectory, storedVersion } from '@muster/rexi';
 import { ByteCache } from '@muster/store';
 
@@ -84,7 +84,7 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
   return {
     async read() {
       try {
-        const snapshot = await readFile(path);
+        const snapshot = await whenFree(() => readFile(path));
         refuseNewer(snapshot);
         return snapshot;
       } catch (error) {
@@ -98,8 +98,7 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
       const part = `${path}.${randomUUID()}`;
       try {
         await writeFile(part, snapshot, { mode: 0o600, flush: true });
-        await rename(part, path);
-        await flush(dir);
+        await replaceFile(part, path);
       } catch (error) {
         await rm(part, { force: true });
         throw error;
@@ -111,7 +110,7 @@ function fileSnapshot(dir: string, path: string, written: (path: string) => Prom
 
 async function remove(dir: string, path: string): Promise<void> {
   try {
-    await rm(path);
+    await whenFree(() => rm(path));
     await flush(dir);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;

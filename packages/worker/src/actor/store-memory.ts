@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { flush } from '@muster/backends';
+import { flush, whenFree } from '@muster/backends';
 import { ClusterError } from '@muster/base';
 import type { LogStoreConfig } from '@muster/log';
 
@@ -21,10 +21,10 @@ export function fileMemory(dataDir: string, { kind, directory }: LogStoreConfig)
   return {
     read: async () => (existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined),
     async write(store) {
-      if (store === undefined) await rm(path, { force: true });
+      if (store === undefined) await whenFree(() => rm(path, { force: true }));
       else {
         await writeFile(`${path}.new`, JSON.stringify({ version: 1, store }), { mode: 0o600, flush: true });
-        await rename(`${path}.new`, path);
+        await whenFree(() => rename(`${path}.new`, path));
       }
       await flush(dataDir);
     },

@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { copyOf, edge, readImprint } from './imprint.ts';
 import { useCopies } from './load.ts';
@@ -38,7 +38,7 @@ export function loadedFiles(jobs: string, dir: string, since: number): LoadedFil
       try {
         if (isRequired) {
           const path = imprint?.requires[edge(from, name)] ?? createRequire(from).resolve(name);
-          return path === name && !path.startsWith('/') ? undefined : path;
+          return path === name && !isAbsolute(path) ? undefined : path;
         }
         const url = imprint?.imports[edge(from, name)] ?? import.meta.resolve(name, pathToFileURL(from).href);
         return fileURLToPath(url);

@@ -4,11 +4,10 @@ import { join } from 'node:path';
 /** The folder with the `node_modules` of a kept build. Executors recognise by its name that they run from one. */
 export const keptFolder = 'muster-kept-build';
 
-const [, found] =
-  new RegExp(`^(.*/${keptFolder})/node_modules/(?:@muster/worker|muster)/`).exec(fileURLToPath(import.meta.url)) ?? [];
+const [, found] = new RegExp(`^(.*/${keptFolder})/node_modules/(?:@muster/worker|muster)/`).exec(import.meta.url) ?? [];
 
 /** The folder of the kept build that this executor runs from. Undefined: it runs from the installed one. */
-export const keptRoot: string | undefined = found;
+export const keptRoot: string | undefined = found === undefined ? undefined : fileURLToPath(found);
 
 /** Names that must resolve to the kept build are resolved from here. */
 export const insideKept: string = keptRoot === undefined ? '' : pathToFileURL(join(keptRoot, 'jobs.js')).href;

@@ -1,0 +1,41 @@
+import { open } from 'node:fs/promises';
+
+/**
+ * What differs between file systems. Their names differ too: macOS and Windows ignore case, macOS ignores the form of Unicode, and Windows
+ * forbids many names. So no file is named after a key or another text of users, only after its hash in hexadecimal.
+ */
+export interface Files {
+  /** Waits until the drive has the bytes of a file, or the names in a directory. */
+  flush(path: string): Promise<void>;
+  /**
+   * Whether a write to a file that was opened with O_DSYNC, or its like, has passed the cache of the drive when it ends. If not, only a flush
+   * makes it safe.
+   */
+  readonly writesThrough: boolean;
+  /** Whether a file could not be opened, replaced or removed, perhaps only because somebody has it open for a moment. */
+  isBusy(error: unknown): boolean;
+  /** The time of a file that can be set far into the future, and that reading the file does not change. */
+  readonly spareTime: 'access' | 'change';
+  /** How a pipe gets a name that can be opened like a file: from `mkfifo`, or from a server at a path of `Sockets`. */
+  readonly pipes: 'made' | 'served';
+  /**
+   * Whether other users are kept from a file or directory. Undefined: its mode and owner tell. Otherwise modes mean nothing, and this is
+   * what can be told from its place.
+   */
+  isSheltered(path: string): boolean | undefined;
+}
+
+/** Errors of file systems that cannot flush a directory, such as some of the network. They offer nothing better. Windows says EISDIR. */
+const unsupported: ReadonlySet<unknown> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EISDIR']);
+
+/** libuv makes this F_FULLFSYNC on macOS, and FlushFileBuffers on Windows. */
+export async function flushOpened(path: string, flags: 'r' | 'r+'): Promise<void> {
+  const handle = await open(path, flags);
+  try {
+    await handle.sync();
+  } catch (error) {
+    if (!unsupported.has((error as NodeJS.ErrnoException).code)) throw error;
+  } finally {
+    await handle.close();
+  }
+}

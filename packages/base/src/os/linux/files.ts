@@ -1,0 +1,10 @@
+import { flushOpened, type Files } from '../files.ts';
+
+export const files: Files = {
+  flush: (path) => flushOpened(path, 'r'),
+  writesThrough: true,
+  isBusy: () => false,
+  spareTime: 'access',
+  pipes: 'made',
+  isSheltered: () => undefined,
+};
