@@ -1,6 +1,7 @@
-import { lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync, type Stats } from 'node:fs';
-import { readdir, realpath } from 'node:fs/promises';
-import { dirname, join, relative, sep } from 'node:path';
+import { lstatSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync, type Stats } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import { dirname, join, sep } from 'node:path';
+import { setImmediate as turn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { loadDialling } from '../transport/ws.ts';
 
@@ -50,7 +51,10 @@ export class KeptBuild {
     try {
       const files = new Map<string, KeptFile>();
       const packages = await packagesFrom(fileURLToPath(module));
-      for (const [name, dir] of packages) for await (const path of filesOf(dir)) files.set(path, keep(path, dir, name));
+      for (const [name, dir] of packages) {
+        await turn();
+        keepAll(dir, name, files);
+      }
       await loadDialling();
       const [others = ''] = [...packages].filter(([name]) => !isOurs(name)).map(([name, dir]) => parentOf(name, dir));
       return new KeptBuild(files, others);
@@ -144,21 +148,23 @@ function up(dir: string): string {
   return parent;
 }
 
-async function* filesOf(dir: string): AsyncGenerator<string> {
-  for (const entry of await readdir(dir, { withFileTypes: true })) {
-    const path = join(dir, entry.name);
-    if (entry.isDirectory() && !skipped.includes(entry.name)) yield* filesOf(path);
-    else if (entry.isFile() && /\.[cm]?js$|^package\.json$/.test(entry.name)) yield path;
+/** Every node does this. With promises and `node:path`, it would take twice the processor time. */
+function keepAll(dir: string, folder: string, files: Map<string, KeptFile>): void {
+  for (const entry of readdirSync(dir, { withFileTypes: true })) {
+    const path = `${dir}${sep}${entry.name}`;
+    const name = `${folder}/${entry.name}`;
+    if (entry.isDirectory() && !skipped.includes(entry.name)) keepAll(path, name, files);
+    else if (entry.isFile() && /\.[cm]?js$|^package\.json$/.test(entry.name)) files.set(path, keep(path, name));
   }
 }
 
 /** A file that has changed since the start of this process is not the one that it loaded. */
-function keep(path: string, dir: string, name: string): KeptFile {
+function keep(path: string, name: string): KeptFile {
   const stats = statsOf(path);
   const bytes = readFileSync(path);
   const isSteady = stats !== undefined && stats.ctimeMs < processStart && versionOf(statsOf(path)) === versionOf(stats);
   if (!isSteady) throw new Error(`${path} has changed since this process started`);
-  return { name: [name, ...relative(dir, path).split(sep)].join('/'), bytes, version: versionOf(stats) };
+  return { name, bytes, version: versionOf(stats) };
 }
 
 function statsOf(path: string): Stats | undefined {
