@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import type { ProjectConfig, TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { plainExports } from './test/harness/plain-exports.ts';
 import { Report } from './test/harness/report.ts';
 
 const source = ['@muster/source', 'module', 'node', 'default'];
@@ -25,6 +26,7 @@ const unitFiles = ['packages/*/src/**/*.test.ts', 'apps/*/src/**/*.test.ts'];
 
 /** Unit tests read the packages' sources, so they need no build. */
 export const unitTests = (options: ProjectConfig) => ({
+  plugins: [plainExports],
   resolve: { conditions: source },
   ssr: { resolve: { conditions: source } },
   test: {
