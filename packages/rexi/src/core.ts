@@ -24,6 +24,7 @@ export * from './caller-context.ts';
 export * from './close-code.ts';
 export * from './constants.ts';
 export * from './ended-by.ts';
+export { fitting } from './fitting.ts';
 export * from './formats.ts';
 export * from './message/layout.ts';
 export * from './nested/error-hook.ts';
