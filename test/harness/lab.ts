@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Coordinator, guardiansOf } from './coordinator.ts';
 import { leftovers } from './leftovers.ts';
-import { childrenOf, isAlive, processesWith } from './machine.ts';
+import { childrenOf, isAlive, processesWith, socketsOn } from './machine.ts';
 import { Proxy } from './proxy.ts';
 import { RawPeer, samples } from './raw.ts';
 import { until } from './wait.ts';
@@ -92,6 +92,7 @@ export class Lab {
   async node(id: string, options: NodeOptions = {}): Promise<Worker> {
     const worker = await this.launch(id, options).ready();
     this.ports.add(worker.port);
+    void worker.ended.then(() => this.#release(worker));
     if (options.proxy !== undefined) options.proxy.target = worker.port;
     this.known.add(worker.reaper ?? 0);
     return worker;
@@ -176,6 +177,11 @@ export class Lab {
       .filter(({ target }) => target === port)
       .reduce((sum, proxy) => sum + this.#links(proxy.port), 0);
     return 1 + 2 * (this.#links(port) + through);
+  }
+
+  /** A port that a node has left free may go to anybody on this machine, whose sockets are no leftovers of ours. */
+  #release({ port }: Worker): void {
+    if (socketsOn(new Set([port])).length === 0) this.ports.delete(port);
   }
 
   /** A coordinator of this process and its guardian have a link each. */
