@@ -63,8 +63,8 @@ export default defineConfig({
     reporters,
     sequence: { sequencer: ByFolder },
     projects: [
-      // One more than processors: some wait for servers.
-      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 1, sequence: { groupOrder: 0 } }),
+      // More than processors: those with servers wait most of the time, and they come first.
+      unitTests({ name: 'unit', include: unitFiles, maxWorkers: processors + 2, sequence: { groupOrder: 0 } }),
       // They wait more than they work, so there are more of them than processors. Concurrent tests of one file start a node each, and
       // more of those at once would starve the other files.
       ...sideBySide.map((name) => ({

@@ -1,7 +1,6 @@
 import type { Cluster } from '@muster/coordinator';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -9,8 +8,8 @@ import { connect, createServer } from 'node:net';
 import type { Writable } from 'node:stream';
 import type { TestContext } from 'vitest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
+import { hasEnded, withOneExecutor } from '../harness/one-executor.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 function pour(into: Writable): void {
@@ -32,7 +31,6 @@ const servers = {
 };
 const lab = new Lab();
 let ports: Record<string, number>;
-let nodes = 0;
 
 beforeAll(async () => {
   const listen = async ([name, server]: [string, Server]): Promise<[string, number]> => {
@@ -46,17 +44,7 @@ afterAll(async () => {
   for (const server of Object.values(servers)) server.close();
 });
 
-/** A node with one executor, so that every job comes to the same process for as long as that is used. */
-async function start(test: TestContext) {
-  const args = ['--spares', '1', '--executors', '1'];
-  const node = await lab.node(`n${(nodes += 1)}`, { args, jobs: jobsFile('leftovers.mjs') });
-  const cluster = await lab.cluster([node.address], { constants: { connect: 30_000 } });
-  // Dozens of nodes that only wait for the end of the file would cost as much as its tests.
-  test.onTestFinished(() => cluster.close().finally(() => void node.signal('SIGTERM')));
-  return { node, cluster };
-}
-
-const hasEnded = (pid: unknown): boolean => !existsSync(`/proc/${String(pid)}`);
+const start = (test: TestContext) => withOneExecutor(lab, test);
 
 /** Reads a stream until `leave` is called, which resolves with what went wrong. */
 async function follow(cluster: Cluster) {
@@ -422,87 +410,4 @@ it('An actor keeps its state if its last snapshot takes longer to pack than it h
   const { pid } = await add();
   await until('the idle actor has ended', () => hasEnded(pid));
   expect((await add()).count).toBe(2);
-});
-
-describe('A shared process with a cancelled job', () => {
-  it.for([false, true])(
-    'is not killed while it is only busy (with files and without rows: %s)',
-    async (isQuiet, test) => {
-      const { cluster } = await start(test);
-      const read = async (_: unknown, reader: number): Promise<void> => {
-        for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
-      };
-      const ends = await Promise.allSettled(Array.from({ length: 80 }, read));
-      expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
-    },
-  );
-
-  it.for(['promise', 'microtask', 'tick', 'timeout'])(
-    'is killed if that job loops for ever, each time with a %s',
-    async (kind, test) => {
-      const { cluster } = await start(test);
-      const neighbour = cluster.stream('readsFiles');
-      const { value: pid } = await neighbour.next();
-      const loops = cluster.stream('loopsWithoutEvents', { kind });
-      await loops.next();
-      await until('it loops', () => readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8').startsWith('looping'));
-      await loops.return();
-      await expect(neighbour.next()).rejects.toMatchObject({
-        code: 'executor_lost',
-        message: expect.stringContaining('blocked event loop') as string,
-      });
-      await until('its process has ended', () => hasEnded(pid));
-    },
-  );
-
-  it.for([
-    { jobs: 60, steps: 1, ms: 20 },
-    { jobs: 7, steps: 1, ms: 100 },
-    { jobs: 4, steps: 100, ms: 2 },
-  ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
-    const { cluster } = await start(test);
-    const leaving = new AbortController();
-    const stay = Array.from({ length: work.jobs - 1 }, () => cluster.call('computesWithOthers', work));
-    const leaves = cluster.call('computesWithOthers', work, { signal: leaving.signal, onLog: () => leaving.abort() });
-    await leaves.catch(() => undefined);
-    expect(new Set(await Promise.all(stay)).size).toBe(1);
-  });
-
-  it.concurrent.for(['a kept client', 'timers after many rows', 'a slow reader'])(
-    'lives while another job works through %s',
-    async (kind, test) => {
-      const { cluster } = await start(test);
-      const neighbour = cluster.stream('worksQuietly', { kind });
-      let pid: unknown = 0;
-      while (pid === 0) ({ value: pid } = await neighbour.next());
-      for await (const _ of cluster.stream('ignoresItsSignal')) break;
-      await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
-      expect(hasEnded(pid)).toBe(false);
-      await neighbour.return();
-      await until('its process has ended', () => hasEnded(pid));
-    },
-  );
-
-  it('lives while a connection that the job has opened brings data, which may be for others', async (test) => {
-    const { cluster } = await start(test);
-    const neighbour = cluster.stream('ignoresItsSignal');
-    const pid = await cluster.call('pidShared');
-    await neighbour.next();
-    for await (const _ of cluster.stream('lendsItsConnection')) break;
-    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
-    expect(hasEnded(pid)).toBe(false);
-    await neighbour.return();
-    await until('its process has ended', () => hasEnded(pid));
-  });
-
-  it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
-    const { cluster } = await start(test);
-    const neighbour = cluster.stream('readsFiles');
-    const { value: pid } = await neighbour.next();
-    for await (const _ of cluster.stream('ignoresItsSignal')) break;
-    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
-    expect(hasEnded(pid)).toBe(false);
-    await neighbour.return();
-    await until('its process has ended', () => hasEnded(pid));
-  });
 });

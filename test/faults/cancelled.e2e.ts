@@ -1,0 +1,94 @@
+import { readFileSync } from 'node:fs';
+import type { TestContext } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { hasEnded, withOneExecutor } from '../harness/one-executor.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab();
+afterAll(() => lab.close());
+
+const start = (test: TestContext) => withOneExecutor(lab, test);
+
+describe('A shared process with a cancelled job', () => {
+  it.for([false, true])(
+    'is not killed while it is only busy (with files and without rows: %s)',
+    async (isQuiet, test) => {
+      const { cluster } = await start(test);
+      const read = async (_: unknown, reader: number): Promise<void> => {
+        for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
+      };
+      const ends = await Promise.allSettled(Array.from({ length: 80 }, read));
+      expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);
+    },
+  );
+
+  it.for(['promise', 'microtask', 'tick', 'timeout'])(
+    'is killed if that job loops for ever, each time with a %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      const neighbour = cluster.stream('readsFiles');
+      const { value: pid } = await neighbour.next();
+      const loops = cluster.stream('loopsWithoutEvents', { kind });
+      await loops.next();
+      await until('it loops', () => readFileSync(`/proc/${String(pid)}/cmdline`, 'utf8').startsWith('looping'));
+      await loops.return();
+      await expect(neighbour.next()).rejects.toMatchObject({
+        code: 'executor_lost',
+        message: expect.stringContaining('blocked event loop') as string,
+      });
+      await until('its process has ended', () => hasEnded(pid));
+    },
+  );
+
+  it.for([
+    { jobs: 60, steps: 1, ms: 20 },
+    { jobs: 7, steps: 1, ms: 100 },
+    { jobs: 4, steps: 100, ms: 2 },
+  ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
+    const { cluster } = await start(test);
+    const leaving = new AbortController();
+    const stay = Array.from({ length: work.jobs - 1 }, () => cluster.call('computesWithOthers', work));
+    const leaves = cluster.call('computesWithOthers', work, { signal: leaving.signal, onLog: () => leaving.abort() });
+    await leaves.catch(() => undefined);
+    expect(new Set(await Promise.all(stay)).size).toBe(1);
+  });
+
+  it.concurrent.for(['a kept client', 'timers after many rows', 'a slow reader'])(
+    'lives while another job works through %s',
+    async (kind, test) => {
+      const { cluster } = await start(test);
+      const neighbour = cluster.stream('worksQuietly', { kind });
+      let pid: unknown = 0;
+      while (pid === 0) ({ value: pid } = await neighbour.next());
+      for await (const _ of cluster.stream('ignoresItsSignal')) break;
+      await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+      expect(hasEnded(pid)).toBe(false);
+      await neighbour.return();
+      await until('its process has ended', () => hasEnded(pid));
+    },
+  );
+
+  it('lives while a connection that the job has opened brings data, which may be for others', async (test) => {
+    const { cluster } = await start(test);
+    const neighbour = cluster.stream('ignoresItsSignal');
+    const pid = await cluster.call('pidShared');
+    await neighbour.next();
+    for await (const _ of cluster.stream('lendsItsConnection')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    expect(hasEnded(pid)).toBe(false);
+    await neighbour.return();
+    await until('its process has ended', () => hasEnded(pid));
+  });
+
+  it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
+    const { cluster } = await start(test);
+    const neighbour = cluster.stream('readsFiles');
+    const { value: pid } = await neighbour.next();
+    for await (const _ of cluster.stream('ignoresItsSignal')) break;
+    await until('jobs go elsewhere', async () => (await cluster.call('pidShared')) !== pid);
+    expect(hasEnded(pid)).toBe(false);
+    await neighbour.return();
+    await until('its process has ended', () => hasEnded(pid));
+  });
+});
