@@ -38,7 +38,7 @@ const sources = [
 const built = mkdtempSync(join(tmpdir(), 'muster-native-'));
 for (const { folder, files, name, module: base = name, compilers = linux, flags, libraries = [] } of sources) {
   const lines = Object.entries(compilers).map(([processor, [compiler, ...own]]) => {
-    const output = join(built, processor);
+    const output = join(built, `${base}-${processor}.bin`); // Without an extension, one compiler adds its own.
     const paths = files.map((file) => join(src, folder, file));
     execFileSync(compiler, [...own, ...common, ...flags, '-o', output, ...paths, ...libraries], { stdio: 'inherit' });
     return `  ${processor}: '${readFileSync(output, 'base64')}',`;
