@@ -1,0 +1,42 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { open, type FileHandle } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { os } from '@muster/base/os';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { lmdbLogs, type LmdbLogs } from './lmdb.ts';
+
+describe('Where a write does not pass the cache of the drive', () => {
+  let directory = '';
+  let logs: LmdbLogs;
+  beforeEach(() => {
+    directory = mkdtempSync(join(tmpdir(), 'muster-flushes-'));
+    const { writesThrough } = os.files;
+    Object.assign(os.files, { writesThrough: false });
+    return async () => {
+      vi.restoreAllMocks();
+ await logs.close();
+      Object.assign(os.files, { writesThrough });
+      rmSync(directory, { recursive: true, force: true });
+    };
+  });
+
+  it.each([false, true])('an append is not acknowledged if the flush behind it fails (alone: %s)', async (alone) => {
+    logs = await lmdbLogs({ directory, alone });
+    await logs.open('a').append([Uint8Array.of(1)]);
+    const probe = await open(join(directory, 'probe'), 'w');
+ await probe.close();
+    const handles = Object.getPrototypeOf(probe) as FileHandle;
+    const flush = alone ? vi.spyOn(handles, 'datasync') : vi.spyOn(os.files, 'flush');
+ flush.mockRejectedValue(new Error('no flush'));
+    await expect(logs.open('a').append([Uint8Array.of(2)])).rejects.toThrow('no flush');
+  });
+
+  it('appends of one turn share their flush', async () => {
+    logs = await lmdbLogs({ directory });
+    const flush = vi.spyOn(os.files, 'flush');
+    await Promise.all(Array.from({ length: 50 }, (_, at) => logs.open(`log-${at}`).append([Uint8Array.of(at)])));
+    expect(flush.mock.calls.length).toBeGreaterThan(0);
+    expect(flush.mock.calls.length).toBeLessThan(25);
+  });
+});
