@@ -1,7 +1,8 @@
 import { chmodSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { os } from '@muster/base/os';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { privacyOf, readSecretFile } from './privacy.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'muster-privacy-'));
@@ -54,6 +55,17 @@ describe('a secret', () => {
       `Not only its owner can read the secret in ${path} (mode 0640).`,
     ]);
     warned.mockRestore();
+  });
+
+  it('is not private by its mode where modes mean nothing, and is read with a warning outside the profile', () => {
+    const [inside, outside] = [file(0o644), file(0o600)];
+    const place = vi.spyOn(os.files, 'isSheltered').mockImplementation((path) => path === inside);
+    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    onTestFinished(() => [place, warned].forEach((spy) => spy.mockRestore()));
+    expect([readSecretFile(inside), readSecretFile(outside)]).toEqual(['the secret', 'the secret']);
+    expect(warned.mock.calls.map(([text]) => text)).toEqual([
+      expect.stringContaining(`${outside} is outside your user profile`),
+    ]);
   });
 
   it('that is missing, or a directory, is named', () => {

@@ -1,3 +1,4 @@
+/* oxlint-disable vitest/no-conditional-tests -- CI refuses skipped tests, and these never apply elsewhere */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';

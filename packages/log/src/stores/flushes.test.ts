@@ -15,7 +15,7 @@ describe('Where a write does not pass the cache of the drive', () => {
     Object.assign(os.files, { writesThrough: false });
     return async () => {
       vi.restoreAllMocks();
- await logs.close();
+      await logs.close();
       Object.assign(os.files, { writesThrough });
       rmSync(directory, { recursive: true, force: true });
     };
@@ -25,10 +25,10 @@ describe('Where a write does not pass the cache of the drive', () => {
     logs = await lmdbLogs({ directory, alone });
     await logs.open('a').append([Uint8Array.of(1)]);
     const probe = await open(join(directory, 'probe'), 'w');
- await probe.close();
+    await probe.close();
     const handles = Object.getPrototypeOf(probe) as FileHandle;
     const flush = alone ? vi.spyOn(handles, 'datasync') : vi.spyOn(os.files, 'flush');
- flush.mockRejectedValue(new Error('no flush'));
+    flush.mockRejectedValue(new Error('no flush'));
     await expect(logs.open('a').append([Uint8Array.of(2)])).rejects.toThrow('no flush');
   });
 

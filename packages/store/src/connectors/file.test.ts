@@ -1,6 +1,7 @@
 import {
   chmodSync,
   cpSync,
+  promises,
   readdirSync,
   readFileSync,
   rmSync,
@@ -10,8 +11,9 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectorSuite } from '../testing/index.ts';
 import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
 import { pattern, same } from '../testing/pattern.ts';
@@ -66,6 +68,22 @@ describe('a file connector', () => {
     warned.mockRestore();
     chmodSync(directory, 0o2775);
     await expect(fileConnector({ directory })).rejects.toMatchObject({ code: 'bad_options' });
+  });
+
+  it('warns of an unknown file system only if that forgets checksums', async () => {
+    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+    const unknown = Object.assign(await promises.statfs(root), { type: 0 });
+    vi.spyOn(promises, 'statfs').mockResolvedValue(unknown);
+    onTestFinished(() => (vi.restoreAllMocks(), syncBuiltinESMExports()));
+    syncBuiltinESMExports();
+    await fileConnector({ directory: fresh() });
+    vi.spyOn(promises, 'utimes').mockResolvedValue();
+    syncBuiltinESMExports();
+    await fileConnector({ directory: fresh(), checksums: false });
+    const directory = fresh();
+    await fileConnector({ directory });
+    expect(warned.mock.calls).toEqual([[expect.stringContaining(directory), { code: 'MUSTER_CHECKSUMS' }]]);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   it('follows no link, neither to the directory nor to an object', async () => {
