@@ -17,8 +17,8 @@ export function wasThere({ start }: Row, time: number): boolean {
 export type Known = Map<number, number>;
 
 /**
- * The running processes of a tree: the known ones, those with its marker, those in its group, and all children and groups of these. They
- * become known, so that they are found again when their parent has died.
+ * The running processes of a tree: the known ones and what was in their groups, those with its marker, those in its group, and all
+ * children and groups of these. They become known, so that they are found again when their parent has died.
  */
 export function findTree(table: readonly Row[], tree: ProcessTree, known: Known = new Map()): Row[] {
   const leads = leadsGroup(table, tree);
@@ -26,6 +26,7 @@ export function findTree(table: readonly Row[], tree: ProcessTree, known: Known 
     (row.pid === tree.pid && leads) ||
     (row.group === tree.pid && leads) ||
     wasThere(row, known.get(row.pid) ?? -Infinity) ||
+    wasThere(row, known.get(row.group) ?? -Infinity) ||
     row.words.includes(` ${tree.marker} `);
   const found = new Set(table.filter(isRoot));
   for (const { pid } of found) for (const row of table) if (row.parent === pid || row.group === pid) found.add(row);

@@ -1,4 +1,4 @@
-import type { Executor } from '../../executor/executor.ts';
+import type { Executor, Usage } from '../../executor/executor.ts';
 import type { Job } from './job.ts';
 import type { Jobs } from './jobs.ts';
 
@@ -126,15 +126,24 @@ export function killExecutor(job: Job, why: string): void {
   void job.executor?.kill(`${why} of ${job.task.ref}`, job.task.id);
 }
 
+/** An older measurement, in ms, says little about the time since the last step. */
+const maxAge = 500;
+
+/** Processor time so far. NaN: the system measures with a delay, and has no recent result. */
+function baseline(usage: Usage | undefined): number | undefined {
+  return (usage?.age ?? 0) > maxAge ? Number.NaN : usage?.cpu;
+}
+
 /** Returns a function that is called after each grace period, and says whether the executor is blocked. */
 function blockWatch(executor: Executor): () => boolean {
-  let last = { steps: executor.steps, cpu: executor.usage()?.cpu, graces: 0 };
+  let last = { steps: executor.steps, cpu: baseline(executor.usage()), graces: 0 };
   return () => {
     const usage = executor.usage();
     if (executor.steps !== last.steps) {
-      last = { steps: executor.steps, cpu: usage?.cpu, graces: 0 };
+      last = { steps: executor.steps, cpu: baseline(usage), graces: 0 };
       return false;
     }
+    if (Number.isNaN(last.cpu)) last.cpu = baseline(usage);
     if (usage === undefined || last.cpu === undefined || usage.cpu - last.cpu >= busySeconds) return true;
     return usage.isRunnable !== true && (last.graces += 1) >= maxGraces;
   };
