@@ -27,6 +27,13 @@ const fresh = (): string => join(root, `${(directories += 1)}`);
 const files = (directory: string): string[] => readdirSync(directory).toSorted();
 const zeros = (path: string): void => writeFileSync(path, new Uint8Array(statSync(path).size));
 
+/** A power failure does not touch the times of a file. */
+function unnoticed(path: string, damage: (path: string) => void): void {
+  const { atime, mtime } = statSync(path);
+  damage(path);
+  utimesSync(path, atime, mtime);
+}
+
 for (const fsync of [false, true]) {
   connectorSuite({ describe, it }, `fileConnector${fsync ? ' with fsync' : ''}`, {
     open: () => fileConnector({ directory: fresh(), fsync }),
@@ -127,7 +134,7 @@ describe('a file connector', () => {
     const keys = [named, await connector.put(pattern(1_000))];
     for (const path of files(directory).map((name) => join(directory, name))) {
       readFileSync(path); // As a backup does.
-      damage(path);
+      unnoticed(path, damage);
     }
     const [first, second] = await Promise.allSettled(keys.map((key) => connector.get(key)));
     for (const outcome of [first, second]) {
@@ -146,7 +153,7 @@ describe('a file connector', () => {
     for (const _ of [1, 2]) expect(same(await connector.get(key), pattern(100_000))).toBe(true);
     // The file system's clock may be a few milliseconds behind.
     await vi.waitFor(async () => {
-      zeros(path);
+      unnoticed(path, zeros);
       await expect(connector.get(key)).rejects.toMatchObject({ code: 'corrupt' });
     }, 20_000);
   });

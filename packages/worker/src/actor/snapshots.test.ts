@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readdir, rm, truncate, utimes, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, stat, truncate, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Backend, Connector } from '@muster/store';
@@ -127,7 +127,7 @@ it('a file that cannot take the place of the one before leaves nothing of itself
   const [file] = (await readdir(place)) as [string];
   await rm(join(place, file));
   await mkdir(join(place, file));
-  await expect(one.write(bytesOf('second'))).rejects.toMatchObject({ code: 'EISDIR' });
+  await expect(one.write(bytesOf('second'))).rejects.toMatchObject({ syscall: 'rename' });
   expect(await readdir(place)).toEqual([file]);
 });
 
@@ -154,7 +154,11 @@ it('An actor resumes from its last complete snapshot if a power failure has dama
   const store = new StoreSnapshots({ kind: 'file', directory });
   const damage = async (since: ReadonlySet<string>): Promise<void> => {
     const names = (await readdir(directory)).filter((name) => !since.has(name));
-    await Promise.all(names.map((name) => truncate(join(directory, name), 4)));
+    for (const path of names.map((name) => join(directory, name))) {
+      const { atime, mtime } = await stat(path);
+      await truncate(path, 4);
+      await utimes(path, atime, mtime);
+    }
   };
   await store.of('a').write(bytesOf('first'));
   const before = new Set(await readdir(directory));
