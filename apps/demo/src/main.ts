@@ -8,6 +8,7 @@ import type { Cast } from './play.ts';
 import { play } from './play.ts';
 import { complain, say, title } from './screen/screen.ts';
 import { goOn } from './show.ts';
+import { hearOf, onChild } from './stage/known-processes.ts';
 import { Stage } from './stage/stage.ts';
 import { strike } from './strike.ts';
 import { UsageError } from './usage-error.ts';
@@ -18,6 +19,7 @@ async function main(): Promise<void> {
   const data = await dataOf(options);
   const began = performance.now();
   const interrupted = interruption();
+  onChild((pid) => hearOf(pid, process.pid));
   const stage = await Stage.set(options.lease);
   const cast: Cast = { cluster: undefined, dashboard: undefined };
   try {

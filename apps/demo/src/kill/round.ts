@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Scene } from '../queries/scene.ts';
 import { rowsSent } from '../queries/scene.ts';
-import { nameOf, pidsWith } from '../stage/processes.ts';
+import { hearOf } from '../stage/known-processes.ts';
+import { hasVariable, nameOf } from '../stage/processes.ts';
 import type { Stage, StageNode } from '../stage/stage.ts';
 import type { Beat } from './beat.ts';
 import { readBeats } from './beat.ts';
@@ -99,11 +100,11 @@ async function running(stage: Stage, incarnation: string, jobs: number): Promise
 }
 
 /** @throws when a job runs in a process that is none of its node's executors. */
-function watchedOf({ process: { id } }: StageNode, beats: readonly Beat[]): Watched {
-  const executors = pidsWith(`MUSTER_EXECUTOR=${id}/`);
+function watchedOf({ process: { id, pid } }: StageNode, beats: readonly Beat[]): Watched {
   const jobs = beats.map((beat) => {
+    hearOf(beat.pid, pid);
     const process = nameOf(beat.pid);
-    if (process === undefined || !executors.includes(beat.pid))
+    if (process === undefined || hasVariable(beat.pid, `MUSTER_EXECUTOR=${id}/`) === false)
       throw new Error(`The job ${beat.ref} does not run in an executor of ${id}.`);
     return { ...beat, process };
   });

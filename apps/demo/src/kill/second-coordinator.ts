@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'muster';
 import type * as jobs from '../jobs.ts';
+import { onChild } from '../stage/known-processes.ts';
 
 /** What it is told. */
 export interface Order {
@@ -19,7 +20,7 @@ export interface Order {
 }
 
 /** What it tells the demo. */
-export type Report = { readonly incarnation: string } | { readonly rows: number };
+export type Report = { readonly incarnation: string } | { readonly rows: number } | { readonly child: number };
 
 const { nodes, names, secretFile, lease, jobs: wanted } = JSON.parse(process.argv[2] ?? '') as Order;
 const places = (kind: string, length: number) =>
@@ -33,6 +34,7 @@ function report(message: Report): void {
 
 // A demo that dies takes it along: it would wait for ever.
 process.on('disconnect', () => process.exit(1));
+onChild((child) => report({ child }));
 const cluster = await connect<typeof jobs>({
   id: 'second',
   nodes,

@@ -1,7 +1,9 @@
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import { hearOf } from '../stage/known-processes.ts';
 import type { ProcessName } from '../stage/processes.ts';
 import { areGone, descendantsOf } from '../stage/processes.ts';
 import type { Order, Report } from './second-coordinator.ts';
@@ -47,8 +49,8 @@ export class Victims {
   /** The guardian first, and its coordinator before it could have noticed. */
   killBoth(): void {
     // Stopped, it starts no other guardian, however long a busy machine lets this process wait between two signals; and
-    // whichever it has by now is the one to kill.
-    this.#child.kill('SIGSTOP');
+    // whichever it has by now is the one to kill. Windows cannot stop a process.
+    if ('SIGSTOP' in constants.signals) this.#child.kill('SIGSTOP');
     for (const { pid } of descendantsOf(this.#child.pid ?? 0)) process.kill(pid, 'SIGKILL');
     this.killCoordinator();
   }
@@ -60,6 +62,7 @@ export class Victims {
     const told = new Promise<string>((resolve) =>
       this.#child.on('message', (report: Report) => {
         if ('rows' in report) this.rows = report.rows;
+        else if ('child' in report) hearOf(report.child, this.#child.pid ?? 0);
         else resolve(report.incarnation);
       }),
     );

@@ -30,7 +30,7 @@ export async function watchEnd(watched: readonly Watched[], since: number, ms: n
     node,
     jobs: [...jobs],
     samples: [{ ms: 0, running: jobs.length }],
-    goneAfter: undefined as number | undefined,
+    goneAfter: jobs.length === 0 ? 0 : undefined,
   }));
   while (all.some(({ jobs }) => jobs.length > 0) && performance.now() - since < ms) {
     for (const one of all) look(one, since);

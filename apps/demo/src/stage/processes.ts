@@ -1,6 +1,10 @@
 /** Processes as the kernel tells of them: nobody's word is taken for whether something still runs. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { knownPids, knownStatOf } from './known-processes.ts';
+
+/** Elsewhere the kernel is asked only about processes that the demo has heard of. */
+const hasProc = existsSync('/proc/self/stat');
 
 interface ProcessStat {
   readonly pid: number;
@@ -18,6 +22,7 @@ export interface ProcessName {
 
 /** Undefined when there is none. A process that is dead and was not yet buried by its parent counts as dead. */
 export function statOf(pid: number): ProcessStat | undefined {
+  if (!hasProc) return knownStatOf(pid);
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'latin1');
     // The name is in parentheses and may hold any, so fields count from the last one.
@@ -61,17 +66,17 @@ export function descendantsOf(pid: number): ProcessName[] {
   return found.filter(({ dead }) => !dead).map(({ pid: child, started }) => ({ pid: child, started }));
 }
 
-/** Processes that were started with this variable in their environment, e.g. the executors of a node. */
-export function pidsWith(variable: string): number[] {
-  return allPids().filter((pid) => {
-    try {
-      return `\0${readFileSync(`/proc/${pid}/environ`, 'latin1')}`.includes(`\0${variable}`);
-    } catch {
-      return false; // It is gone, or somebody else's.
-    }
-  });
+/** Whether a process was started with this variable in its environment, e.g. as an executor of a node. Undefined: the system does not say. */
+export function hasVariable(pid: number, variable: string): boolean | undefined {
+  if (!hasProc) return undefined;
+  try {
+    return `\0${readFileSync(`/proc/${pid}/environ`, 'latin1')}`.includes(`\0${variable}`);
+  } catch {
+    return false; // It is gone, or somebody else's.
+  }
 }
 
 function allPids(): number[] {
+  if (!hasProc) return knownPids();
   return readdirSync('/proc').flatMap((name) => (/^[1-9]/.test(name) ? [Number(name)] : []));
 }

@@ -6,7 +6,7 @@ import { makeDirectory } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join, resolve, sep } from 'node:path';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
@@ -113,7 +113,7 @@ function welcome(jobs: string, secretFile: string, nodes: LocalNodes, page: stri
   const list = nodes.addresses.map((address) => `'${address}'`).join(', ');
   return `${many(nodes.addresses.length, 'node')} with the jobs of ${shortPath(jobs)}: ${nodes.jobs.join(', ')}
 Services reach them with:
-  connect({ nodes: [${list}], secret: readFileSync('${secretFile}', 'utf8') })
+  connect({ nodes: [${list}], secret: readFileSync('${secretFile.replaceAll(sep, '/')}', 'utf8') })
 Dashboard: ${page}
 `;
 }

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { savesOf, sourcesOf } from './sources.ts';
 
@@ -15,7 +15,8 @@ function save(file: string, text: string): string {
   return path;
 }
 
-const found = (module: string): string[] => Array.from(sourcesOf(module), (path) => relative(dir, path));
+const found = (module: string): string[] =>
+  Array.from(sourcesOf(module), (path) => relative(dir, path).replaceAll(sep, '/'));
 
 describe('The files of a jobs module', () => {
   it('are those that it imports, and theirs, once each', () => {
@@ -36,7 +37,7 @@ describe('The files of a jobs module', () => {
     save('shared/package.json', '{ "exports": { ".": { "import": "./src/main.js" }, "./*": "./src/*" } }');
     save('shared/src/main.js', `import './other.js';`);
     save('app/node_modules/installed/package.json', '{ "main": "main.js" }');
-    symlinkSync(join(dir, 'shared'), join(dir, 'app/node_modules/linked'));
+    symlinkSync(join(dir, 'shared'), join(dir, 'app/node_modules/linked'), 'junction');
     const files = found(save('app/src/jobs.mjs', `import 'linked'; import 'installed'; import 'none';`));
     expect(files).toEqual(expect.arrayContaining(['shared/src/main.js', 'shared/src/other.js']));
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([]);

@@ -1,6 +1,6 @@
 /** Finds out which files a jobs module consists of, and when they change. */
 import { readFileSync, realpathSync, statSync } from 'node:fs';
-import { dirname, extname, join, resolve } from 'node:path';
+import { dirname, extname, join, resolve, sep } from 'node:path';
 import type { Terminal } from '../commands/command.ts';
 
 /** A match in a comment costs no more than a look at one more file. */
@@ -36,7 +36,7 @@ function entriesOf(name: string, from: string): string[] {
   if (folder === undefined || name.startsWith('node:')) return [];
   for (let dir = from; ; dir = dirname(dir)) {
     const found = realPathOf(join(dir, 'node_modules', folder));
-    if (found !== undefined) return found.includes('/node_modules/') ? [] : exportsOf(found);
+    if (found !== undefined) return found.split(sep).includes('node_modules') ? [] : exportsOf(found);
     if (dir === dirname(dir)) return [];
   }
 }

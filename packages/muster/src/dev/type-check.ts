@@ -16,6 +16,7 @@ export class TypeCheck {
   readonly #terminal: Pick<Terminal, 'out' | 'err'>;
   #running: ChildProcess | undefined;
   #foundErrors = false;
+  #stops = 0;
 
   constructor(module: string, terminal: Pick<Terminal, 'out' | 'err'>) {
     this.#command = /\.[cm]?ts$/.test(module) ? commandFor(module) : undefined;
@@ -26,8 +27,14 @@ export class TypeCheck {
   async check(files: ReadonlySet<string>): Promise<void> {
     this.stop();
     if (this.#command === undefined) return;
-    // In a process group of its own, because the compiler may be a program that starts another one.
-    const compiler = spawn(process.execPath, this.#command, { detached: true, stdio: ['ignore', 'pipe', 'ignore'] });
+    const stops = this.#stops;
+    const { processes } = await import('@muster/base/processes');
+    if (stops !== this.#stops) return;
+    // As the first process of a tree, because the compiler may be a program that starts another one.
+    const compiler = spawn(process.execPath, this.#command, {
+      ...processes.leading,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    });
     compiler.on('error', () => undefined);
     this.#running = compiler;
     const said = await text(compiler.stdout).catch(() => '');
@@ -40,13 +47,15 @@ export class TypeCheck {
   }
 
   stop(): void {
-    const pid = this.#running?.pid;
+    const compiler = this.#running;
     this.#running = undefined;
-    if (pid === undefined) return;
+    this.#stops += 1;
+    if (compiler?.pid === undefined) return;
     try {
-      process.kill(-pid, 'SIGKILL');
+      process.kill(-compiler.pid, 'SIGKILL');
     } catch {
-      // It has just ended.
+      // It has just ended, or the system has no groups: on Windows the children of Node die with it.
+      compiler.kill('SIGKILL');
     }
   }
 }
@@ -73,7 +82,7 @@ function configFor(dir: string): string | undefined {
 export function errorsIn(said: string, files: ReadonlySet<string>): string[] {
   const errors: string[] = [];
   let isWanted = false;
-  for (const line of said.split('\n')) {
+  for (const line of said.split(/\r?\n/)) {
     const [, path, row, column, what] = errorPattern.exec(line) ?? [];
     if (path !== undefined) isWanted = files.has(resolve(path));
     else if (!line.startsWith(' ')) isWanted = line.startsWith('error ');

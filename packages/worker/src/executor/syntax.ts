@@ -1,5 +1,5 @@
 /** The position that Node prints above a syntax error: `file:///jobs.mjs:3`, followed by that line. */
-const positionPattern = /^(\S.*:\d+)\n/;
+const positionPattern = /^(\S.*:\d+)\r?\n/;
 
 /** Timeout for the second Node process in ms. */
 const timeoutMs = 5_000;

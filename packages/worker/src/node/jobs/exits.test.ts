@@ -11,6 +11,12 @@ function packed(...frames: string[]): Uint8Array {
 }
 
 it.each([
+  ['of an ES module on Windows', ['file:///C:/app/jobs.mjs:12:9'], 'C:/app/jobs.mjs:12:9'],
+  [
+    'of CommonJS on Windows',
+    ['C:\\app\\node_modules\\a.js:1:2', 'far (C:\\app\\jobs.cjs:5:3)'],
+    'C:\\app\\jobs.cjs:5:3',
+  ],
   ['of an ES module', ['file:///srv/app/jobs.mjs:12:9'], '/srv/app/jobs.mjs:12:9'],
   ['of a function in a CommonJS module', ['Object.far (/srv/my app/jobs.cjs:3:1)'], '/srv/my app/jobs.cjs:3:1'],
   [

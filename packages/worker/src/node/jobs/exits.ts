@@ -53,7 +53,7 @@ export class Exits {
 const maxBytes = 8_192;
 const maxLine = 500;
 
-const framePattern = /^ {4}at (?:.*\()?(?:file:\/\/)?(\/[^()]*:\d+:\d+)/;
+const framePattern = /^ {4}at (?:.*\()?(?:file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\])[^()]*:\d+:\d+)/i;
 
 /**
  * The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. The
@@ -63,7 +63,7 @@ export function thrownAt(error: Uint8Array): string | undefined {
   const text = Buffer.from(error.buffer, error.byteOffset, Math.min(error.length, maxBytes)).toString();
   for (const line of text.split('\n')) {
     const [, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
-    if (place !== undefined && !place.includes('/node_modules/')) return place;
+    if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place)) return place;
   }
   return undefined;
 }
