@@ -58,6 +58,9 @@ class ByFolder extends BaseSequencer {
 /** All of a small machine: by default one processor stays idle. */
 const processors = Math.max(2, availableParallelism() - 1);
 
+/** Tests with real processes look into /proc, so other systems run only the unit tests. */
+export const isLinux = process.platform === 'linux';
+
 export default defineConfig({
   test: {
     reporters,
@@ -72,6 +75,6 @@ export default defineConfig({
       })),
       // One for each processor, and nothing beside them.
       { test: { ...folder('timing'), maxWorkers: processors, sequence: { groupOrder: 2 } } },
-    ],
+    ].slice(0, isLinux ? undefined : 1),
   },
 });

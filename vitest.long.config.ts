@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { root } from './test/harness/root.ts';
-import { endToEnd, reporters, unitTests } from './vitest.config.ts';
+import { endToEnd, isLinux, reporters, unitTests } from './vitest.config.ts';
 
 /** The hunt for planted bugs takes many times as long as any other file. */
 class PlantedFirst extends BaseSequencer {
@@ -22,6 +22,7 @@ function withRounds(folder: string): string[] {
 }
 
 const sources = readdirSync(join(root, 'packages')).map((name) => `packages/${name}/src`);
+const systems = ['test/long/systems.long.ts'];
 const env = { TEST_ROUNDS: String(5 * Number(process.env['TEST_ROUNDS'] ?? 1)) };
 const again = { env, testTimeout: 3_600_000 };
 
@@ -32,11 +33,21 @@ export default defineConfig({
     maxWorkers: 2,
     sequence: { sequencer: PlantedFirst },
     projects: [
-      { test: { ...endToEnd, name: 'long', include: ['test/long/*.long.ts'], testTimeout: 3_600_000 } },
+      // Last and alone: on a busy machine Wine stalls a node for longer than its reaper waits.
+      { test: { ...endToEnd, name: 'systems', include: systems, testTimeout: 900_000, sequence: { groupOrder: 1 } } },
+      {
+        test: {
+          ...endToEnd,
+          name: 'long',
+          include: ['test/long/*.long.ts'],
+          exclude: systems,
+          testTimeout: 3_600_000,
+        },
+      },
       ...['behaviour', 'faults'].map((name) => ({
         test: { ...endToEnd, ...again, name, include: withRounds(`test/${name}`) },
       })),
       unitTests({ ...again, name: 'unit', include: sources.flatMap(withRounds) }),
-    ],
+    ].slice(0, isLinux ? undefined : 1),
   },
 });

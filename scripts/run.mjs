@@ -108,7 +108,8 @@ if (task !== 'prepare' && !isBuilt) await install();
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
 // on asks anybody beyond this machine. But benchmarks install what they compare with.
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
-const isTest = task === 'test' || task === 'test:long';
+// The tests of released builds run only on Linux.
+const isTest = (task === 'test' || task === 'test:long') && process.platform === 'linux';
 if (!['check', 'pack', 'streams', 'batches', 'runs'].includes(task) && !isBuilt)
   await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.

@@ -9,6 +9,12 @@ interface Skip {
 /** Any other skip fails the run there. */
 export const skips: readonly Skip[] = [
   {
+    file: 'test/long/systems.long.ts',
+    test: 'from the Git URL',
+    reason:
+      'the compiler needs /proc or a real Mac, and Wine cannot link a workspace; git-url.long.ts tests this on Linux',
+  },
+  {
     file: 'test/behaviour/imprint.e2e.ts',
     test: 'when it is TypeScript',
     reason: 'Node 20 cannot run TypeScript; CI runs this test on the newest Node',
@@ -24,6 +30,54 @@ export const skips: readonly Skip[] = [
     reason: 'newer versions of Node run TypeScript; CI runs this test on Node 20',
   },
 ];
+
+const [both, windows] = [['macos', 'windows'], ['windows']] as const;
+const [modes, proc, cgroups] = ['Windows has no modes', 'it looks into /proc', 'only Linux has cgroups'];
+
+/** Unit tests that other systems than Linux skip: how the path begins below `packages`, a part of the name, where, and why. */
+const notEverywhere: readonly (readonly [file: string, test: string, on: readonly string[], reason: string])[] = [
+  ['base/src/os/linux/', '', both, 'it tests the ways of Linux'],
+  ['worker/src/reaper/groups.test', '', both, cgroups],
+  ['worker/src/reaper/group-parents.test', '', windows, cgroups],
+  ['worker/src/reaper/memory-group.test', '', windows, cgroups],
+  ['worker/src/pool/resources.test', 'cgroup', windows, cgroups],
+  ['store/src/server/shared-memory.test', '', both, 'only Linux has /dev/shm'],
+  ['store/src/server/object-server.test', 'shares memory', both, 'only Linux has /dev/shm'],
+  ['log/src/stores/lmdb.test', 'before it opens', both, 'only Linux tells who has a lock; others refuse after opening'],
+  ['rexi/src/transport/ws-unix.test', 'has one name on all', both, 'only Linux has abstract sockets'],
+  ['rexi/src/make-directory.test', 'the system creates no', both, proc],
+  ['rexi/src/make-directory.test', 'for their owner only', windows, modes],
+  ['rexi/src/privacy.test', 'a file', windows, modes],
+  ['rexi/src/privacy.test', 'cannot be changed', both, proc],
+  ['rexi/src/privacy.test', 'can read is', windows, modes],
+  ['rexi/src/transport/wss.test', 'are rejected, with advice, if everyone', windows, modes],
+  ['muster/src/actors/backup-file.test', 'only its owner', windows, modes],
+  ['muster/src/certs/certs.test', 'makes an authority', windows, modes],
+  ['muster/src/certs/certs.test', 'all users can read', windows, modes],
+  ['store/src/connectors/file.test', 'private directory', windows, modes],
+  ['store/src/connectors/file.test', 'of mode', windows, modes],
+  ['store/src/connectors/file.test', 'Kubernetes', windows, modes],
+  ['store/src/connectors/file.test', 'creates its directory again', windows, modes],
+  ['store/src/connectors/file.test', 'follows no link', windows, 'only administrators can link to files'],
+  ['store/src/connectors/file.test', 'few open files', both, proc],
+  ['worker/src/actor/snapshots.test', 'a directory that the system does not', both, proc],
+  ['worker/src/executor/direct-sink.test', '', windows, 'Windows has no mkfifo, and executors have no such sink there'],
+  ['worker/src/executor/leftovers/surroundings.test', 'other rights', windows, modes],
+  ['worker/src/executor/leftovers/surroundings.test', 'chooses the user', windows, 'Windows has no seteuid'],
+  ['worker/src/pool/environment.test', './trace.mjs', windows, 'it expects paths without a drive'],
+  ['worker/src/pool/environment.test', 'by absolute paths', windows, 'it expects paths without a drive'],
+  ['testkit/src/chaos/proxy/proxy.test', 'just ending', both, proc],
+];
+
+/** Why this system cannot run a unit test; undefined if it can. `file` is a path from the root. */
+export function whyNotHere(file: string, test: string): string | undefined {
+  if (process.platform === 'linux') return undefined;
+  const [system, path] = [process.platform === 'win32' ? 'windows' : 'macos', file.replaceAll('\\', '/')] as const;
+  const found = notEverywhere.find(
+    ([start, part, on]) => on.includes(system) && path.startsWith(`packages/${start}`) && test.includes(part),
+  );
+  return found?.[3];
+}
 
 /** Whether tests must be skipped, since there is a reason. The end of the run repeats it, so it says what to do. */
 export function skipsFor(reason: string | false | undefined): boolean {

@@ -1,9 +1,16 @@
 // Set up before each file of unit tests.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import fc from 'fast-check';
-import { afterAll } from 'vitest';
+import { afterAll, beforeEach } from 'vitest';
 // oxlint-disable-next-line import/no-unassigned-import -- as a file of the set-up, it would add its tester again for each file
 import './equal-bytes.ts';
+import { whyNotHere } from './skips.ts';
+
+if (process.platform !== 'linux')
+  beforeEach(({ task, skip }) => {
+    const reason = whyNotHere(task.file.name, task.fullTestName);
+    if (reason !== undefined) skip(reason);
+  });
 
 // Elsewhere properties get new cases each time. In CI, a rare old bug would fail a change that has nothing to do with it.
 if (process.env['CI']) fc.configureGlobal({ seed: 1 });

@@ -12,7 +12,7 @@ let folder: string;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'value-codec-'));
   const msgpackr = createRequire(import.meta.url).resolve('msgpackr');
-  await symlink(msgpackr.slice(0, msgpackr.lastIndexOf('msgpackr')), join(folder, 'node_modules'));
+  await symlink(msgpackr.slice(0, msgpackr.lastIndexOf('msgpackr')), join(folder, 'node_modules'), 'junction');
   await build({
     entryPoints: [join(import.meta.dirname, 'value-codec.ts')],
     outfile: join(folder, 'value.mjs'),

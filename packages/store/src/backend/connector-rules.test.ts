@@ -8,7 +8,7 @@ const root = mkdtempSync(join(tmpdir(), 'connector-rules-'));
 const file = join(root, 'file');
 writeFileSync(file, '');
 const link = join(root, 'link');
-symlinkSync(root, link);
+symlinkSync(root, link, 'junction');
 afterAll(() => rmSync(root, { recursive: true }));
 
 const bucket = { endpoint: 'http://127.0.0.1:1', bucket: 'b', accessKeyId: 'a', secretAccessKey: 's' };

@@ -1,4 +1,5 @@
 import fs from 'node:fs';
+import { devNull } from 'node:os';
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, it, onTestFinished } from 'vitest';
 import { Outbox } from '../wire/outbox.ts';
@@ -16,7 +17,7 @@ function answered(payload: Uint8Array): Buffer {
 }
 
 it('A blocking request continues after a signal, e.g. of a debugger', () => {
-  const pipe = fs.openSync('/dev/null', 'r+');
+  const pipe = fs.openSync(devNull, 'r+');
   const { readSync } = fs;
   onTestFinished(() => {
     Object.assign(fs, { readSync });

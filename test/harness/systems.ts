@@ -1,0 +1,165 @@
+/**
+ * macOS and Windows, as far as Linux can stand in for them, and the real ones. An imitation shows that Muster needs nothing of Linux
+ * there. It shows no bound on time, and nothing that only the real kernel does.
+ */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { lacks } from '../../packages/store/src/testing/servers.ts';
+// @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
+import { npm as npmCommand } from '../../scripts/tools.mjs';
+import { root } from './root.ts';
+import { skipsFor } from './skips.ts';
+
+export type Platform = 'darwin' | 'win32';
+
+/** Runs a program in a folder of this machine, and resolves with its output. @throws if it fails. */
+type Run = (cwd: string, ...words: string[]) => Promise<string>;
+
+export interface System {
+  /** An empty folder that its programs can reach. They reach the repository too. */
+  readonly home: string;
+  readonly node: Run;
+  readonly npm: Run;
+  /** What it calls an absolute path of this machine. */
+  readonly pathOf: (path: string) => string;
+  /** Ends all of its processes. */
+  close(): Promise<void>;
+}
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+const fixtures = join(root, 'test/fixtures/systems');
+const windowsNode = process.env['WINDOWS_NODE'] ?? '/opt/muster-windows-node/node.exe';
+/** Without MUSTER_BUILT, npm start would build again what other tests are using. */
+const common = {
+  MUSTER_BUILT: '1',
+  NO_COLOR: '1',
+  NODE_EXTRA_CA_CERTS: undefined,
+  npm_config_update_notifier: 'false',
+};
+let outputs = 0;
+
+/** The output goes through a file in `dir`: under Wine, Node cannot write to a pipe of Linux. */
+function runner(dir: string, [command = '', ...first]: readonly string[], variables: Variables = {}): Run {
+  return async (cwd, ...words) => {
+    const path = join(dir, `output-${(outputs += 1)}`);
+    const file = openSync(path, 'a');
+    const env = { ...process.env, ...variables };
+    const child = spawn(command, [...first, ...words], { cwd, env, stdio: ['ignore', file, file], timeout: 600_000 });
+    closeSync(file);
+    const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
+    const output = readFileSync(path, 'utf8');
+    if (code !== 0) throw new Error(`${[command, ...words].join(' ')} ended with ${code ?? signal}:\n${output}`);
+    return output;
+  };
+}
+
+const npmWords = (npmCommand as () => [string, string[]])().flat();
+
+/** The npm of this machine, which can reach a registry. */
+export const ownNpm = (dir: string): Run => runner(dir, npmWords);
+
+export function lacksSystem(platform: Platform): boolean {
+  if (platform === process.platform) return false;
+  if (platform === 'darwin') {
+    const isAble = spawnSync('unshare', ['--mount', '--pid', '--fork', 'true']).status === 0;
+    return lacks('gcc') || skipsFor(!isAble && 'The imitation of macOS needs namespaces: run the tests as root.');
+  }
+  const install = `micromamba create --platform win-64 --no-deps -p ${dirname(windowsNode)} -c conda-forge nodejs=20`;
+  return [
+    lacks('wine', 'apt-get install wine wine64'),
+    lacks('x86_64-w64-mingw32-gcc', 'apt-get install gcc-mingw-w64-x86-64-win32'),
+    skipsFor(!existsSync(windowsNode) && `Node for Windows is missing: ${install}.`),
+  ].includes(true);
+}
+
+/** Keeps all its files in `dir`. */
+export async function openSystem(platform: Platform, dir: string): Promise<System> {
+  if (platform !== process.platform) return platform === 'darwin' ? imitateMac(dir) : startWine(dir);
+  const home = join(dir, 'home');
+  mkdirSync(home);
+  const [node, npm] = [runner(dir, [process.execPath], common), runner(dir, npmWords, common)];
+  return { home, node, npm, pathOf: String, close: async () => undefined };
+}
+
+/** Namespaces without /proc and /dev/shm, in which `ps` takes the options of BSD and Node calls the system darwin. */
+async function imitateMac(dir: string): Promise<System> {
+  const [home, bin, proc] = [join(dir, 'home'), join(dir, 'bin'), join(dir, 'proc')];
+  for (const folder of [home, bin, proc]) mkdirSync(folder);
+  const script = (name: string, text: string): void =>
+    writeFileSync(join(bin, name), `#!/bin/sh\nset -e\n${text}\n`, { mode: 0o755 });
+  await runner(dir, ['gcc'])(bin, '-shared', '-fPIC', '-o', 'darwin.so', join(fixtures, 'darwin.c'));
+  cpSync(join(fixtures, 'darwin.cjs'), join(bin, 'darwin.cjs'));
+  script('node', `LD_PRELOAD='${bin}/darwin.so' exec '${process.execPath}' --require '${bin}/darwin.cjs' "$@"`);
+  // The first process of the namespaces still sees /proc and the real ps. That shows environments with e, not with -E.
+  script(
+    'ps',
+    `for word; do shift; case $word in -E) set -- "$@" e ;; -*E*) set -- "$@" e "\${word%%E*}\${word#*E}" ;; *) set -- "$@" "$word" ;; esac; done
+PS_PERSONALITY=bsd exec /usr/bin/nsenter --mount='${proc}/1/ns/mnt' /bin/ps "$@"`,
+  );
+  script(
+    'inside',
+    `mount --bind /proc '${proc}'
+mount --bind '${bin}/ps' /bin/ps
+for gone in /proc /dev/shm /sys/fs/cgroup; do mount -t tmpfs -o ro,size=4k none $gone; done
+exec "$@"`,
+  );
+  // When the program ends, the kernel ends all that it has left. The shell stays to bury orphans.
+  const outside = ['unshare', '--pid', '--kill-child', '--mount-proc', 'sh', '-c', '"$@"; exit $?', 'sh'];
+  const inside = [...outside, 'unshare', '--mount', join(bin, 'inside')];
+  const variables = { ...common, PATH: `${bin}:${process.env['PATH']}`, TMPDIR: home };
+  const run = (program: string): Run => runner(dir, [...inside, program], variables);
+  return { home, node: run('node'), npm: run('npm'), pathOf: String, close: async () => undefined };
+}
+
+/** A Wine of its own, with the Windows build of Node. Programs work on drives that do not have the /proc of Linux. */
+async function startWine(dir: string): Promise<System> {
+  const prefix = join(dir, 'wine');
+  const drive = join(prefix, 'drive_c');
+  mkdirSync(prefix);
+  const variables = {
+    ...common,
+    ...{ WINEPREFIX: prefix, WINEARCH: 'win64', WINEDEBUG: '-all', WINEPATH: String.raw`C:\node` },
+    WINEDLLOVERRIDES: 'mscoree,mshtml,winemenubuilder.exe=',
+    NODE_PATH: String.raw`C:\tools\node_modules`,
+    // Those of the npm that has started the tests name paths of Linux.
+    ...Object.fromEntries(Object.keys(process.env).flatMap((name) => (/^npm_|^INIT_CWD$/.test(name) ? [[name]] : []))),
+  } as Variables;
+  const wine = (...words: string[]): Run => runner(dir, ['wine', ...words], variables);
+  const server = runner(dir, ['wineserver'], variables);
+  const close = async (): Promise<void> => void (await server(dir, '-k').catch(() => undefined));
+  // Otherwise it ends between two programs, and takes seconds to come back. If this process is killed, it ends after a while.
+  await server(dir, '-p120');
+  try {
+    await wine('winecfg')(dir, '-v', 'win10');
+    symlinkSync(root, join(prefix, 'dosdevices/m:'));
+    cpSync(dirname(windowsNode), join(drive, 'node'), { recursive: true });
+    await addTools(dir, drive);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  const home = join(drive, 'home');
+  mkdirSync(home);
+  return {
+    home,
+    node: wine(String.raw`C:\node\node.exe`),
+    npm: wine('cmd', '/c', 'npm'),
+    pathOf: (path) => `Z:${path}`,
+    close,
+  };
+}
+
+/** What vitest needs under Wine, beside the packages that are installed for Linux. */
+async function addTools(dir: string, drive: string): Promise<void> {
+  const library = join(drive, 'windows/system32/bcryptprimitives.dll');
+  if (!existsSync(library))
+    await runner(dir, ['x86_64-w64-mingw32-gcc'])(dir, '-shared', '-o', library, join(fixtures, 'random.c'));
+  const description = readFileSync(join(root, 'node_modules/rolldown/package.json'), 'utf8');
+  const binding = `@rolldown/binding-win32-x64-msvc@${(JSON.parse(description) as { version: string }).version}`;
+  // Without --force, npm installs no package of another system.
+  const options = ['--force', '--prefer-offline', '--ignore-scripts', '--no-audit'];
+  await ownNpm(dir)(dir, 'install', ...options, '--prefix', join(drive, 'tools'), binding);
+}
