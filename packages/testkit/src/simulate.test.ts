@@ -6,6 +6,7 @@ import { faultKinds } from './faults/fault.ts';
 import { planFaults } from './faults/plan.ts';
 import type { HistoryEvent } from './history/history.ts';
 import { plantedBug, plantedBugs } from './planted/planted.ts';
+import { shownBy } from './planted/shown-by.ts';
 import { runSeed } from './seeds/run-seed.ts';
 import { runSeeds } from './seeds/run-seeds.ts';
 import { shrink } from './seeds/shrink.ts';
@@ -111,6 +112,10 @@ describe('Planted bugs', () => {
   it('have unique names', () => {
     expect(new Set(plantedBugs.map(({ name }) => name)).size).toBe(plantedBugs.length);
     expect(() => plantedBug('no-such-bug')).toThrow('Unknown planted bug');
+  });
+
+  it('are the only ones with known seeds', () => {
+    expect(plantedBugs.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(shownBy)));
   });
 
   it('are all removed again', () => {

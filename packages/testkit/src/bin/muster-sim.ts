@@ -6,7 +6,8 @@ import { availableParallelism } from 'node:os';
 import type { FaultKind } from '../faults/fault.ts';
 import { faultKinds } from '../faults/fault.ts';
 import { plantedBug, plantedBugs } from '../planted/planted.ts';
-import type { SeedOrder } from '../seeds/run-seed.ts';
+import { shownBy } from '../planted/shown-by.ts';
+import type { SeedOrder, SeedReport } from '../seeds/run-seed.ts';
 import { replay } from '../seeds/run-seed.ts';
 import { runSeeds, SeedThreads } from '../seeds/run-seeds.ts';
 import { shrink } from '../seeds/shrink.ts';
@@ -20,8 +21,8 @@ const usage = `muster-sim [--seeds 200] [--from 1] [--mode safety|liveness] [--d
     simulates clusters with random faults; without --mode, one in six in liveness mode
 muster-sim --seed n [--mode …] [--keep 3,7] [--bug name] [--history file]
     repeats one seed, with all or some of its faults, and writes its history
-muster-sim --planted [name,name] [--seeds 2000]
-    plants known bugs, and runs seeds until each is caught
+muster-sim --planted [name,name] [--seeds 2000] [--from n]
+    plants known bugs, and runs seeds until each is caught; without --from, first one that has caught it before
 muster-sim --variants [--seeds 200]
     leaves out one rule of the protocol at a time, and says which claims still hold
 
@@ -34,7 +35,7 @@ const { values: given, positionals } = await orRefuse('muster-sim', () =>
     allowPositionals: true,
     options: {
       seeds: { type: 'string' },
-      from: { type: 'string', default: '1' },
+      from: { type: 'string' },
       mode: { type: 'string' },
       duration: { type: 'string', default: '60000' },
       faults: { type: 'string' },
@@ -71,7 +72,7 @@ const { mode, kinds, duration, threads, from } = await orRefuse('muster-sim', ()
   kinds: kindsOf(given.faults),
   duration: wholeNumber('duration', given.duration),
   threads: given.threads === undefined ? availableParallelism() : wholeNumber('threads', given.threads),
-  from: wholeNumber('from', given.from),
+  from: wholeNumber('from', given.from ?? '1'),
 }));
 
 function orderOf(seed: number, of: Mode, rest: Partial<SeedOrder> = {}): SeedOrder {
@@ -157,8 +158,12 @@ async function one(seed: number): Promise<boolean> {
 const asked = [...positionals, given.bug ?? ''].flatMap((names) => names.split(',')).filter(Boolean);
 
 /** Alternates between safety and liveness until the planted bug is caught. */
-function* hunt(name: string, count: number): Generator<SeedOrder> {
-  for (let i = 0; i < count; i += 1) yield orderOf(from + i, i % 5 === 4 ? 'liveness' : 'safety', { planted: name });
+async function* hunt(all: SeedThreads, name: string, count: number): AsyncGenerator<SeedReport> {
+  const order = (seed: number): SeedOrder => orderOf(seed, seed % 5 === 0 ? 'liveness' : 'safety', { planted: name });
+  const known = given.from === undefined ? shownBy[name] : undefined;
+  // On its own: threads begin the next seed before they report one.
+  if (known !== undefined) yield* all.run([order(known)]);
+  yield* all.run(Array.from({ length: count }, (_, i) => order(from + i)));
 }
 
 async function planted(count: number): Promise<boolean> {
@@ -168,7 +173,7 @@ async function planted(count: number): Promise<boolean> {
   for (const { name, breaks } of bugs) {
     let seeds = 0;
     let how: string | undefined;
-    for await (const { seed, mode: of, violations } of all.run(hunt(name, count))) {
+    for await (const { seed, mode: of, violations } of hunt(all, name, count)) {
       seeds += 1;
       if (violations.length === 0) continue;
       const rules = [...new Set(violations.map(({ rule }) => rule))].join(', ');
