@@ -82,6 +82,10 @@ describe('The code of a checkpoint has changed with', () => {
       },
     ],
     [
+      'a script whose URL has a bare name in backticks',
+      { 'j.mjs': a('await import(new URL(`m.mjs`, import.meta.url))'), 'm.mjs': 'f(«1|2»)' },
+    ],
+    [
       'a compiled script that it requires',
       {
         'j.cjs': `exports.a = checkpoint(() => require('./m.cjs'))`,

@@ -33,12 +33,17 @@ export function referenceOf(node: Syntax | undefined, loaders: Loaders): Referen
 function fileOf(node: Syntax, loaders: Loaders): string | undefined {
   if (!isLoad(node, loaders)) return undefined;
   const source = node.source ?? node.arguments?.[0];
-  if (source?.type === 'Literal') return String(source.value);
-  if (source?.quasis?.length === 1) return String(source.quasis[0]?.value);
   const url = source?.property?.name === 'href' ? source.object : source;
-  const [name, base] = url?.callee?.name === 'URL' ? (url.arguments ?? []) : [];
-  const isOwn = base?.object?.type === 'MetaProperty' && name?.type === 'Literal';
-  return isOwn && String(name.value).startsWith('.') ? String(name.value) : undefined;
+  const [first, base] = url?.callee?.name === 'URL' ? (url.arguments ?? []) : [];
+  const name = base?.object?.type === 'MetaProperty' ? fixedText(first) : undefined;
+  if (name === undefined || /^(?:\/|\w+:)/.test(name)) return fixedText(source);
+  // In a URL, a bare name is relative too.
+  return name.startsWith('.') ? name : `./${name}`;
+}
+
+function fixedText(node: Syntax | undefined): string | undefined {
+  if (node?.type === 'Literal') return String(node.value);
+  return node?.quasis?.length === 1 ? String(node.quasis[0]?.value) : undefined;
 }
 
 function isLoad({ type, callee }: Syntax, loaders: Loaders): boolean {

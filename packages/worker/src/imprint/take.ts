@@ -17,7 +17,7 @@ const copied = /\.(?:[cm]?[jt]s|json)$/;
  * comments or strings do no harm.
  */
 const importPattern =
-  /\b(?:from\s*|import\s*(?:\(\s*(?:new URL\(\s*)?(?=["'`]\.))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\2/g;
+  /\b(?:from\s*|import\s*(?:\(\s*(?:(new URL\(\s*)|(?=["'`]\.)))?|(require)\s*\(\s*)(["']|(?<=\(\s*)`)([^"'`\n]+)\3/g;
 
 /** Only ES modules contain these. */
 const esmPattern = /(?:^|[;}])\s*(?:import|export)\b/m;
@@ -91,7 +91,8 @@ interface ResolvedImport {
 function* resolvedImports(path: string, text: string, cache: object): Generator<ResolvedImport> {
   const from = pathToFileURL(path).href;
   const { resolve } = createRequire(path);
-  for (const [, isRequired, , name = ''] of text.matchAll(importPattern)) {
+  for (const [, isUrl, isRequired, , written = ''] of text.matchAll(importPattern)) {
+    const name = isUrl && !/^(?:[./]|\w+:)/.test(written) ? `./${written}` : written;
     const url = isRequired ? undefined : attempt(() => import.meta.resolve(name, from));
     const found = isRequired ? attempt(() => resolve(name)) : url?.startsWith('file:') && fileURLToPath(url);
     if (!found || !isAbsolute(found)) continue;
