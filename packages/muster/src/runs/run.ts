@@ -1,3 +1,4 @@
+import { MusterError } from '@muster/base';
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Engine, ExecuteOptions, ListedRun, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
@@ -155,15 +156,16 @@ async function execute(
   terminal.end.addEventListener('abort', cancel, { once: true });
   if (terminal.end.aborted) cancel();
   show(engine.run, handle, terminal, drawing);
-  const { status, failed } = await handle.done;
+  const goesBack = (options.from ?? options.backTo) !== undefined;
+  const repeat = 'To finish going back, repeat this command.';
+  const { status, failed } = await handle.done.catch((error: unknown) => {
+    if (goesBack && error instanceof MusterError && error.code === 'failed') terminal.out(`${repeat}\n`);
+    throw error;
+  });
   terminal.out(`${engine.run}: ${[status, ...failed].join(' ')}\n`);
   // A resume would go forward from where the way back has ended.
-  const isGoingBack =
-    (options.from ?? options.backTo) !== undefined && handle.view.steps.every(({ attempt }) => attempt === 0);
-  const next =
-    status === 'cancelled' && isGoingBack
-      ? 'To finish going back, repeat this command.'
-      : `To continue: muster runs resume ${again}`;
+  const isGoingBack = goesBack && handle.view.steps.every(({ attempt }) => attempt === 0);
+  const next = status === 'cancelled' && isGoingBack ? repeat : `To continue: muster runs resume ${again}`;
   if (isDeclined) terminal.out('Nothing was changed.\n');
   else if (status !== 'completed' && options.dryRun !== true) terminal.out(`${next}\n`);
   return status === 'completed' || status === 'paused' ? 0 : 1;
