@@ -1,6 +1,5 @@
 /** Asks the nodes about the jobs of a run, without running any of them. */
 import { ClusterError } from '@muster/base';
-import type { NodeInfo } from '@muster/coordinator';
 import { EngineError } from '../errors.ts';
 import type { Changes, Known } from '../plan/changes.ts';
 import { changesOf } from '../plan/changes.ts';
@@ -77,7 +76,7 @@ export async function describe(options: Describing): Promise<Described> {
  * @throws EngineError `changed` if the first changed checkpoint is unchanged on another node
  */
 export async function checkAgreement(
-  cluster: EngineCluster & { nodes?(): readonly Pick<NodeInfo, 'name' | 'state'>[] },
+  cluster: EngineCluster,
   known: Known,
   { changed }: Changes,
   signal?: AbortSignal,

@@ -416,9 +416,9 @@ describe('A registration', () => {
 it('Nothing is undone while only some nodes have the changed code', async () => {
   const jobs = (version: number) => ({ one: checkpoint(() => undefined, { version }) });
   const [fresh, stale] = [clusterHere(jobs(1), dir), clusterHere(jobs(1), dir)];
-  const cluster: EngineCluster & { nodes(): unknown } = {
+  const cluster: EngineCluster = {
     ...fresh,
-    nodes: () => ['fresh', 'stale'].map((name) => ({ name, state: 'up' })),
+    nodes: () => ['fresh', 'stale'].map((name) => ({ name, state: 'up', trouble: undefined })),
     call: (job, args, options) => (options?.node === 'stale' ? stale : fresh).call(job, args, options),
   };
   const engine = new Engine(cluster, { run: 'test' }).register('one');

@@ -25,7 +25,7 @@ import { Conductor } from './conductor.ts';
 import type { Described } from './describe.ts';
 import { checkAgreement, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
-import type { Facts, Order } from './live-run.ts';
+import type { Facts, Order, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import { Ownership, thisProcess } from './ownership.ts';
 import type { RunOptions } from './run.ts';
@@ -184,7 +184,8 @@ export class Engine extends Run {
 
   async #amend(name: string, completes: boolean): Promise<void> {
     this.#idle();
-    if (!completes) await this.#checkKnown();
+    if (completes) await this.#checkFirst(name);
+    else await this.#checkKnown();
     const { owner, taken } = await Ownership.take({ cluster: this.#cluster, run: this.run, clock: this.clock });
     try {
       const survey = await this.#survey(taken);
@@ -201,6 +202,12 @@ export class Engine extends Run {
     } finally {
       await owner.close();
     }
+  }
+
+  /** Whether a run may begin with this checkpoint marked as done. Taking the run would store it. @throws as `amendment` */
+  async #checkFirst(name: string): Promise<void> {
+    const facts = await this.facts();
+    if (facts.fence === 0) amendment(await this.#survey(facts), facts as Taken, name, true);
   }
 
   /** The pause that the last execution has not reached, unless it is before the checkpoint that is `done` now. */

@@ -42,3 +42,27 @@ it('A process stays alive while it waits to ask a lost owner again', async () =>
   const waits = pause.mock.calls.filter(([, options]) => options.clock === clock);
   expect(waits.map(([, options]) => options.holdsProcess)).toEqual([true]);
 });
+
+it.each([
+  ['dialling', { trouble: lost }],
+  ['opening', { state: 'up' }],
+] as const)(
+  'No message is sent until a node that may have the owner has answered or failed: %s',
+  async (state, outcome) => {
+    const node = { name: 'far', state, trouble: undefined };
+    const sent: string[] = [];
+    const call = async (handler: string) => (sent.push(handler), { is: 'value' });
+    async function* stream(handler: string): AsyncGenerator {
+      yield sent.push(handler);
+    }
+    const nodes = vi.fn<() => (typeof node)[]>(() => [node]);
+    const client = new OwnerClient({ actor: () => ({ call, stream }), nodes }, 'r');
+    const rows = client.stream('hold', undefined, new AbortController().signal)[Symbol.asyncIterator]();
+    const asking = Promise.all([client.value('facts'), rows.next()]);
+    await vi.waitUntil(() => sent.length > 0 || nodes.mock.calls.length > 2);
+    expect(sent).toEqual([]);
+    Object.assign(node, outcome);
+    await asking;
+    expect(sent).toEqual(['facts', 'hold']);
+  },
+);

@@ -1,4 +1,6 @@
 import { ClusterError, pause, systemClock, type Clock } from '@muster/base';
+import type { NodeInfo } from '@muster/coordinator';
+import { defaults } from '@muster/rexi';
 import type { DocumentChange, Draft, NodeChange } from '../document/owner.ts';
 import type { OwnerReply, DocumentPort } from '../document/port.ts';
 import type { Question } from '../document/queries.ts';
@@ -21,6 +23,7 @@ export interface ActorLike {
 /** A handle with which the owner of a run can be addressed: a cluster, or a job's handle on it. */
 export interface WithActors {
   actor(kind: string, key: string): ActorLike;
+  nodes?(): readonly Pick<NodeInfo, 'name' | 'state' | 'trouble'>[];
 }
 
 /** The kind of the owners of runs, as users export it. */
@@ -29,6 +32,9 @@ export const runsKind = 'runs';
 /** Milliseconds between two attempts, and how many: as long as a node may take to start a lost owner again. */
 const pauseMs = 50;
 const attempts = 200;
+
+/** Milliseconds between two looks at nodes that are being dialled. */
+const dialMs = 10;
 
 /** Lines that one message asks for. */
 const pageLines = 5_000;
@@ -41,10 +47,12 @@ const lists: ReadonlySet<Question['is']> = new Set(['get', 'children', 'descenda
  * timeout of the cluster handle does not apply.
  */
 export class OwnerClient implements DocumentPort {
+  readonly #cluster: WithActors;
   readonly #actor: ActorLike;
   readonly #clock: Clock;
 
   constructor(cluster: WithActors, run: string, clock: Clock = systemClock) {
+    this.#cluster = cluster;
     this.#actor = cluster.actor(runsKind, run);
     this.#clock = clock;
   }
@@ -59,6 +67,8 @@ export class OwnerClient implements DocumentPort {
   }
 
   async #repeated<T>(send: () => Promise<T>): Promise<T> {
+    const dialled = whenDialled(this.#cluster);
+    if (dialled !== undefined) await dialled;
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await send();
@@ -108,7 +118,13 @@ export class OwnerClient implements DocumentPort {
   }
 
   stream(handler: string, args: unknown, signal: AbortSignal): AsyncIterable<unknown> {
-    return this.#actor.stream(handler, args, { signal, timeout: Infinity });
+    const open = (): AsyncIterable<unknown> => this.#actor.stream(handler, args, { signal, timeout: Infinity });
+    const dialled = whenDialled(this.#cluster);
+    if (dialled === undefined) return open();
+    return (async function* () {
+      await dialled;
+      yield* open();
+    })();
   }
 
   async ask(question: Question, draft?: Draft): Promise<OwnerReply> {
@@ -165,6 +181,28 @@ export class OwnerClient implements DocumentPort {
       }
     }
   }
+}
+
+/** By cluster handle. `undefined`: the wait is over. */
+const dials: WeakMap<WithActors, Promise<void> | undefined> = new WeakMap();
+
+/**
+ * `connect` resolves with the first node. With a shared log, a message would start the owner there, while it lives on a node that answers a
+ * moment later. That second life would take the log, and not know who executes the run.
+ */
+function whenDialled(cluster: WithActors): Promise<void> | undefined {
+  if (dials.has(cluster)) return dials.get(cluster);
+  const isDialling = (): boolean =>
+    cluster
+      .nodes?.()
+      .some(({ state, trouble }) => state === 'opening' || (state === 'dialling' && trouble === undefined)) === true;
+  const wait = async (): Promise<void> => {
+    const end = systemClock.now() + defaults.connect;
+    do await pause(dialMs, { clock: systemClock, holdsProcess: true });
+    while (isDialling() && systemClock.now() < end);
+  };
+  dials.set(cluster, isDialling() ? wait().finally(() => dials.set(cluster, undefined)) : undefined);
+  return dials.get(cluster);
 }
 
 function codeOf(error: unknown): ClusterError['code'] | undefined {

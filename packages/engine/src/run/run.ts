@@ -1,4 +1,4 @@
-import { ClusterError, isObject, systemClock, wallClock, type Clock } from '@muster/base';
+import { ClusterError, isObject, pause, systemClock, wallClock, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
@@ -6,7 +6,7 @@ import type { EngineCluster } from './job-calls.ts';
 import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Facts, Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
-import { OwnerClient } from './owner-client.ts';
+import { isPassing, OwnerClient } from './owner-client.ts';
 import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';
 import type { ListedRun, Resources } from './records.ts';
@@ -21,6 +21,10 @@ export interface RunOptions {
 
 /** The key of the owner that lists all runs. No run can have this name. */
 export const listKey = '*';
+
+/** Milliseconds between two looks at a run whose owner was lost, and how many. */
+const lookMs = 100;
+const looks = 50;
 
 /** All runs of a cluster, the latest last. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
@@ -115,13 +119,23 @@ export class Run {
 
   /** The same, each time when it has changed. */
   async *follow(signal: AbortSignal = new AbortController().signal): AsyncGenerator<Overview> {
-    const follow = (inRows?: true) =>
-      valuesIn(this.client.stream('follow', inRows, signal)) as AsyncGenerator<Overview>;
-    try {
-      yield* follow();
-    } catch (error) {
-      if (!(error instanceof ClusterError && error.code === 'not_serializable')) throw error;
-      yield* follow(true);
+    for (let inRows: true | undefined; !signal.aborted;) {
+      try {
+        return yield* valuesIn(this.client.stream('follow', inRows, signal)) as AsyncGenerator<Overview>;
+      } catch (error) {
+        if (inRows === undefined && error instanceof ClusterError && error.code === 'not_serializable') inRows = true;
+        else if (isPassing(error)) await this.#untilHeldAgain(signal);
+        else throw error;
+      }
+    }
+  }
+
+  /** An owner that has started again does not know who executes the run, until that process has found it too. */
+  async #untilHeldAgain(signal: AbortSignal): Promise<void> {
+    for (let look = 0; look < looks && !signal.aborted; look += 1) {
+      await pause(lookMs, { clock: this.clock, signal, holdsProcess: true });
+      const { status, isHeld } = await this.overview();
+      if (isHeld || status !== 'running') return;
     }
   }
 
@@ -129,8 +143,14 @@ export class Run {
   async log(filter: LineFilter = {}): Promise<RunLine[]> {
     const lines = await this.client.log(filter);
     const isDoubtful = lines.length === 0 && (filter.after ?? 0) === 0 && !this.isDefined;
-    if (isDoubtful && (await this.facts()).fence === 0) throw new EngineError('unknown_run', { detail: this.run });
+    if (isDoubtful && (await this.#isUnknown())) throw new EngineError('unknown_run', { detail: this.run });
     return lines;
+  }
+
+  /** An execution that was refused has held the run, and has left nothing in it. */
+  async #isUnknown(): Promise<boolean> {
+    const { status, isHeld } = await this.overview();
+    return status === 'unknown' && !isHeld && (await this.client.log({ count: 1 })).length === 0;
   }
 
   /** The same, and then new lines as they come, until no process executes the run. @throws EngineError `unknown_run` */
