@@ -294,7 +294,7 @@ describe('The pages', () => {
     help.push(usage, ...Object.values(commands).map((command) => command.usage));
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
-    others.push('--platform', '--format', '--external', '--on');
+    others.push('--platform', '--format', '--external', '--on', '--no-addons');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
