@@ -85,6 +85,7 @@ export class LiveRun {
   #holder: Holder | undefined;
   /** Also those from whom the run was taken, and who have not let go. Their jobs may still run. */
   readonly #holders: Set<Holder> = new Set();
+  #wasHeld: boolean = false;
   #view: RunView | undefined;
   /** The document of a dry run. */
   #copy: DocumentOwner | undefined;
@@ -97,6 +98,11 @@ export class LiveRun {
   apply(event: RunEvent): void {
     this.state.apply(event);
     this.wakeUp.all();
+  }
+
+  /** The run was being executed when this owner started, and its process has not come here. */
+  get mayBeHeldElsewhere(): boolean {
+    return this.state.status === 'running' && !this.#wasHeld;
   }
 
   overview(): Overview {
@@ -172,6 +178,7 @@ export class LiveRun {
     });
     if (begun.is !== 'value') return void (yield begun);
     this.#holder = holder;
+    this.#wasHeld = true;
     this.#holders.add(holder);
     this.wakeUp.all();
     const forget = onAbort(signal, () => this.#release(holder));

@@ -1,12 +1,12 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
 import { onAbort, pause, type Clock } from '@muster/base';
-import { hostname } from 'node:os';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
+import { doubt, thisProcess } from './presence.ts';
 import { explained } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
@@ -25,11 +25,8 @@ export interface OwnershipOptions {
   readonly onLoss?: (error: unknown) => void;
 }
 
-/** This process and its machine, for people. */
-export function thisProcess(): string {
-  // oxlint-disable-next-line no-restricted-globals -- people want to know which process has the run
-  return `${process.pid}@${hostname()}`;
-}
+/** If so many owners in a row lose their log while they wait, the one of the process that executes the run keeps taking it back. */
+const mostDoubts = 3;
 
 export class Ownership {
   readonly #options: OwnershipOptions;
@@ -104,12 +101,18 @@ export class Ownership {
     const { isForced, isDryRun = false, onOrder, clock } = this.#options;
     const by = thisProcess();
     const { signal } = this.#end;
+    let doubts = 0;
     while (!signal.aborted) {
       const known = this.#fence === 0 ? { isForced } : { fence: this.#fence };
       try {
         let isFirst = true;
         const holding: Holding = { by, isDryRun, inRows: true, ...known };
         for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
+          if (value === doubt.value) {
+            doubts += 1;
+            if (doubts < mostDoubts) continue;
+            throw new EngineError('busy', { detail: 'a process on a node that this one cannot reach' });
+          }
           if (!isFirst) onOrder?.(value as Order);
           else {
             const first = value as Taken;

@@ -1,3 +1,4 @@
+import { systemClock } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { Draft } from '../document/owner.ts';
@@ -8,6 +9,7 @@ import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
 import type { Order, RunView } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
+import { checkLog, doubt, hasEnded, returnMs } from './presence.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
 import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
@@ -33,6 +35,14 @@ export interface Holding {
 }
 
 type Context = MessageContext<RunEvent>;
+
+/** Gives the process that had the run time to come to this owner. */
+async function untilBack(run: LiveRun, signal: AbortSignal): Promise<void> {
+  const wait = { isOver: false };
+  const timer = systemClock.after(returnMs, () => ((wait.isOver = true), run.wakeUp.all()));
+  while (run.mayBeHeldElsewhere && !wait.isOver && !signal.aborted) await run.wakeUp.next(signal);
+  timer.cancel();
+}
 
 /**
  * The owners of runs: each has a document, what is completed, and the log. Export it from your jobs module.
@@ -125,13 +135,23 @@ export const runs: Actor = actor({
           });
       });
       if (checked.is !== 'value') return void (yield checked);
-      const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
-        if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
-      });
-      for await (const row of rows) {
-        if (row.is !== 'value' || row.value !== undefined) yield row;
-        else if (inRows === true) yield* rowsOf(run.facts(ctx.node));
-        else yield reply(() => run.facts(ctx.node));
+      const over = new AbortController();
+      checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
+      try {
+        if (run.mayBeHeldElsewhere && !isBack && !isForced && by !== run.state.by && !hasEnded(run.state.by)) {
+          if (inRows === true) yield doubt;
+          await untilBack(run, ctx.signal);
+        }
+        const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
+          if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
+        });
+        for await (const row of rows) {
+          if (row.is !== 'value' || row.value !== undefined) yield row;
+          else if (inRows === true) yield* rowsOf(run.facts(ctx.node));
+          else yield reply(() => run.facts(ctx.node));
+        }
+      } finally {
+        over.abort();
       }
     },
 

@@ -54,7 +54,7 @@ export function clusterHere(first: Jobs, dataDir: string): ClusterHere {
           ownerOf(key).events.push(...structuredClone(events));
           for (const event of structuredClone(events)) ownerOf(key).run.apply(event);
         };
-        const ctx = { signal, record, node: 'here', delete: () => owners.delete(key) };
+        const ctx = { signal, record, saved: async () => undefined, node: 'here', delete: () => owners.delete(key) };
         return handlers[handler]?.(ownerOf(key).run, structuredClone(args), ctx);
       };
       return {

@@ -1,0 +1,73 @@
+import { ClusterError, systemClock } from '@muster/base';
+import { virtualClock } from '@muster/rexi/testing';
+import { spawnSync } from 'node:child_process';
+import { hostname } from 'node:os';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LiveRun } from './live-run.ts';
+import { Ownership } from './ownership.ts';
+import { doubt, returnMs } from './presence.ts';
+import type { RunEvent } from './records.ts';
+import { runs, type Holding } from './runs.ts';
+
+type Hold = (run: LiveRun, holding: Holding, ctx: object) => AsyncGenerator;
+const { hold } = (runs.options as unknown as { readonly handlers: { readonly hold: Hold } }).handlers;
+
+/** An owner that has just read from its log that this process executes the run. */
+function ownerAfter(by: string) {
+  const clock = virtualClock();
+  const timers = vi.spyOn(systemClock, 'after').mockImplementation((ms, fire) => clock.after(ms, fire));
+  const end = new AbortController();
+  onTestFinished(() => (end.abort(), timers.mockRestore()));
+  const run = new LiveRun('r');
+  const record = (event: RunEvent): void => run.apply(event);
+  record({ is: 'owned', by });
+  record({ is: 'status', status: 'running' });
+  const saved = vi.fn(async () => undefined);
+  const claim = (holding: Holding): (() => Promise<unknown>) => {
+    const rows = hold(run, { isDryRun: false, inRows: true, ...holding }, { signal: end.signal, record, saved });
+    return async () => (await rows.next()).value;
+  };
+  return { clock, run, saved, claim };
+}
+
+describe('An owner that finds its run being executed', () => {
+  it('refuses another process if the first one comes back', async () => {
+    const { clock, claim } = ownerAfter('1@far');
+    const second = claim({ by: '2@near' });
+    expect(await second()).toEqual(doubt);
+    const answer = second();
+    await clock.pass(returnMs - 1);
+    expect(await claim({ by: '1@far', fence: 1 })()).toMatchObject({ value: { fence: 1 } });
+    expect(await answer).toMatchObject({ code: 'busy' });
+  });
+
+  it('gives the run away if the first process stays away', async () => {
+    const { clock, claim } = ownerAfter('1@far');
+    const second = claim({ by: '2@near' });
+    await second();
+    const answer = second();
+    await clock.pass(returnMs);
+    expect(await answer).toMatchObject({ value: { fence: 2 } });
+  });
+
+  it('gives it away at once if that process was on this machine and has ended', async () => {
+    const { claim } = ownerAfter(`${spawnSync(process.execPath, ['--version']).pid}@${hostname()}`);
+    expect(await claim({ by: '2@near' })()).toMatchObject({ value: { fence: 2 } });
+  });
+
+  it('keeps asking whether it still has its log', async () => {
+    const { clock, claim, saved } = ownerAfter('1@far');
+    await claim({ by: '1@far', fence: 1 })();
+    for (let second = 0; second < 3; second += 1) await clock.pass(1_000);
+    expect(saved).toHaveBeenCalledTimes(3);
+  });
+});
+
+it('A run is busy if each owner that this process starts loses its log while it waits', async () => {
+  async function* stream(): AsyncGenerator {
+    yield doubt;
+    throw new ClusterError('unavailable', 'The actor has lost its log.');
+  }
+  const cluster = { actor: () => ({ call: async () => undefined, stream }) };
+  await expect(Ownership.take({ cluster, run: 'r', clock: systemClock })).rejects.toMatchObject({ code: 'busy' });
+});

@@ -1,0 +1,40 @@
+/**
+ * With a shared log, a process that cannot reach the owner of a run starts another one, which takes the log and does not know who executes
+ * the run. So an owner keeps asking whether it has its log, and starts again if not; and a new one waits for that before it gives the run away.
+ */
+import { pause, systemClock } from '@muster/base';
+import { hostname } from 'node:os';
+
+/** Milliseconds between two questions for the log, and for which a new owner waits. */
+const checkMs = 1_000;
+export const returnMs = 10_000;
+
+/** A row of `hold`: the owner waits for the process that had the run. */
+export const doubt = { is: 'value', value: 'doubt' } as const;
+
+/** This process and its machine, for people. */
+export function thisProcess(): string {
+  // oxlint-disable-next-line no-restricted-globals -- people want to know which process has the run
+  return `${process.pid}@${hostname()}`;
+}
+
+/** True only if this machine knows that. `by`: what `thisProcess` has returned there. */
+export function hasEnded(by: string): boolean {
+  const pid = Number.parseInt(by, 10);
+  if (by !== `${pid}@${hostname()}`) return false;
+  try {
+    // oxlint-disable-next-line no-restricted-globals -- the signal 0 only asks
+    return !process.kill(pid, 0);
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH';
+  }
+}
+
+/** Asks until the signal is aborted. An actor that has lost its log ends, and its messages fail. */
+export async function checkLog(saved: () => Promise<void>, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await pause(checkMs, { clock: systemClock, signal });
+    if (signal.aborted) return;
+    await saved();
+  }
+}
