@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { formatRoleKey } from '@muster/rexi';
 import { describe, expect, it } from 'vitest';
 import { environmentOfJobs, preloadsPackage, withAbsolutePaths } from './environment.ts';
@@ -48,4 +49,13 @@ it.each([
   [['--stack-size=900', ''], false],
 ])('Options of Node name a package or not: %j', (options, isPackage) => {
   expect(preloadsPackage(options)).toBe(isPackage);
+});
+
+it('A module in NODE_OPTIONS stays one word in a directory with spaces', () => {
+  const directory = resolve('my app');
+  const { NODE_OPTIONS: options } = environmentOfJobs(
+    { NODE_OPTIONS: '--require ./trace.cjs --no-warnings' },
+    directory,
+  );
+  expect(options).toBe(`--require ${JSON.stringify(resolve(directory, 'trace.cjs'))} --no-warnings`);
 });

@@ -20,7 +20,7 @@ const always = 'MUSTER_FORMATS';
 const debugging = /(?:^|\s)--(?:(?:inspect|debug)-port(?:=|\s+)\S+|inspect(?:-brk|-wait)?(?:=\S+)?(?=\s|$))/g;
 
 /** An option for a module that Node loads first, and a relative path to it. Arguments are separated by NUL. */
-const preload = /((?:^|[\s\0])(?:-r|--require|--import|--loader|--experimental-loader)[=\s\0])(\.\.?\/[^\s\0]*)/g;
+const preload = /((?:^|[\s\0])(?:-r|--require|--import|--loader|--experimental-loader)[=\s\0])(\.\.?[/\\][^\s\0]*)/g;
 
 /** Such an option with the name of a package. */
 const packagePreload = /(?:^|\s)(?:-r|--require|--import|--loader|--experimental-loader)[=\s](?![./]|\w+:)/;
@@ -32,15 +32,24 @@ export function preloadsPackage(options: readonly string[]): boolean {
 
 /**
  * Makes paths in options of Node absolute. They are relative to the node's directory, and programs that jobs start with the same options
- * run in another one.
+ * run in another one. `spell` writes a path as its place needs it.
  */
-export function withAbsolutePaths(options: readonly string[], directory: string): string[] {
+export function withAbsolutePaths(
+  options: readonly string[],
+  directory: string,
+  spell: (path: string) => string = String,
+): string[] {
   const absolute = (_: string, option: string, path: string): string => {
     const whole = resolve(directory, path);
     // An import would take the letter of a drive for the scheme of a URL.
-    return `${option}${sep === '/' || /-r(?:equire)?.$/s.test(option) ? whole : pathToFileURL(whole).href}`;
+    return `${option}${spell(sep === '/' || /-r(?:equire)?.$/s.test(option) ? whole : pathToFileURL(whole).href)}`;
   };
   return options.length === 0 ? [] : options.join('\0').replaceAll(preload, absolute).split('\0');
+}
+
+/** Node splits `NODE_OPTIONS` at spaces outside of quotes. Within them, a backslash escapes. */
+function quoted(path: string): string {
+  return /[ "]/.test(path) ? `"${path.replaceAll(/["\\]/g, '\\$&')}"` : path;
 }
 
 /** Windows ignores case, and spells `Path` so. */
@@ -61,6 +70,6 @@ export function environmentOfJobs(
       seen[name] = value;
   const { NODE_OPTIONS: options } = seen;
   if (options !== undefined)
-    seen['NODE_OPTIONS'] = withAbsolutePaths([options.replaceAll(debugging, '').trim()], directory).join();
+    seen['NODE_OPTIONS'] = withAbsolutePaths([options.replaceAll(debugging, '').trim()], directory, quoted).join();
   return seen;
 }
