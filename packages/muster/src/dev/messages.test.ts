@@ -22,6 +22,15 @@ describe('An error in a jobs module', () => {
     expect(loadError({ cause }, files)).toBe('my jobs.mjs:3\n  }}\n   ^\n\nSyntaxError: Unexpected token');
   });
 
+  it('is shown with a path that has parentheses, and without the line ends of Windows', () => {
+    const other = resolve("Jo's größe (1).mjs");
+    const { href } = pathToFileURL(other);
+    const stack = `${href}:3\r\nError: in '${href}'\r\n    at open (${href}:3:7)`;
+    expect(loadError({ stack }, new Set([other])).replaceAll("Jo's größe (1).mjs", 'FILE')).toBe(
+      "FILE:3\nError: in 'FILE'\n    at open (FILE:3:7)",
+    );
+  });
+
   it('cannot move the cursor', () => {
     expect(loadError(Object.assign(new Error(), { stack: 'Error: \u001b[2J' }), files)).toBe('Error: ·[2J');
   });

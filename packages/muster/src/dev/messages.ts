@@ -16,15 +16,15 @@ export function shortPath(path: string): string {
 export function loadError(error: unknown, files: ReadonlySet<string>): string {
   const { cause = error } = error as { readonly cause?: unknown };
   const { stack, message } = cause as Partial<Error>;
-  const lines = (stack ?? message ?? String(cause)).split('\n').map(withPaths);
+  const lines = (stack ?? message ?? String(cause)).split(/\r?\n/).map(withPaths);
   const isOwn = (line: string): boolean =>
     !/^ {4}at /.test(line) || [...files].some((file) => line.includes(`${shortPath(file)}:`));
   return lines.filter(isOwn).map(printable).join('\n').trimEnd();
 }
 
-/** Replaces URLs of files by short paths. */
+/** Replaces URLs of files by short paths. They may contain parentheses and apostrophes. */
 function withPaths(line: string): string {
-  return line.replaceAll(/file:\/\/[^\s()]+?(?=:\d|[\s()'"]|$)/g, (url) => {
+  return line.replaceAll(/file:\/\/(?:\S+?(?=:\d)|\S*[^\s()'",])/g, (url) => {
     try {
       return shortPath(fileURLToPath(url));
     } catch {

@@ -28,6 +28,16 @@ it.each([
     ],
     '/srv/app/jobs.mjs:5:3',
   ],
+  [
+    'with spaces and parentheses in its URL',
+    ['run (file:///J%C3%BCrgen/app%20(1)/jobs.mjs:5:3)'],
+    '/Jürgen/app (1)/jobs.mjs:5:3',
+  ],
+  [
+    'with parentheses in its path',
+    ['C:\\Program Files (x86)\\100%20\\jobs.cjs:5:3'],
+    'C:\\Program Files (x86)\\100%20\\jobs.cjs:5:3',
+  ],
   ['that is not there', ['node:fs:440:35'], undefined],
 ])('The place where a job threw is the first frame %s', (_which, frames, place) => {
   expect(thrownAt(packed(...frames))).toBe(place);

@@ -1,3 +1,4 @@
+import { unescape } from 'node:querystring';
 import type { Clock } from '@muster/rexi';
 import { ClusterError, formatRef } from '@muster/rexi';
 import type { Task } from '../../executor/executor.ts';
@@ -53,7 +54,7 @@ export class Exits {
 const maxBytes = 8_192;
 const maxLine = 500;
 
-const framePattern = /^ {4}at (?:.*\()?(?:file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\])[^()]*:\d+:\d+)/i;
+const framePattern = /^ {4}at (?:.*?\()?(file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\]).*?:\d+:\d+)/i;
 
 /**
  * The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. The
@@ -62,8 +63,9 @@ const framePattern = /^ {4}at (?:.*\()?(?:file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-
 export function thrownAt(error: Uint8Array): string | undefined {
   const text = Buffer.from(error.buffer, error.byteOffset, Math.min(error.length, maxBytes)).toString();
   for (const line of text.split('\n')) {
-    const [, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
-    if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place)) return place;
+    const [, scheme, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
+    if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place))
+      return scheme === undefined ? place : unescape(place);
   }
   return undefined;
 }
