@@ -1,4 +1,7 @@
 import * as rexi from '@muster/rexi';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { NodeProcess } from './node-process.ts';
 
@@ -24,4 +27,22 @@ describe('a node for which there is no process', () => {
       process.off('unhandledRejection', uncaught);
     }
   });
+});
+
+it('What a node cannot do on this system becomes a warning of the process that has started it', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-'));
+  const program = join(dir, 'node.cjs');
+  const lines = [{ msg: 'A session has ended.' }, { msg: 'No limits.', code: 'MUSTER_SYSTEM' }, { event: 'ready' }];
+  const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
+  writeFileSync(
+    program,
+    `require('node:fs').writeSync(4, ${JSON.stringify(text)}); process.on('message', () => process.exit());`,
+  );
+  vi.spyOn(rexi, 'ownFile').mockReturnValue(program);
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const node = new NodeProcess({ id: 'n1', dataDir: join(dir, 'n1'), secretFile: 'secret', jobs: 'j.mjs' });
+  await node.line(({ event }) => event === 'ready', 30_000);
+  await node.stop();
+  rmSync(dir, { recursive: true });
+  expect(warn.mock.calls).toEqual([['No limits.', { code: 'MUSTER_SYSTEM' }]]);
 });

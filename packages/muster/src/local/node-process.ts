@@ -1,4 +1,4 @@
-import { ownFile } from '@muster/rexi';
+import { ownFile, warnOnce } from '@muster/rexi';
 import type { ChildProcess } from 'node:child_process';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,6 +38,9 @@ const command = new URL('./node-main.js', import.meta.url);
 
 /** The node's descriptor for its history and log. Jobs, and agents that NODE_OPTIONS loads, print elsewhere. */
 const jsonFd = 4;
+
+/** The code of warnings about what this system cannot do. Nobody reads the log of such a node, so they become warnings of this process. */
+const systemWarning = 'MUSTER_SYSTEM';
 
 /** Lines of its history that are kept: each job that it runs has two. */
 const mostLines = 10_000;
@@ -185,7 +188,10 @@ export class NodeProcess {
   #heard(text: string): void {
     const line = parsed(text);
     if (line === undefined) return;
-    if (!('event' in line)) return this.#note(`${line.msg}\n`);
+    if (!('event' in line)) {
+      if (line.code === systemWarning) warnOnce(line.msg, line.msg, line.code);
+      return this.#note(`${line.msg}\n`);
+    }
     if (line.event === 'ready') this.#address = line.address ?? '';
     this.#history.add(line);
     this.#wake();
@@ -198,6 +204,7 @@ export class NodeProcess {
 
 interface LogLine {
   readonly msg: string;
+  readonly code?: string;
 }
 
 /** The last line of a node that was killed may be incomplete. */

@@ -5,6 +5,12 @@ import { unenforced } from './jobs/limits.ts';
 
 const system = { linux: 'Linux', macos: 'macOS or BSD', windows: 'Windows' }[os.name];
 
+/** Warns if processes of jobs can survive here. */
+export function warnOfOrphans(warn: (line: string) => void): void {
+  const { warning } = processes.abilities();
+  if (warning !== undefined) warn(warning);
+}
+
 /** Warns if some of the limits that are set cannot be enforced here. */
 export function warnOfLimits(names: ReadonlySet<string>, warn: (line: string) => void): void {
   const blind = unenforced(names, processes.abilities().measures);

@@ -44,7 +44,7 @@ import { LaneWatch } from './lanes/lane-watch.ts';
 import { Lanes } from './lanes/lanes.ts';
 import { Descriptors } from './health/descriptors.ts';
 import { Limits } from './jobs/limits.ts';
-import { warnOfLimits } from './system.ts';
+import { warnOfLimits, warnOfOrphans } from './system.ts';
 import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
@@ -241,8 +241,12 @@ export class NodeTree {
     };
     const executors = seams.executors ?? (await this.#withInline(await startPool(pool), pool));
     this.executors = executors;
-    if (seams.executors === undefined)
-      this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), warn);
+    if (seams.executors === undefined) {
+      // `Cluster.local` shows no log, but passes on the lines with this code.
+      const lacks = this.#options.pool?.warn ?? ((line) => this.#log.write('warn', line, { code: 'MUSTER_SYSTEM' }));
+      warnOfOrphans(lacks);
+      this.#warnOfLimits = () => warnOfLimits(this.#limits.names(executors.jobs.values()), lacks);
+    }
     this.#warnOfLimits?.();
     const watch = new PoolWatch(this.#clock, executors);
     return { ended: watch.lost, stop: () => (watch.end(), executors.close()) };

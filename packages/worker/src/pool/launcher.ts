@@ -88,8 +88,6 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
   static async open(options: LaunchOptions, around: Around): Promise<Launcher> {
     const { node, dataDir, execArgv } = options;
     const addon = await loadJobObjects();
-    const { warning } = processes.abilities();
-    if (warning !== undefined) around.warn(warning);
     const treeKiller = processes.killer(around.clock);
     const life = await beginLife({ node, dataDir, execArgv, treeKiller, warn: around.warn });
     return new Launcher(options, around, treeKiller, life, addon);
