@@ -33,6 +33,7 @@ export const skips: readonly Skip[] = [
 
 const [both, windows] = [['macos', 'windows'], ['windows']] as const;
 const [modes, proc, cgroups] = ['Windows has no modes', 'it looks into /proc', 'only Linux has cgroups'];
+const wholeRead = 'one read of a pipe takes all that was written';
 
 /** Unit tests that other systems than Linux skip: how the path begins below `packages`, a part of the name, where, and why. */
 const notEverywhere: readonly (readonly [file: string, test: string, on: readonly string[], reason: string])[] = [
@@ -45,6 +46,10 @@ const notEverywhere: readonly (readonly [file: string, test: string, on: readonl
   ['store/src/server/object-server.test', 'shares memory', both, 'only Linux has /dev/shm'],
   ['log/src/stores/lmdb.test', 'before it opens', both, 'only Linux tells who has a lock; others refuse after opening'],
   ['rexi/src/transport/ws-unix.test', 'has one name on all', both, 'only Linux has abstract sockets'],
+  ['rexi/src/transport/ws-unix.test', 'sends data at the end', windows, 'a write to a pipe ends in a later turn'],
+  ['rexi/src/transport/ws-unix.test', 'keeps frames queued', windows, wholeRead],
+  ['rexi/src/transport/ws-unix.test', 'does not affect its links', windows, 'a dial waits while the pipe has links'],
+  ['rexi/src/transport/read-turn.test', 'at unix:', windows, wholeRead],
   ['rexi/src/make-directory.test', 'the system creates no', both, proc],
   ['rexi/src/make-directory.test', 'for their owner only', windows, modes],
   ['rexi/src/privacy.test', 'a file', windows, modes],
