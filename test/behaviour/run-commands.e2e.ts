@@ -89,6 +89,15 @@ describe('An attempt on a node with one executor', () => {
     expect(await messages(engine)).toEqual(['ran', 'ran']);
   });
 
+  it('has a warning in the log if it returns before its script has ended', async () => {
+    const script = join(lab.dir, 'unawaited.mjs');
+    writeFileSync(script, `const main = () => new Promise((end) => setTimeout(end, 600_000)); main().catch(() => {});`);
+    const args = { url: pathToFileURL(script).href };
+    const engine = new Engine(cluster, { run: 'unawaited' }).register('loads', { args });
+    await engine.execute().done;
+    expect(await engine.log({ level: 'warn' })).toMatchObject([{ checkpoint: 'loads', fields: { left: '1 Timeout' } }]);
+  });
+
   it('imports a file as its node has loaded it, although that has changed since', async () => {
     const engine = new Engine(cluster, { run: 'late' }).register('importsLate');
     await engine.plan();

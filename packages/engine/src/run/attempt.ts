@@ -100,16 +100,21 @@ export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<reado
   return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
 }
 
-/** Runs the function of a checkpoint once. */
+/** The context of a job that can ask what it still has open. */
+type Asking = JobContext & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
+
+/** Runs the function of a checkpoint once. `runsScripts`: its process ends with it, so an open connection is no pool for later jobs. */
 export async function perform(
   run: (args: unknown, ctx: CheckpointContext) => unknown,
   order: RunOrder,
-  ctx: JobContext,
+  ctx: Asking,
+  runsScripts: boolean,
 ): Promise<Outcome> {
   const { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false } = order;
   const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool);
+  const unfinished = output && ctx.watchWork?.(!runsScripts);
   const notices = new Notices(spool, (notice) => ctx.progress(notice));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
@@ -156,6 +161,13 @@ export async function perform(
   }
   await output?.end();
   notices.end();
+  const left = result.error === undefined ? await unfinished?.() : '';
+  if (left)
+    spool.write(
+      'warn',
+      'The checkpoint has returned while work of it was going on, and the node kills such work. Check what it has done, and await all that must finish.',
+      { left },
+    );
   return { ...result, lines: spool.end(signal.aborted) };
 }
 

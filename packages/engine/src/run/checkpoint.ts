@@ -82,8 +82,14 @@ export function checkpoint<Args>(
       const ran = { parsed: await parsed().catch(() => undefined), version: stated };
       const code = ran.parsed === undefined ? undefined : place?.files && (await codeIn(place.files));
       await code?.files.hold?.();
-      const outcome = await perform(work as (args: unknown, ctx: CheckpointContext) => unknown, order, ctx);
-      if (place !== undefined && code?.runsScripts(place.name) === true)
+      const runsScripts = place !== undefined && code?.runsScripts(place.name) === true;
+      const outcome = await perform(
+        work as (args: unknown, ctx: CheckpointContext) => unknown,
+        order,
+        ctx,
+        runsScripts,
+      );
+      if (runsScripts)
         (ctx as Spoiling).spoilProcess?.(
           `the checkpoint ${place.name} may have loaded a script, which runs only once in a process`,
         );

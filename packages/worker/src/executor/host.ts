@@ -70,6 +70,8 @@ export interface Host {
   readonly isSpoiled: boolean;
   /** Something is left in this process that only its end removes. */
   spoil(why: string): void;
+  /** Returns a function that says what the only job has opened from now on, and has not closed. `allowsPools`: not connections. */
+  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined;
   /** A job has got on, which shows that the process is not blocked. */
   step(task: HostedTask): void;
   /** Runs internal code whose store operations belong to the job. */

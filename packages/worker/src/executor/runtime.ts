@@ -72,7 +72,7 @@ export interface RuntimeOptions {
 
 /** Checks whether a job has left something behind. The optional functions are only needed if anyone uses the result. */
 export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
-  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended'>>;
+  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended' | 'watchWork'>>;
 
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
@@ -240,6 +240,10 @@ export class Runtime implements Host, Tenants, Crowd {
     if (this.isSpoiled) return;
     this.isSpoiled = true;
     for (const task of this.#tasks.values()) if (task instanceof ActorTask) task.offerMove();
+  }
+
+  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
+    return this.#quiet.watchWork?.(allowsPools);
   }
 
   get untracked(): Holder | undefined {

@@ -170,6 +170,11 @@ export class TaskContext implements MessageContext<unknown> {
     this.#task.host.spoil(why);
   }
 
+  /** For the engine, whose jobs have their process to themselves. */
+  watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
+    return this.#task.host.watchWork(allowsPools);
+  }
+
   /** Aborts the signal, also if it is created later. */
   abort(reason: Error): void {
     this.#aborted ??= reason;

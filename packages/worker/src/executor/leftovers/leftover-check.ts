@@ -177,6 +177,19 @@ export class LeftoverCheck {
     this.#lookAfter(lookMs.soon);
   }
 
+  /** Returns a function that says what the only job has opened from now on, and has not closed. Empty: nothing. */
+  watchWork(allowsPools: boolean): () => Promise<string> {
+    const before = this.#open();
+    const left = (): string => this.#resources.ofJob(before, this.#open(), allowsPools);
+    return async () => {
+      for (const wait of retryDelaysMs) {
+        if (left() === '') return '';
+        await new Promise<void>((go) => void outside(() => this.#options.clock.after(wait, go)));
+      }
+      return left();
+    };
+  }
+
   /** Calls `tell` with the verdict when it is known, unless another job has begun by then. */
   check(tell: Report, tries: readonly number[] = retryDelaysMs): void {
     const { clock, surroundings, tenants } = this.#options;

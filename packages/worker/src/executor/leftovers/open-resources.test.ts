@@ -10,6 +10,25 @@ function settled(open: Readonly<Record<string, number>> = {}): OpenResources {
   return belongings;
 }
 
+describe('What a running job has open', () => {
+  it('includes a connection only if pools are not allowed', () => {
+    const resources = settled({ TCPServerWrap: 1 });
+    const open = look({ TCPServerWrap: 1, TCPSocketWrap: 1 });
+    expect([resources.ofJob(look({}), open, true), resources.ofJob(look({}), open, false)]).toEqual([
+      '',
+      '1 TCPSocketWrap',
+    ]);
+  });
+
+  it('includes a file operation, although the jobs module had one when it was loaded', () => {
+    expect(settled({ CloseReq: 1 }).ofJob(look({}), look({ CloseReq: 1 }), true)).toBe('1 CloseReq');
+  });
+
+  it('does not include what was open before its work began', () => {
+    expect(settled().ofJob(look({ Worker: 1 }), look({ Worker: 1, Timeout: 1 }), true)).toBe('1 Timeout');
+  });
+});
+
 describe('The check after a job', () => {
   it('allows the resources of the jobs module', () => {
     expect(settled({ TCPServerWrap: 1 }).find(look({ TCPServerWrap: 1 }))).toEqual({ left: '', hasOpened: false });

@@ -54,6 +54,18 @@ export class OpenResources {
     return countOf(excess(open, this.#own)) > 0;
   }
 
+  /** What the running job has opened since `before`. `allowsPools`: not connections and their timers. It remembers nothing. */
+  ofJob(before: Open, open: Open, allowsPools: boolean): string {
+    const earlier = sum(this.#base, excess(before, this.#base));
+    // A request that was running then, such as the close of a module's file, is long over.
+    const more = excess(open, new Map([...earlier].filter(([kind]) => !kind.includes('Req'))));
+    return allowsPools && this.#isWarm(open, more) ? '' : text(more);
+  }
+
+  #isWarm(open: Open, more: Open): boolean {
+    return this.hasConnections(open) && [...more.keys()].every((kind) => kind === 'Timeout' || connections.has(kind));
+  }
+
   /** Checks the open resources after a job. */
   find(open: Open): CheckResult {
     for (const [holder, adopted] of this.#adopted) {
@@ -68,8 +80,7 @@ export class OpenResources {
     }
     const opened = countOf(more);
     const all = countOf(excess(open, this.#own));
-    const isWarm = all > 0 && [...more.keys()].every((kind) => kind === 'Timeout' || connections.has(kind));
-    if (!isWarm || all > limits.connections || (opened > 0 && this.#growths >= limits.growths))
+    if (!this.#isWarm(open, more) || all > limits.connections || (opened > 0 && this.#growths >= limits.growths))
       return { left: text(more) };
     if (opened > 0) this.#growths += 1;
     this.#base = sum(this.#base, more);
