@@ -103,7 +103,9 @@ export class Ownership {
     const { signal } = this.#end;
     let doubts = 0;
     while (!signal.aborted) {
-      const known = this.#fence === 0 ? { isForced } : { fence: this.#fence };
+      // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
+      const waits = isForced !== true || doubts < mostDoubts - 1;
+      const known = this.#fence === 0 ? { isForced, waits } : { fence: this.#fence };
       try {
         let isFirst = true;
         const holding: Holding = { by, isDryRun, inRows: true, ...known };

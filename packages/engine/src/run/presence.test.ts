@@ -1,4 +1,5 @@
 import { ClusterError, systemClock } from '@muster/base';
+import { defaults } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { spawnSync } from 'node:child_process';
 import { hostname } from 'node:os';
@@ -50,6 +51,17 @@ describe('An owner that finds its run being executed', () => {
     expect(await answer).toMatchObject({ value: { fence: 2 } });
   });
 
+  it.each([false, true])('keeps it while the jobs of a process that hangs may live; forced: %s', async (isForced) => {
+    const { clock, claim, run } = ownerAfter('1@far');
+    const second = claim({ by: '2@near', isForced, waits: true });
+    await second();
+    const answer = second();
+    await clock.pass(defaults.vouch + defaults.lease);
+    expect(run.state.by).toBe('1@far');
+    await clock.pass(returnMs);
+    expect(await answer).toMatchObject({ value: { fence: 2 } });
+  });
+
   it('gives it away at once if that process was on this machine and has ended', async () => {
     const { claim } = ownerAfter(`${spawnSync(process.execPath, ['--version']).pid}@${hostname()}`);
     expect(await claim({ by: '2@near' })()).toMatchObject({ value: { fence: 2 } });
@@ -70,4 +82,17 @@ it('A run is busy if each owner that this process starts loses its log while it 
   }
   const cluster = { actor: () => ({ call: async () => undefined, stream }) };
   await expect(Ownership.take({ cluster, run: 'r', clock: systemClock })).rejects.toMatchObject({ code: 'busy' });
+});
+
+it('A takeover stops waiting if each owner that this process starts loses its log', async () => {
+  const asked: unknown[] = [];
+  async function* stream(_: string, { waits }: Holding): AsyncGenerator {
+    asked.push(waits);
+    if (waits !== true) throw new Error('taken');
+    yield doubt;
+    throw new ClusterError('unavailable', 'The actor has lost its log.');
+  }
+  const cluster = { actor: () => ({ call: async () => undefined, stream }) };
+  await expect(Ownership.take({ cluster, run: 'r', clock: systemClock, isForced: true })).rejects.toThrow('taken');
+  expect(asked).toEqual([true, true, false]);
 });

@@ -3,11 +3,14 @@
  * the run. So an owner keeps asking whether it has its log, and starts again if not; and a new one waits for that before it gives the run away.
  */
 import { pause, systemClock } from '@muster/base';
+import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
 
-/** Milliseconds between two questions for the log, and for which a new owner waits. */
+/** Milliseconds between two questions for the log. */
 const checkMs = 1_000;
-export const returnMs = 10_000;
+
+/** Milliseconds for which a new owner waits. A process that hangs does not come back, and its jobs live so long. */
+export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 
 /** A row of `hold`: the owner waits for the process that had the run. */
 export const doubt = { is: 'value', value: 'doubt' } as const;

@@ -28,6 +28,8 @@ export interface Holding {
   /** Of a process that had the run before its owner was lost. */
   readonly fence?: number | undefined;
   readonly isForced?: boolean | undefined;
+  /** Although it is forced, the owner first waits for the process that had the run. */
+  readonly waits?: boolean | undefined;
   /** Processes of earlier releases do not say that. */
   readonly isDryRun?: boolean | undefined;
   /** The caller can put facts together from rows. */
@@ -124,7 +126,11 @@ export const runs: Actor = actor({
         if (noted.length > 0) ctx.record(...noted);
       }),
 
-    async *hold(run: LiveRun, { by, fence, isForced = false, isDryRun, inRows }: Holding, ctx: Context) {
+    async *hold(
+      run: LiveRun,
+      { by, fence, isForced = false, waits = !isForced, isDryRun, inRows }: Holding,
+      ctx: Context,
+    ) {
       const isBack = fence !== undefined && fence === run.state.fence;
       const checked = reply(() => {
         if (fence !== undefined) run.state.check(fence);
@@ -138,7 +144,7 @@ export const runs: Actor = actor({
       const over = new AbortController();
       checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
       try {
-        if (run.mayBeHeldElsewhere && !isBack && !isForced && by !== run.state.by && !hasEnded(run.state.by)) {
+        if (run.mayBeHeldElsewhere && !isBack && waits && by !== run.state.by && !hasEnded(run.state.by)) {
           if (inRows === true) yield doubt;
           await untilBack(run, ctx.signal);
         }
