@@ -3,7 +3,7 @@ import { lstat as lookAt, rename, unlink } from 'node:fs';
 import { lstat, readdir, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { flush, flushPath } from '@muster/backends';
-import { aSwitch, aText, systemEntropy } from '@muster/base';
+import { aSwitch, aText, retry, systemClock, systemEntropy } from '@muster/base';
 import { os } from '@muster/base/os';
 import { privateDirectory, warnOnce } from '@muster/rexi';
 import type { Backend } from '../backend/backend.ts';
@@ -97,6 +97,8 @@ class FileBackend implements Backend {
   readonly #unfinished = new IdSource(systemEntropy);
   readonly #limited = limitTo(maxOpenFiles);
   readonly #checked: CheckedFiles | undefined;
+  /** The ends of writes that wait for the readers of their file, by ID. */
+  readonly #replacing = new Map<string, Promise<unknown>>();
 
   constructor({ directory, fsync, checksums, calls }: FileBackendOptions) {
     this.#directory = directory;
@@ -108,6 +110,7 @@ class FileBackend implements Backend {
 
   read(id: string, signal: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#limited(signal, async () => {
+      if (this.#replacing.size > 0) await this.#replacing.get(id);
       const descriptor = await orNothing(openFile(this.#pathOf(id)));
       if (descriptor === undefined) return this.#mustBeThere();
       try {
@@ -140,12 +143,35 @@ class FileBackend implements Backend {
     try {
       await this.#writeFile(unfinished, bytes);
       signal.throwIfAborted();
-      await called((done) => rename(unfinished, this.#pathOf(id), done));
+      const replace = (): Promise<void> => called((done) => rename(unfinished, this.#pathOf(id), done));
+      try {
+        await replace();
+      } catch (error) {
+        if (!os.files.isBusy(error)) throw error;
+        await this.#afterReaders(id, replace, signal);
+      }
       if (this.#fsync) await flush(this.#directory);
     } catch (error) {
       await rm(unfinished, { force: true }).catch(() => {}); // The next connector collects it.
       throw error;
     }
+  }
+
+  /** Windows replaces no file that is open. New reads wait for a moment, or a file that is read all the time would never be free. */
+  async #afterReaders(id: string, replace: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    const replaced = retry(replace, {
+      clock: systemClock,
+      entropy: systemEntropy,
+      signal,
+      holdsProcess: true,
+      backoff: { first: 2, max: 100 },
+      isTemporary: (error, attempt) => attempt < 10 && os.files.isBusy(error),
+    });
+    const ended = replaced.catch(() => undefined);
+    this.#replacing.set(id, ended);
+    await ended;
+    if (this.#replacing.get(id) === ended) this.#replacing.delete(id);
+    await replaced;
   }
 
   /** Writes a file that will be renamed, with its checksum. */
