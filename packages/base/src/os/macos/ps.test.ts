@@ -1,6 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Row } from './ps.ts';
-import { parseTable } from './ps.ts';
+import { parseTable, Ps } from './ps.ts';
 import { findTree } from './trees.ts';
 
 describe('The table of ps', () => {
@@ -69,4 +69,17 @@ describe('A tree in that table', () => {
   it('has what a detached shell has left in its group, though the environment of that is hidden', () => {
     expect(pidsIn([row(31, { group: 30 }), row(32, { group: 30, start: 900 })], new Map([[30, 100]]))).toEqual([31]);
   });
+});
+
+it('One failure of ps does not make later runs use an option that hides environments', () => {
+  const table = { pid: 0, stdout: `${process.pid} 1 1 S 1 0:00.00 Tue Dec  1 09:39:14 2026 node`, stderr: '' };
+  const failure = { pid: 0, stdout: '', stderr: 'ps: out of memory' };
+  const run = vi.spyOn(process.getBuiltinModule('node:child_process'), 'spawnSync');
+  for (const outcome of [table, failure, table]) run.mockReturnValueOnce(outcome as never);
+  const ps = new Ps();
+  onTestFinished(() => run.mockRestore());
+  ps.now();
+  expect(() => ps.now()).toThrow(/out of memory/);
+  ps.now();
+  expect(run.mock.calls.map(([, words]) => words?.includes('-E'))).toEqual([true, true, true]);
 });

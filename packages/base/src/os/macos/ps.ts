@@ -60,11 +60,12 @@ export class Ps {
     timeout: 10_000,
     killSignal: 'SIGKILL',
   } as const;
-  #way = 0;
+  /** The one that has worked. */
+  #way: number | undefined;
 
   /** Blocks. @throws if `ps` gives no table */
   now(): Row[] {
-    for (let way = this.#way; ; way += 1) {
+    for (let way = this.#way ?? 0; ; way += 1) {
       const table = this.#tableOf(way, this.#run.spawnSync(...commandOf(way, true), this.#options));
       if (table !== undefined) return table;
     }
@@ -72,7 +73,7 @@ export class Ps {
 
   /** @throws like `now` */
   async soon({ hasWords }: { readonly hasWords: boolean }): Promise<Row[]> {
-    for (let way = this.#way; ; way += 1) {
+    for (let way = this.#way ?? 0; ; way += 1) {
       const outcome = await new Promise<Outcome>((resolve) => {
         const { pid = 0 } = this.#run.execFile(...commandOf(way, hasWords), this.#options, (error, stdout, stderr) =>
           resolve({ pid, stdout, stderr, error: error === null || typeof error.code === 'number' ? undefined : error }),
@@ -83,7 +84,7 @@ export class Ps {
     }
   }
 
-  /** Undefined: try the next way. Only a refusal leads there, since `-e` means something else on macOS. */
+  /** Undefined: try the next way. Only a refusal at first leads there, since `-e` means something else on macOS. */
   #tableOf(way: number, { pid, stdout, stderr, error }: Outcome): Row[] | undefined {
     const table = error === undefined ? parseTable(stdout) : [];
     if (table.some((row) => row.pid === process.pid)) {
@@ -91,7 +92,7 @@ export class Ps {
       return table.filter((row) => row.pid !== pid);
     }
     const isRefused = error === undefined ? stderr !== '' : (error as NodeJS.ErrnoException).code === 'ENOENT';
-    if (isRefused && way + 1 < ways.length) return undefined;
+    if (isRefused && this.#way === undefined && way + 1 < ways.length) return undefined;
     throw new Error(`ps does not list the processes: ${error?.message ?? stderr.slice(0, 200)}`, { cause: error });
   }
 }
