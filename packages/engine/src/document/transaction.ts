@@ -34,6 +34,8 @@ export interface TransactionSeams {
   readonly isReadOnly?: boolean | undefined;
   /** Its draft is committed together with a checkpoint, so `commit()` only ends it. Going back would miss an earlier commit. */
   readonly isOfCheckpoint?: boolean | undefined;
+  /** Is told of each question and each change. */
+  readonly onUse?: (() => void) | undefined;
 }
 
 /** Levels of the value of a field: the event around it needs the others. */
@@ -319,6 +321,7 @@ export class Transaction extends Reader {
   }
 
   #check(): void {
+    this.#seams.onUse?.();
     if (this.#state !== 'open') throw new EngineError('bad_options', { detail: `the transaction was ${this.#state}` });
   }
 }

@@ -118,7 +118,9 @@ export async function perform(
   const notices = new Notices(spool, (notice) => ctx.progress(notice));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
-  const document = new Transaction({ port, newId: ids(systemEntropy), scope, isOfCheckpoint: true }, before);
+  let lateUse = '';
+  const onUse = (): void => void (lateUse = 'a use of the document');
+  const document = new Transaction({ port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse }, before);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
@@ -149,6 +151,7 @@ export async function perform(
     if (output !== undefined && output.exitCode !== 0)
       throw new EngineError('failed', { detail: `the checkpoint has set process.exitCode to ${output.exitCode}` });
     result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
+    lateUse = '';
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
@@ -161,7 +164,10 @@ export async function perform(
   }
   await output?.end();
   notices.end();
-  const left = result.error === undefined ? await unfinished?.() : '';
+  // Short work ends during this wait, but too late for the result.
+  const left =
+    result.error === undefined &&
+    ((await unfinished?.()) || lateUse || (output?.exitCode ? `process.exitCode ${output.exitCode}` : ''));
   if (left)
     spool.write(
       'warn',
