@@ -98,6 +98,14 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.log({ level: 'warn' })).toMatchObject([{ checkpoint: 'loads', fields: { left: '1 Timeout' } }]);
   });
 
+  it('has a warning in the log if it changes the document or fails just after it has returned', async () => {
+    const engine = new Engine(cluster, { run: 'hurries' });
+    for (const fails of [false, true]) engine.register(`fails-${fails}`, { job: 'hurries', args: { fails } });
+    await engine.execute().done;
+    const left = (await engine.log({ level: 'warn' })).map(({ fields }) => fields?.left);
+    expect(left).toEqual(['a use of the document', 'process.exitCode 1']);
+  });
+
   it('imports a file as its node has loaded it, although that has changed since', async () => {
     const engine = new Engine(cluster, { run: 'late' }).register('importsLate');
     await engine.plan();
@@ -176,12 +184,12 @@ describe('An attempt on a node with one executor', () => {
   });
 });
 
-function start(cwd: string, words: readonly string[], { env = {}, hasTerminal = false } = {}) {
+function start(cwd: string, words: readonly string[], { env = {}, hasTerminal = false, redirect = '' } = {}) {
   const all = [withoutSpares, muster, ...words];
   const line = [process.execPath, ...all].map((word) => `'${word}'`).join(' ');
   const options = { cwd, env: { ...lab.env, ...env } };
   const child = hasTerminal
-    ? spawn('script', ['-qec', line, '/dev/null'], options)
+    ? spawn('script', ['-qec', line + redirect, '/dev/null'], options)
     : spawn(process.execPath, all, options);
   const ended = new Promise<string>(
     (resolve) => void child.once('close', (code) => resolve(`${code} ${command.said}`)),
@@ -249,20 +257,20 @@ describe('muster run', () => {
   }, 180_000);
 
   it.skipIf(lacks('script', 'apt-get install bsdutils'))(
-    'asks on a terminal before it undoes a checkpoint, goes back with the earlier arguments, and removes a run with its snapshots',
+    'asks on a terminal before it undoes a checkpoint, also if its output goes elsewhere, goes back with the earlier arguments, and removes a run with its snapshots',
     async () => {
       const dir = project('asks');
       for (const name of ['data', 'finish']) writeFileSync(join(dir, name), '');
       const words = (text: string) => ['run', jobs, '--define', 'appending', '--args', JSON.stringify({ text })];
-      const answer = async (all: string[], text: string): Promise<string[]> => {
-        const command = start(dir, all, { hasTerminal: true });
+      const answer = async (all: string[], text: string, redirect = ''): Promise<string[]> => {
+        const command = start(dir, all, { hasTerminal: true, redirect });
         await command.says('Go on?');
         command.child.stdin.write(`${text}\n`);
         return [(await command.ended).slice(0, 1), readFileSync(join(dir, 'data'), 'utf8')];
       };
       expect(await start(dir, words('c')).ended).toMatch(/^0 /);
       const back = ['run', jobs, '--define', 'appending', '--back-to', 'waits'];
-      expect([await answer(back, ''), await answer(words('b'), 'y')]).toEqual([
+      expect([await answer(back, '', ' > /dev/null'), await answer(words('b'), 'y')]).toEqual([
         ['1', 'c'],
         ['0', 'b'],
       ]);

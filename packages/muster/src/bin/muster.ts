@@ -10,7 +10,7 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 async function ask(question: string): Promise<string> {
   const { createInterface } = await import('node:readline');
-  process.stdout.write(question);
+  (process.stdout.isTTY ? process.stdout : process.stderr).write(question);
   const lines = createInterface({ input: process.stdin, terminal: false, signal: end.signal });
   const answer = await new Promise<string>(
     (resolve) => void lines.once('line', resolve).once('close', () => resolve('')),
@@ -24,7 +24,7 @@ const terminal = {
   err: (text: string): void => void process.stderr.write(text),
   isScreen: process.stdout.isTTY,
   get ask() {
-    return process.stdout.isTTY && process.stdin.isTTY ? ask : undefined;
+    return (process.stdout.isTTY || process.stderr.isTTY) && process.stdin.isTTY ? ask : undefined;
   },
   pause: (ms: number): Promise<void> => sleep(ms, undefined, { signal: end.signal }).catch(() => undefined),
   end: end.signal,

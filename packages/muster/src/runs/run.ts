@@ -145,7 +145,9 @@ async function execute(
   const confirm = async (plan: Plan): Promise<boolean> => {
     await check(plan);
     if (ask === undefined || args.is('yes')) return true;
-    drawing.draw([], String(plan).split('\n').map(printable));
+    // With `| tee`, the question is on the error stream, and so is its plan.
+    const shown = terminal.isScreen ? drawing : new Drawing((text) => terminal.err(text));
+    shown.draw([], String(plan).split('\n').map(printable));
     isDeclined = true; // Ctrl-C ends the run without an answer.
     const answer = await ask('This undoes earlier work. Go on? [y/N] ');
     isDeclined = !/^y(?:es)?$/i.test(answer.trim());
