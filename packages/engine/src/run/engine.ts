@@ -28,7 +28,7 @@ import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Order, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
 import { Ownership } from './ownership.ts';
-import { thisProcess } from './presence.ts';
+import { returnMs, thisProcess } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
@@ -251,6 +251,7 @@ export class Engine extends Run {
     const { owner, taken } = await Ownership.take({
       ...{ ...place, isForced: takeOver && !isDryRun, signal },
       onOrder: (order) => pass(order, orders),
+      onWait: () => tellOfWait(handle),
       onLoss: (error) => orders.conductor?.abandon(error),
     });
     try {
@@ -335,6 +336,16 @@ export class Engine extends Run {
 
   #idle(): void {
     if (this.#isRunning) throw new EngineError('busy', { detail: 'this engine executes the run now' });
+  }
+}
+
+/** The log does not keep this line, since only the process that has the run can write there. */
+function tellOfWait(handle: RunHandle): void {
+  const message = `Waiting up to ${Math.ceil(returnMs / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
+  try {
+    handle.emit('line', { number: 1, time: wallClock(), level: 'info', message, checkpoint: '', attempt: 0, node: '' });
+  } catch {
+    // The run goes on if a listener throws.
   }
 }
 

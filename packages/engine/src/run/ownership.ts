@@ -21,6 +21,8 @@ export interface OwnershipOptions {
   /** Ends the wait for the run. */
   readonly signal?: AbortSignal;
   readonly onOrder?: (order: Order) => void;
+  /** The owner waits for the process that had the run. It is told once. */
+  readonly onWait?: () => void;
   /** Another process has the run. */
   readonly onLoss?: (error: unknown) => void;
 }
@@ -98,7 +100,7 @@ export class Ownership {
 
   /** The owner of the run may move or start again, which changes nothing about who has the run. */
   async #hold(taken: (taken: Taken) => void): Promise<void> {
-    const { isForced, isDryRun = false, onOrder, clock } = this.#options;
+    const { isForced, isDryRun = false, onOrder, onWait, clock } = this.#options;
     const by = thisProcess();
     const { signal } = this.#end;
     let doubts = 0;
@@ -112,8 +114,12 @@ export class Ownership {
         for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
           if (value === doubt.value) {
             doubts += 1;
+            if (doubts === 1) onWait?.();
             if (doubts < mostDoubts) continue;
-            throw new EngineError('busy', { detail: 'a process on a node that this one cannot reach' });
+            throw new EngineError('busy', {
+              detail: 'a process on a node that this one cannot reach',
+              todo: 'Wait until it has finished, or cancel the run from a machine that reaches all nodes.',
+            });
           }
           if (!isFirst) onOrder?.(value as Order);
           else {

@@ -4,6 +4,8 @@ import { virtualClock } from '@muster/rexi/testing';
 import { spawnSync } from 'node:child_process';
 import { hostname } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { clusterHere } from '../testing/cluster-here.ts';
+import { Engine } from './engine.ts';
 import { LiveRun } from './live-run.ts';
 import { Ownership } from './ownership.ts';
 import { doubt, returnMs } from './presence.ts';
@@ -95,4 +97,15 @@ it('A takeover stops waiting if each owner that this process starts loses its lo
   const cluster = { actor: () => ({ call: async () => undefined, stream }) };
   await expect(Ownership.take({ cluster, run: 'r', clock: systemClock, isForced: true })).rejects.toThrow('taken');
   expect(asked).toEqual([true, true, false]);
+});
+
+it('An execution says once that it waits, and where a run on an unreachable node can be cancelled', async () => {
+  async function* stream(): AsyncGenerator {
+    yield* [doubt, doubt, doubt];
+  }
+  const cluster = { ...clusterHere({}, 'unused'), actor: () => ({ call: async () => undefined, stream }) };
+  const said: string[] = [];
+  const handle = new Engine(cluster, { run: 'r' }).execute().on('line', ({ message }) => said.push(message));
+  await expect(handle.done).rejects.toThrow('from a machine that reaches all nodes');
+  expect(said).toEqual([expect.stringContaining('Waiting up to 36 s')]);
 });

@@ -34,3 +34,16 @@ it('A run is followed on when its owner moves, and hears of the execution only a
   await Promise.all([following, clock.pass(1_000)]);
   expect(seen).toEqual(['running true', 'running true', 'completed false']);
 });
+
+it('Following a run ends with its signal, although no node answers', async () => {
+  const end = new AbortController();
+  const clock = virtualClock();
+  const call = (): Promise<never> => (end.abort(), new Promise(() => undefined));
+  async function* stream(): AsyncGenerator {
+    yield* [];
+    throw new ClusterError('unavailable', 'No node is up.');
+  }
+  const next = new Run({ actor: () => ({ call, stream }) }, { run: 'test', clock }).follow(end.signal).next();
+  await clock.pass(1_000);
+  expect(await next).toMatchObject({ done: true });
+});

@@ -1,4 +1,4 @@
-import { ClusterError, isObject, pause, systemClock, wallClock, type Clock } from '@muster/base';
+import { ClusterError, isObject, onAbort, pause, systemClock, wallClock, type Clock } from '@muster/base';
 import { Document } from '../document/document.ts';
 import { EngineError } from '../errors.ts';
 import { aName, bad } from '../plan/registration.ts';
@@ -134,8 +134,12 @@ export class Run {
   async #untilHeldAgain(signal: AbortSignal): Promise<void> {
     for (let look = 0; look < looks && !signal.aborted; look += 1) {
       await pause(lookMs, { clock: this.clock, signal, holdsProcess: true });
-      const { status, isHeld } = await this.overview();
-      if (isHeld || status !== 'running') return;
+      if (signal.aborted) return;
+      // Without any node, the answer takes minutes.
+      let forget: (() => void) | undefined;
+      const ended = new Promise<undefined>((resolve) => (forget = onAbort(signal, () => resolve(undefined))));
+      const seen = await Promise.race([this.overview(), ended]).finally(forget);
+      if (seen === undefined || seen.isHeld || seen.status !== 'running') return;
     }
   }
 

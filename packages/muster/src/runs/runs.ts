@@ -107,7 +107,10 @@ ${nodesUsage}`,
     const { listRuns, Run } = await import('@muster/engine');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
-      return withNodes(args, undefined, terminal, (cluster) => known(new Run(cluster, { run: name }), asked));
+      return withNodes(args, undefined, terminal, (cluster) => {
+        if (args.text('nodes') !== undefined) tellOfOutages(cluster, terminal);
+        return known(new Run(cluster, { run: name }), asked);
+      });
     const found = await withNodes(args, undefined, terminal, listRuns);
     const entry = found.find((run) => run.name === name);
     if (entry === undefined)
@@ -120,6 +123,17 @@ ${nodesUsage}`,
     return runCommand.run([...entry.command, ...more, ...pause], terminal);
   },
 };
+
+/** A verb waits for nodes that are gone. Says so once each time. */
+export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: Pick<Terminal, 'err'>): void {
+  let isTold = false;
+  cluster.on('node', ({ state }) => {
+    if (state === 'up') isTold = false;
+    if (isTold || !cluster.nodes().every((node) => node.state === 'dialling')) return;
+    isTold = true;
+    terminal.err('muster: No node can be reached; waiting for one to come back.\n');
+  });
+}
 
 async function list(cluster: Cluster, asJson: boolean, terminal: Terminal): Promise<number> {
   const { listRuns, Run } = await import('@muster/engine');

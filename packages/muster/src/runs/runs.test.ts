@@ -1,0 +1,13 @@
+import { EventEmitter } from 'node:events';
+import { expect, it } from 'vitest';
+import { tellOfOutages } from './runs.ts';
+
+it('A command says once for each outage that all nodes are gone', () => {
+  const [a, b] = [{ state: 'up' }, { state: 'up' }];
+  const cluster = Object.assign(new EventEmitter(), { nodes: () => [a, b] });
+  let told = 0;
+  tellOfOutages(cluster as never, { err: () => void (told += 1) });
+  const after = (node: typeof a, state: string): number => (cluster.emit('node', Object.assign(node, { state })), told);
+  expect([after(a, 'dialling'), after(b, 'dialling'), after(a, 'opening'), after(a, 'dialling')]).toEqual([0, 1, 1, 1]);
+  expect([after(b, 'up'), after(b, 'dialling')]).toEqual([1, 2]);
+});
