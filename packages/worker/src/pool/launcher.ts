@@ -128,6 +128,8 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     const { node, dataDir, jobs } = this.#options;
     // Nothing was started before.
     executor.enclosed(await this.#groups.create(executor.id, executor.pid));
+    // It may be gone already, and then nobody would tell the reaper to forget it.
+    if (executor.ending) return;
     await this.#reaper.watch(executor.prey, this.#dir(executor.id));
     if (executor.ending) return;
     const imprint = anew ? join(this.#life.scratch, `imprint-${executor.id}`) : this.#imprint;
