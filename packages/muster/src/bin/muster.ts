@@ -1,6 +1,8 @@
 #!/usr/bin/env node
+import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isatty } from 'node:tty';
 import { main } from '../commands/main.ts';
 
 const end = new AbortController();
@@ -8,9 +10,20 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 // Who no longer reads wants no more.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 
+/** Where both outputs go elsewhere, the terminal of standard input can be written to, except on Windows. */
+function show(text: string): void {
+  const screen = [process.stdout, process.stderr].find(({ isTTY }) => isTTY);
+  if (screen) return void screen.write(text);
+  try {
+    writeFileSync(process.stdin.fd, text);
+  } catch {
+    process.stderr.write(text);
+  }
+}
+
 async function ask(question: string): Promise<string> {
   const { createInterface } = await import('node:readline');
-  (process.stdout.isTTY ? process.stdout : process.stderr).write(question);
+  show(question);
   const lines = createInterface({ input: process.stdin, terminal: false, signal: end.signal });
   const answer = await new Promise<string>(
     (resolve) => void lines.once('line', resolve).once('close', () => resolve('')),
@@ -24,7 +37,7 @@ const terminal = {
   err: (text: string): void => void process.stderr.write(text),
   isScreen: process.stdout.isTTY,
   get ask() {
-    return (process.stdout.isTTY || process.stderr.isTTY) && process.stdin.isTTY ? ask : undefined;
+    return isatty(0) ? ask : undefined;
   },
   pause: (ms: number): Promise<void> => sleep(ms, undefined, { signal: end.signal }).catch(() => undefined),
   end: end.signal,

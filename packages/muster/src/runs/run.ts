@@ -145,11 +145,12 @@ async function execute(
   const confirm = async (plan: Plan): Promise<boolean> => {
     await check(plan);
     if (ask === undefined || args.is('yes')) return true;
-    // With `| tee`, the question is on the error stream, and so is its plan.
-    const shown = terminal.isScreen ? drawing : new Drawing((text) => terminal.err(text));
-    shown.draw([], String(plan).split('\n').map(printable));
+    const lines = String(plan).split('\n').map(printable);
+    // With `| tee`, only the question reaches the terminal for certain.
+    if (terminal.isScreen) drawing.draw([], lines);
+    const front = terminal.isScreen ? '' : `${lines.join('\n')}\n`;
     isDeclined = true; // Ctrl-C ends the run without an answer.
-    const answer = await ask('This undoes earlier work. Go on? [y/N] ');
+    const answer = await ask(`${front}This undoes earlier work. Go on? [y/N] `);
     isDeclined = !/^y(?:es)?$/i.test(answer.trim());
     return !isDeclined;
   };
