@@ -102,7 +102,7 @@ describe('An attempt on a node with one executor', () => {
     const engine = new Engine(cluster, { run: 'hurries' });
     for (const fails of [false, true]) engine.register(`fails-${fails}`, { job: 'hurries', args: { fails } });
     await engine.execute().done;
-    const left = (await engine.log({ level: 'warn' })).map(({ fields }) => fields?.left);
+    const left = (await engine.log({ level: 'warn' })).map(({ fields }) => fields?.['left']);
     expect(left).toEqual(['a use of the document', 'process.exitCode 1']);
   });
 
