@@ -56,11 +56,16 @@ interface Command {
   readonly dir: string;
   readonly port: number;
   readonly scheme: string;
+  /** For a program that refuses to run as root. It starts in `dir`. */
+  readonly user?: { readonly uid: number; readonly gid: number } | undefined;
+  /** What ends it, if SIGKILL would leave something behind. */
+  readonly endedBy?: 'QUIT';
 }
 
-export async function start({ command, args, env, dir, port, scheme }: Command): Promise<TestServer> {
+export async function start(given: Command): Promise<TestServer & { pid(): number }> {
+  const { dir, port, scheme } = given;
   const launch = async (): Promise<Launched> => {
-    const launched = await launchProcess(command, args.map(String), env);
+    const launched = await launchProcess(given);
     await answers(port);
     return launched;
   };
@@ -68,6 +73,7 @@ export async function start({ command, args, env, dir, port, scheme }: Command):
   return {
     port,
     url: `${scheme}://127.0.0.1:${port}`,
+    pid: () => server.pid,
     async freeze() {
       process.kill(server.pid, 'SIGSTOP');
       await poll(() => stateOf(server.pid) === 'T' || undefined);
@@ -91,7 +97,7 @@ export async function start({ command, args, env, dir, port, scheme }: Command):
 }
 
 /** The state of a process, as the kernel reports it: `T` is stopped, and `Z` has ended. Undefined: there is none. */
-function stateOf(pid: number): string | undefined {
+export function stateOf(pid: number): string | undefined {
   try {
     return /\) (\w) /.exec(readFileSync(`/proc/${pid}/stat`, 'utf8'))?.[1];
   } catch {
@@ -106,10 +112,14 @@ interface Launched {
 }
 
 /** Starts a process that ends with this one: a shell beside it waits until a pipe is closed. */
-async function launchProcess(command: string, args: string[], env: Command['env']): Promise<Launched> {
-  const script = '"$@" >/dev/null 2>&1 & echo $!; exec 2>/dev/null; cat >/dev/null; kill -KILL $!; wait $! 2>/dev/null';
-  const options = { stdio: ['pipe', 'pipe', 'inherit'] as const, env: { ...process.env, ...env } };
-  const shell = spawn('sh', ['-c', script, 'sh', command, ...args], { ...options, stdio: [...options.stdio] });
+async function launchProcess({ command, args, env, dir, user, endedBy }: Command): Promise<Launched> {
+  const end = endedBy === undefined ? 'kill -KILL $!' : `kill -${endedBy} $!; kill -CONT $!`;
+  const script = `"$@" >/dev/null 2>&1 & echo $!; exec 2>/dev/null; cat >/dev/null; ${end}; wait $! 2>/dev/null`;
+  const shell = spawn('sh', ['-c', script, 'sh', command, ...args.map(String)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+    env: { ...process.env, ...env },
+    ...(user && { ...user, cwd: dir }),
+  });
   const ended = once(shell, 'exit');
   const [line] = (await once(shell.stdout, 'data')) as [Buffer];
   return {
