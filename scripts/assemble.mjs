@@ -17,6 +17,7 @@ const names = [
   'stream',
   'engine',
   'batch',
+  'queue',
   'metrics',
   'dashboard',
   'backends',
@@ -34,6 +35,7 @@ const internal = new Set([
   './coordinator/testing',
   './stream/topics',
   './batch/operator',
+  './queue/client',
   './metrics/server',
   './metrics/testing',
 ]);

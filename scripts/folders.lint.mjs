@@ -84,6 +84,11 @@ const mayImport = {
     runs: ['commands'],
     topics: ['commands'],
   },
+  queue: {
+    state: [],
+    client: [],
+    actor: ['state'],
+  },
   rexi: {
     deprecated: [],
     failpoint: [],

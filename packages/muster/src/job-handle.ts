@@ -1,4 +1,5 @@
-import type { ActorHandle, ActorOf, Cluster, ClusterJobs } from '@muster/coordinator';
+import type { ActorHandle, ActorOf, Cluster, ClusterJobs, QueuedJobs } from '@muster/coordinator';
+import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 
 /** What a job can ask of its cluster. */
 type Verb =
@@ -19,6 +20,9 @@ export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {
   /** The jobs of `typeof jobs`, by name. */
   // oxlint-disable-next-line typescript/no-explicit-any -- where nothing is known of the jobs, any may be asked for
   readonly jobs: unknown extends Jobs ? any : ClusterJobs<Jobs>;
+  /** The queue of this name. Jobs that are added to it outlive this one. */
+  // oxlint-disable-next-line typescript/no-explicit-any -- as for `jobs`
+  queue(name: string, options?: QueueHandleOptions): Queue<unknown extends Jobs ? any : QueuedJobs<Jobs>>;
   /** The actor of this kind and key, to be asked for values and rows. */
   actor<A = unknown>(
     kind: string,

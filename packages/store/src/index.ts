@@ -85,6 +85,7 @@ export {
   maxKeyBytes,
   parseObjectKey,
   parseObjectName,
+  looksLikeObjectKey,
 } from './objects/object-key.ts';
 export type { ObjectKey, ObjectName } from './objects/object-key.ts';
 

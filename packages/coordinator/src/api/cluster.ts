@@ -1,5 +1,7 @@
 import { ClusterError } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
+import type { Queue, QueueHandleOptions } from '@muster/queue/client';
+import { Queues } from '@muster/queue/client';
 import { parseRef, verbsOf } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
@@ -51,7 +53,7 @@ import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.
 import { Placement } from '../placement/placement.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
-import type { ClusterJobs } from './typed.ts';
+import type { ClusterJobs, QueuedJobs } from './typed.ts';
 
 /** What a coordinator has to do, and holds. */
 export interface ClusterLoad {
@@ -80,6 +82,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   readonly #coordinator: Coordinator;
   readonly #actors: ClusterActors;
   readonly #wakeUps: WakeUps;
+  readonly #queues: Queues;
   #closing: Promise<void> | undefined;
 
   /** Made by `connect`. */
@@ -117,6 +120,12 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       refs: unread.hook,
       clock: seams.clock,
       maxMessage: constants.message,
+    });
+    this.#queues = new Queues({
+      clock: seams.clock,
+      entropy: seams.entropy,
+      actor: (kind, key) => this.actor(kind, key),
+      unpack: (bytes) => coordinator.codec.unpack(bytes),
     });
     this.jobs = verbsOf(this) as ClusterJobs<Jobs>;
     observeCluster(coordinator);
@@ -271,6 +280,16 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   actor<A = unknown>(kind: string, key: string, options: { readonly node?: string } = {}): ActorOf<A> {
     checkActorOptions(options);
     return this.#actors.handle({ kind, key, node: options.node }) as ActorOf<A>;
+  }
+
+  /**
+   * The queue of background jobs that the jobs module exports under this name.
+   * @example
+   * const { id } = await cluster.queue('uploads').jobs.thumbnail.add({ file });
+   * @throws ClusterError `bad_options`
+   */
+  queue(name: string, options?: QueueHandleOptions): Queue<QueuedJobs<Jobs>> {
+    return this.#queues.get(name, options) as Queue<QueuedJobs<Jobs>>;
   }
 
   /**

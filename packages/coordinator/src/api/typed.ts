@@ -1,3 +1,4 @@
+import type { QueuedJob } from '@muster/queue/client';
 import type { ReservedName } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
@@ -223,5 +224,13 @@ export type JobVerbs<J> = [FunctionOf<J>] extends [never]
 export type ClusterJobs<Jobs> = {
   readonly [Name in Exclude<keyof Jobs, ReservedName> as JobVerbs<Jobs[Name]> extends never ? never : Name]: JobVerbs<
     Jobs[Name]
+  >;
+};
+
+/** The same as jobs of a queue. The result of a generator is the list of its rows. */
+export type QueuedJobs<Jobs> = {
+  readonly [Name in keyof ClusterJobs<Jobs> & keyof Jobs]: QueuedJob<
+    Sendable<ArgsOf<Jobs[Name]>>,
+    [RowsOf<Jobs[Name]>] extends [never] ? Wire<ValueOf<Jobs[Name]>> : Wire<RowsOf<Jobs[Name]>>[]
   >;
 };

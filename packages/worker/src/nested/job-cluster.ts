@@ -1,5 +1,7 @@
+import type { Queue, QueueHandleOptions } from '@muster/queue/client';
+import { Queues } from '@muster/queue/client';
 import type { Caller, ChildVerb } from '@muster/rexi';
-import { ClusterError, isObject, onAbort, verbsOf } from '@muster/rexi';
+import { ClusterError, isObject, onAbort, systemClock, systemEntropy, verbsOf } from '@muster/rexi';
 import type { ChildPort, Options, ChildTarget } from './child-call.ts';
 import { ChildCall } from './child-call.ts';
 import { ChildRows, ChildStream } from './child-rows.ts';
@@ -24,6 +26,7 @@ type Fold = (result: unknown, row: unknown) => unknown;
 export class JobCluster implements Caller {
   readonly jobs: unknown;
   readonly #port: ChildPort;
+  #queues: Queues | undefined;
   #requests = 0;
 
   constructor(port: ChildPort) {
@@ -99,6 +102,17 @@ export class JobCluster implements Caller {
       stream: (job, args, options) => this.#rows({ verb: 'actor.stream', job, actor }, args, options),
       delete: (options) => this.#value({ verb: 'actor.call', job: '$delete', actor }, undefined, options).then(noop),
     };
+  }
+
+  /** Jobs that are added to it are no children: they outlive this one. */
+  queue(name: string, options?: QueueHandleOptions): Queue {
+    this.#queues ??= new Queues({
+      clock: systemClock,
+      entropy: systemEntropy,
+      actor: (kind, key) => this.actor(kind, key),
+      unpack: (bytes) => this.#port.codec.unpack(bytes),
+    });
+    return this.#queues.get(name, options);
   }
 
   #value(wanted: ChildTarget, args: unknown, options: Options = {}): Promise<unknown> {

@@ -1,0 +1,98 @@
+import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
+import type { AddAnswer, AddMessage, Ended, Handlers, Refusal } from '../protocol.ts';
+import { Desk } from '../state/desk.ts';
+import type { Fact } from '../state/facts.ts';
+import { valueOf } from '../state/job.ts';
+import type { Settings } from '../state/settings.ts';
+import type { Table } from '../state/table.ts';
+import type { QueueOptions } from './declaration.ts';
+import { LargeValues } from './large-values.ts';
+
+/** What a queue needs of the context of its actor. */
+export interface ActorContext {
+  readonly key: string;
+  readonly signal: AbortSignal;
+  after(ms: number, run: () => unknown): Timer;
+  record(event: readonly Fact[]): void;
+  saved(): Promise<void>;
+}
+
+/** A queue as its module has exported it. */
+export interface Declared {
+  readonly options: QueueOptions;
+  readonly settings: Settings;
+  name: string;
+  /** The jobs of that module. */
+  jobs: readonly string[];
+}
+
+const sweepMs = 1_000;
+const warnMs = 60_000;
+
+/** A queue at work: its desk on the clocks of this process, and its store. It begins when the log has been replayed. */
+export class Life {
+  readonly desk: Desk;
+  readonly #table: Table;
+  readonly #ctx: ActorContext;
+  readonly #values: LargeValues;
+  readonly #name: string;
+  #warnedAt = -Infinity;
+
+  constructor(table: Table, { name, options, settings, jobs }: Declared, ctx: ActorContext) {
+    this.#table = table;
+    this.#ctx = ctx;
+    this.#name = name;
+    const desk = (this.desk = new Desk(table, settings, {
+      entropy: systemEntropy,
+      names: jobs,
+      now: () => ({ monotonic: systemClock.now(), wall: wallClock() }),
+      after: (ms, run) => ctx.after(ms, run),
+      record: (facts) => ctx.record(facts),
+    }));
+    const warn = (text: string): void => this.#warn(text);
+    this.#values = new LargeValues({ store: options.store, table, desk, saved: () => ctx.saved(), warn });
+    if (options.store !== undefined) this.#sweep();
+  }
+
+  add(message: AddMessage): AddAnswer | Promise<AddAnswer> {
+    const { jobs } = message;
+    if (!jobs.some(({ args }) => this.#values.wants(args))) return this.desk.add(message);
+    return this.#values.storing(
+      jobs.map(({ args }) => args),
+      (values) =>
+        this.desk.add({ ...message, jobs: jobs.map((job, at) => ({ ...job, args: values[at] ?? job.args })) }),
+    );
+  }
+
+  async end(ended: Ended): Promise<void> {
+    const { outcome } = ended;
+    if (outcome.is !== 'completed') return this.desk.end(ended);
+    return this.#values.storing([outcome.result], ([result = outcome.result]) =>
+      this.desk.end({ ...ended, outcome: { ...outcome, result } }),
+    );
+  }
+
+  async value({ id, of }: Parameters<Handlers['value']>[0]): Promise<Uint8Array | Refusal> {
+    const job = this.#table.find(id);
+    const value = of === 'args' ? job?.args : job?.life?.result;
+    if (value === undefined) return { refused: 'not_found', detail: 'it has just been removed' };
+    return this.#values.read(valueOf(value));
+  }
+
+  async close(): Promise<void> {
+    await this.#values.close();
+  }
+
+  #sweep(ms = sweepMs): void {
+    // A timer of the actor must not wait for the store. If the log fails, the actor has crashed already.
+    const next = (isMore: boolean): void => void (this.#ctx.signal.aborted || this.#sweep(isMore ? 0 : sweepMs));
+    this.#ctx.after(ms, () => void this.#values.sweep().then(next, () => undefined));
+  }
+
+  #warn(text: string): void {
+    if (systemClock.now() - this.#warnedAt < warnMs) return;
+    this.#warnedAt = systemClock.now();
+    // oxlint-disable-next-line no-console -- what an actor prints is in the log of its node
+    console.warn(`Queue ${this.#name}: ${text}`);
+  }
+}

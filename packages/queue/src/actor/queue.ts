@@ -1,0 +1,116 @@
+import { ClusterError, shown } from '@muster/base';
+import { actorKey, workHandler, type Handlers } from '../protocol.ts';
+import type { Fact } from '../state/facts.ts';
+import { restoreInto, snapshotOf, type Snapshot } from '../state/snapshot.ts';
+import { Table } from '../state/table.ts';
+import { settingsOf, type QueueOptions } from './declaration.ts';
+import { Life, type ActorContext, type Declared } from './life.ts';
+
+/** A queue, exported from a jobs module. `cluster.queue(NAME)` reaches it. */
+export interface QueueDeclaration {
+  /** Only for type inference. Does not exist at run time. */
+  readonly '~queue'?: true;
+}
+
+/** The state of the actor. */
+class State {
+  readonly table: Table;
+  readonly #declared: Declared;
+  readonly #ctx: ActorContext;
+  #life: Life | undefined;
+  #isReplayed = false;
+
+  constructor(declared: Declared, ctx: ActorContext) {
+    if (ctx.key !== actorKey)
+      throw new ClusterError('bad_options', `"${declared.name}" is a queue; use cluster.queue('${declared.name}').`);
+    this.table = new Table(declared.settings);
+    this.#declared = declared;
+    this.#ctx = ctx;
+  }
+
+  /** Not before the first message: while the log is read, nothing can be recorded. */
+  get life(): Life {
+    this.#isReplayed = true;
+    return (this.#life ??= new Life(this.table, this.#declared, this.#ctx));
+  }
+
+  /** Each decision builds on the one before, so the table has new facts before they are recorded. */
+  apply(facts: readonly Fact[]): void {
+    if (!this.#isReplayed) for (const fact of facts) this.table.apply(fact);
+  }
+
+  snapshot(): Snapshot | undefined {
+    if (!this.table.isWorthSnapshot) return undefined;
+    this.table.logged = 0;
+    return snapshotOf(this.table);
+  }
+
+  async close(): Promise<void> {
+    await this.#life?.close();
+  }
+}
+
+const handlers: {
+  readonly [Name in keyof Handlers]: (
+    state: State,
+    message: Parameters<Handlers[Name]>[0],
+    ctx: { readonly signal: AbortSignal },
+  ) => Promise<ReturnType<Handlers[Name]>>;
+} = {
+  add: async ({ life }, message) => life.add(message),
+  ask: async ({ life }, question) => life.desk.ask(question),
+  watch: async ({ life }, message, { signal }) => life.desk.watch(message, signal),
+  value: async ({ life }, message) => life.value(message),
+  end: async ({ life }, ended) => life.end(ended),
+  [workHandler]: async ({ life }, message, { signal }) => life.desk.work(message, signal),
+};
+
+/**
+ * Declares a queue of background jobs. Export it from your jobs module: its name is that of the export, and every node with that module works
+ * it off.
+ * @example
+ * export const uploads = queue({ perKey: { concurrency: 1 } });
+ * // In a service: await cluster.queue('uploads').jobs.thumbnail.add({ file }, { key: customer });
+ * @throws ClusterError `bad_options`
+ */
+export function queue(options: QueueOptions = {}): QueueDeclaration {
+  const declared: Declared = { options, settings: settingsOf(options), name: '', jobs: [] };
+  // A durable actor, written out: workers and coordinators import this package, so it cannot import them.
+  return Object.freeze({
+    [Symbol.for('muster.actor')]: true,
+    [Symbol.for('muster.queue')]: (name: string, jobs: readonly string[]) => place(declared, name, jobs),
+    options: {
+      // Its process does not count among the executors of its node, which the jobs need.
+      [Symbol.for('muster.actor.own')]: true,
+      durable: true,
+      concurrent: Object.keys(handlers),
+      mailbox: { size: 100_000 },
+      idleMs: 'never',
+      // A caller that dies must not crash the queue of all others.
+      finishMs: 30_000,
+      startMs: 300_000,
+      snapshotMs: 5_000,
+      init: (_: string, ctx: ActorContext) => new State(declared, ctx),
+      apply: (state: State, facts: readonly Fact[]) => state.apply(facts),
+      snapshot: (state: State) => state.snapshot(),
+      restore(_: string, snapshot: Snapshot, ctx: ActorContext) {
+        const state = new State(declared, ctx);
+        restoreInto(state.table, snapshot);
+        return state;
+      },
+      terminate: (state: State) => state.close(),
+      handlers,
+    },
+  }) as QueueDeclaration;
+}
+
+/** The node has loaded the module. @throws ClusterError `bad_options` */
+function place(declared: Declared, name: string, jobs: readonly string[]): void {
+  Object.assign(declared, { name, jobs });
+  for (const [schedule, { job }] of declared.settings.schedules)
+    if (!jobs.includes(job.job))
+      throw new ClusterError(
+        'bad_options',
+        `The schedule "${schedule}" of the queue "${name}" names the job ${shown(job.job)}, which the module does not export.`,
+      );
+}

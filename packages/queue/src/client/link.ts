@@ -1,0 +1,96 @@
+import { ClusterError, pause, backoffDelay, type Clock, type Entropy, type ErrorCode } from '@muster/base';
+import { QueueError } from '../errors.ts';
+import { actorKey, type Handlers, type Refusal } from '../protocol.ts';
+
+type CallOptions = {
+  readonly timeout: number;
+  readonly signal?: AbortSignal;
+};
+
+/** What a queue handle needs of its cluster. */
+export interface QueueHost {
+  readonly clock: Clock;
+  readonly entropy: Entropy;
+  actor(kind: string, key: string): { call(handler: string, args: unknown, options: CallOptions): Promise<unknown> };
+  /** References in the value are bound to this cluster. */
+  unpack(bytes: Uint8Array): unknown;
+}
+
+export interface Bounds {
+  readonly signal?: AbortSignal | undefined;
+  /** When to give up, on the host's clock. Default: after the handle's timeout. */
+  readonly until?: number | undefined;
+  /** The job that it is about. */
+  readonly id?: string | undefined;
+}
+
+/** Failures after which the queue may answer, on this node or another. */
+const passing: ReadonlySet<ErrorCode> = new Set([
+  'executor_lost',
+  'unavailable',
+  'down',
+  'maintenance',
+  'overloaded',
+  'unreachable',
+  'lease_lost',
+  'fenced',
+  'deadline',
+  'timeout',
+  'killed',
+]);
+/** A message without an answer is then sent again, perhaps to another node. */
+const silentMs = 15_000;
+const backoff = { first: 20, max: 500 };
+
+/** The way to a queue. All messages can be repeated without harm, which is what happens when an answer is lost. */
+export class Link {
+  readonly host: QueueHost;
+  readonly name: string;
+  readonly timeout: number;
+  readonly #actor: ReturnType<QueueHost['actor']>;
+
+  constructor(host: QueueHost, name: string, timeout: number) {
+    this.host = host;
+    this.name = name;
+    this.timeout = timeout;
+    this.#actor = host.actor(name, actorKey);
+  }
+
+  /** @throws QueueError; ClusterError `cancelled`, `closed` */
+  async send<Name extends keyof Handlers>(
+    handler: Name,
+    message: Parameters<Handlers[Name]>[0],
+    { signal, id, until = this.host.clock.now() + this.timeout }: Bounds = {},
+  ): Promise<Exclude<ReturnType<Handlers[Name]>, Refusal>> {
+    const { clock, entropy } = this.host;
+    for (let attempt = 0; ; attempt += 1) {
+      const timeout = Math.ceil(Math.max(1, Math.min(silentMs, until - clock.now())));
+      let answer: unknown;
+      try {
+        answer = await this.#actor.call(handler, message, { timeout, ...(signal && { signal }) });
+      } catch (error) {
+        const delay = backoffDelay(backoff, attempt, entropy);
+        const isPassing = error instanceof ClusterError && passing.has(error.code);
+        if (!isPassing || clock.now() + delay >= until) throw this.#told(error, id);
+        await pause(delay, { clock, signal, holdsProcess: true });
+        continue;
+      }
+      if (isRefusal(answer)) throw refused(answer, id);
+      return answer as Exclude<ReturnType<Handlers[Name]>, Refusal>;
+    }
+  }
+
+  #told(cause: unknown, id: string | undefined): unknown {
+    if (!(cause instanceof ClusterError) || cause.code === 'cancelled' || cause.code === 'closed') return cause;
+    if (cause.code === 'unknown_job') return new QueueError('unknown_queue', `"${this.name}"`, { cause });
+    return new QueueError('unavailable', `"${this.name}": ${cause.text}`, { id, cause });
+  }
+}
+
+function isRefusal(answer: unknown): answer is Refusal {
+  return typeof answer === 'object' && answer !== null && 'refused' in answer;
+}
+
+export function refused({ refused: code, detail }: Refusal, id?: string): QueueError {
+  return new QueueError(code, detail, { id });
+}

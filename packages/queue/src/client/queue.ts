@@ -1,0 +1,300 @@
+import {
+  anInteger,
+  aSwitch,
+  aText,
+  checkOptions,
+  ClusterError,
+  oneOf,
+  shown,
+  type Rule,
+  type Rules,
+} from '@muster/base';
+import { isReservedName } from '@muster/rexi';
+import { types } from 'node:util';
+import { QueueError } from '../errors.ts';
+import { aName, fieldsOf, jobRules, milliseconds, orInfinity, type JobOptions } from '../job-options.ts';
+import type {
+  Attempt,
+  JobSummary,
+  ListFilter,
+  ListPage,
+  NewJob,
+  PackedInfo,
+  Question,
+  QueueStats,
+} from '../protocol.ts';
+import { packValue } from '../values.ts';
+import type { Bounds, Link } from './link.ts';
+import { Sender } from './sender.ts';
+
+/** Options of `cluster.queue`. */
+export interface QueueHandleOptions {
+  /** Milliseconds for which a call tries to reach the queue, before it fails with `unavailable`. Default 30,000. */
+  readonly timeout?: number | undefined;
+}
+
+/** Options of `add`. */
+export interface AddOptions extends JobOptions {
+  /** Milliseconds before the job may start. Default 0. */
+  readonly delay?: number | undefined;
+  /** The same as a time. */
+  readonly at?: Date | undefined;
+}
+
+export interface WaitOptions {
+  /** Ends the wait, not the job. */
+  readonly signal?: AbortSignal | undefined;
+  /** Milliseconds after which the wait fails with `timeout`. Default: none. */
+  readonly timeout?: number | undefined;
+}
+
+export interface ListOptions extends ListFilter {
+  /** The most jobs. Default: all. */
+  readonly limit?: number | undefined;
+  /** Begin with the job that was added last, or has finished last. Default: false. */
+  readonly newest?: boolean | undefined;
+}
+
+/** A job that the queue has accepted. */
+export interface Added<Result = unknown> {
+  readonly id: string;
+  /** False: a job with the same `unique` name stands for it, and `id` is that job's. */
+  readonly isNew: boolean;
+  /** The same as `queue.result(id)`. */
+  result(options?: WaitOptions): Promise<Result>;
+}
+
+/** All that a queue knows of a job. */
+export interface JobInfo extends JobSummary {
+  readonly args: unknown;
+  /** The latest 20, oldest first. */
+  readonly attempts: readonly Attempt[];
+  /** The last value of `ctx.progress`, while the job runs. */
+  readonly progress: unknown;
+  readonly result: unknown;
+}
+
+/** What you can do with one job of the module. */
+export interface QueuedJob<Args = unknown, Result = unknown> {
+  /**
+   * Adds the job. When this resolves, the queue's log has it.
+   * @example
+   * const { id } = await queue.jobs.thumbnail.add({ file }, { key: customer, attempts: 5 });
+   * @throws QueueError `full`, `unknown_job`, `unavailable`; ClusterError `bad_options`, `not_serializable`
+   */
+  add(
+    ...given: [undefined] extends [Args] ? [args?: Args, options?: AddOptions] : [args: Args, options?: AddOptions]
+  ): Promise<Added<Result>>;
+}
+
+const aSignal: Rule = { holds: (value) => typeof (value as AbortSignal)?.aborted === 'boolean', is: 'an AbortSignal' };
+const addRules: Rules<AddOptions> = {
+  ...jobRules,
+  delay: milliseconds(0),
+  at: { holds: (value) => types.isDate(value) && !Number.isNaN(value.getTime()), is: 'a valid Date' },
+};
+const waitRules: Rules<WaitOptions> = { signal: aSignal, timeout: orInfinity(milliseconds(0)) };
+const listRules: Rules<ListOptions> = {
+  state: oneOf('waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'),
+  job: aText,
+  key: aName,
+  limit: orInfinity(anInteger(0)),
+  newest: aSwitch,
+};
+
+/** A handle on a queue of background jobs, from `cluster.queue(name)`. Its calls wait for a queue that is away for a moment. */
+export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
+  readonly name: string;
+  /** The jobs of `typeof jobs`, by name. */
+  readonly jobs: Jobs;
+  readonly #link: Link;
+  readonly #sender: Sender;
+
+  /** @internal */
+  constructor(link: Link) {
+    this.name = link.name;
+    this.#link = link;
+    this.#sender = new Sender(link);
+    const plain = Object.freeze({});
+    this.jobs = new Proxy(plain, {
+      get: (_, job) =>
+        typeof job !== 'string' || isReservedName(job)
+          ? (Reflect.get(plain, job) as unknown)
+          : { add: (args?: unknown, options?: AddOptions) => this.add(job, args, options) },
+    }) as Jobs;
+  }
+
+  /** Adds a job by its name. `queue.jobs.thumbnail.add(…)` does the same, with types. */
+  async add(job: string, args?: unknown, options: AddOptions = {}): Promise<Added> {
+    const made = this.#newJob(job, args, options);
+    const id = await this.#sender.add(made);
+    const result = (wait?: WaitOptions): Promise<unknown> => this.result(id, wait);
+    // The rest is plain data, which a job or a request handler can return.
+    return Object.defineProperty({ id, isNew: id === made.id }, 'result', { value: result }) as Added;
+  }
+
+  #newJob(job: string, args: unknown, options: AddOptions): NewJob {
+    if (!aName.holds(job)) throw new ClusterError('bad_options', `The name of a job is a string; got ${shown(job)}.`);
+    checkOptions(options, addRules, { of: 'add' });
+    const { delay, at } = options;
+    const fields = fieldsOf(options, 'add');
+    return { id: this.#sender.newId(), job, args: packValue(args, 'args'), delay, at: at?.getTime(), ...fields };
+  }
+
+  /** The job with its state, progress, attempts and result. Undefined: it was never added, or has been removed. */
+  async get(id: string): Promise<JobInfo | undefined> {
+    const packed = await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) });
+    return packed && this.#unpacked(packed).catch(unlessRemoved);
+  }
+
+  /**
+   * Waits until the job has finished, through all its attempts, and returns its result.
+   * @throws QueueError `failed` with the job's last error as its cause, `cancelled`, `not_found`, `timeout`, `unavailable`
+   */
+  async result(id: string, options: WaitOptions = {}): Promise<unknown> {
+    const { state, result, error } = await this.#finished(id, options);
+    if (state === 'completed') return this.#value(id, 'result', result);
+    if (state === 'cancelled') throw new QueueError('cancelled', error?.message ?? '', { id });
+    const cause = Object.assign(new Error(error?.message), error);
+    throw new QueueError('failed', cause.message, { id, cause });
+  }
+
+  /**
+   * Yields the job now and after each change of its state or progress, until it has finished. A slow reader gets the newest.
+   * @example
+   * for await (const { state, progress } of queue.watch(id)) console.log(state, progress);
+   * @throws QueueError `not_found`, `timeout`, `unavailable`
+   */
+  async *watch(id: string, options: WaitOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
+    const next = this.#watcher(id, options);
+    let args: unknown;
+    for (let after = ''; ;) {
+      const packed = await next(after);
+      if (after === '') args = await this.#value(id, 'args', packed.args);
+      if (packed.version !== after) yield { ...(await this.#unpacked(packed, false)), args };
+      if (packed.endedAt !== undefined) return;
+      after = packed.version;
+    }
+  }
+
+  /**
+   * Cancels a job. A running one is killed, and this resolves when it and its child processes are dead.
+   * Returns whether the job is cancelled: false if it is unknown, or has completed or failed first.
+   */
+  async cancel(id: string): Promise<boolean> {
+    const packed = await this.#ask<PackedInfo | undefined>({ op: 'cancel', id: checkedId(id) });
+    return (packed?.state === 'running' ? await this.#finished(id, {}) : packed)?.state === 'cancelled';
+  }
+
+  /** Gives a failed or cancelled job all its attempts again. Returns false if there is no such job. */
+  async retry(id: string): Promise<boolean> {
+    const { state, endedAt } = (await this.#ask<PackedInfo | undefined>({ op: 'get', id: checkedId(id) })) ?? {};
+    if (endedAt === undefined || state === 'completed') return false;
+    await this.#ask({ op: 'retry', jobs: [[id, endedAt]] });
+    return true;
+  }
+
+  /** Retries all jobs that have failed so far, or those of one `job` or `key`. Returns how many. */
+  async retryAll(filter: Pick<ListOptions, 'job' | 'key'> = {}): Promise<number> {
+    checkOptions(filter, { job: aText, key: aName }, { of: 'retryAll' });
+    // The whole list first, since a job that fails again would join it.
+    const jobs: (readonly [string, number])[] = [];
+    for await (const { id, endedAt = 0 } of this.list({ ...filter, state: 'failed', newest: true }))
+      jobs.push([id, endedAt]);
+    jobs.reverse();
+    for (let at = 0; at < jobs.length; at += 1_000) await this.#ask({ op: 'retry', jobs: jobs.slice(at, at + 1_000) });
+    return jobs.length;
+  }
+
+  /** Removes a finished job. Returns false for one that waits or runs: cancel it first. */
+  async remove(id: string): Promise<boolean> {
+    return this.#ask({ op: 'remove', id: checkedId(id) });
+  }
+
+  /**
+   * The jobs without their values, oldest first. One that changes meanwhile may come twice, or with `newest` or `state`, not at all.
+   * @example
+   * for await (const { id, error } of queue.list({ state: 'failed' })) console.log(id, error.message);
+   */
+  async *list(options: ListOptions = {}): AsyncGenerator<JobSummary, void, undefined> {
+    checkOptions(options, listRules, { of: 'list' });
+    const { state, job, key, newest = false } = options;
+    let { limit = Infinity } = options;
+    for (let from: { after?: number } = {}; limit > 0;) {
+      const { jobs, next } = await this.#ask<ListPage>({ op: 'list', state, job, key, newest, limit, ...from });
+      yield* jobs;
+      limit = next === undefined ? 0 : limit - jobs.length;
+      from = { after: next ?? 0 };
+    }
+  }
+
+  /** No job starts until `resume`, also after a restart. Running jobs go on, and new ones are accepted. */
+  async pause(): Promise<void> {
+    await this.#ask({ op: 'pause', isPaused: true });
+  }
+
+  async resume(): Promise<void> {
+    await this.#ask({ op: 'pause', isPaused: false });
+  }
+
+  /** How many jobs are in each state, which nodes work them off, and when the schedules are due. */
+  async stats(): Promise<QueueStats> {
+    return this.#ask({ op: 'stats' });
+  }
+
+  async #ask<Answer>(question: Question): Promise<Answer> {
+    return (await this.#link.send('ask', question, 'id' in question ? { id: question.id } : {})) as Answer;
+  }
+
+  async #finished(id: string, options: WaitOptions): Promise<PackedInfo> {
+    const next = this.#watcher(id, options);
+    for (;;) {
+      const packed = await next();
+      if (packed.endedAt !== undefined) return packed;
+    }
+  }
+
+  /** Returns a function that waits for a change of the job, or for some seconds. */
+  #watcher(id: string, options: WaitOptions): (after?: string) => Promise<PackedInfo> {
+    checkedId(id);
+    checkOptions(options, waitRules, { of: 'a wait for a job' });
+    const { signal, timeout = Infinity } = options;
+    const { host, timeout: patience } = this.#link;
+    const end = host.clock.now() + timeout;
+    let isFirst = true;
+    return async (after) => {
+      const now = host.clock.now();
+      // It asks once in any case, so that a short timeout still finds a job that has finished.
+      if (!isFirst && now >= end) throw new QueueError('timeout', `${timeout} ms`, { id });
+      isFirst = false;
+      const wait = Math.min(end - now, patience / 2);
+      const bounds: Bounds = { signal, id, until: Math.min(now + patience, Math.max(end, now) + 1_000) };
+      const packed = await this.#link.send('watch', { id, after, ms: wait }, bounds);
+      if (packed === undefined) throw new QueueError('not_found', 'it was never added, or has been removed', { id });
+      return packed;
+    };
+  }
+
+  async #unpacked(info: PackedInfo, hasArgs = true): Promise<JobInfo> {
+    const { version: _, ...packed } = info;
+    const { id } = packed;
+    const args = hasArgs ? await this.#value(id, 'args', packed.args) : undefined;
+    const progress = packed.progress && this.#link.host.unpack(packed.progress);
+    return { ...packed, args, progress, result: await this.#value(id, 'result', packed.result) };
+  }
+
+  async #value(id: string, of: 'args' | 'result', packed: Uint8Array | true | undefined): Promise<unknown> {
+    if (packed === undefined) return undefined;
+    return this.#link.host.unpack(packed === true ? await this.#link.send('value', { id, of }, { id }) : packed);
+  }
+}
+
+function checkedId(id: string): string {
+  if (typeof id === 'string') return id;
+  throw new ClusterError('bad_options', `The id of a job is the string that add has returned; got ${shown(id)}.`);
+}
+
+function unlessRemoved(error: unknown): undefined {
+  if (error instanceof QueueError && error.code === 'not_found') return undefined;
+  throw error;
+}

@@ -1,0 +1,27 @@
+import { checkOptions, ClusterError, shown } from '@muster/base';
+import { milliseconds, orInfinity } from '../job-options.ts';
+import { Link, type QueueHost } from './link.ts';
+import { Queue, type QueueHandleOptions } from './queue.ts';
+
+const rules = { timeout: orInfinity(milliseconds(1)) };
+
+/** The queue handles of one service or job. Those of one name share their messages, so nobody has to keep a handle. */
+export class Queues {
+  readonly #host: QueueHost;
+  readonly #handles: Map<string, Queue> = new Map();
+
+  constructor(host: QueueHost) {
+    this.#host = host;
+  }
+
+  /** @throws ClusterError `bad_options` */
+  get(name: string, options: QueueHandleOptions = {}): Queue {
+    if (typeof name !== 'string' || !/^[^./]+$/.test(name))
+      throw new ClusterError('bad_options', `A queue has the name of its export, like 'uploads'; got ${shown(name)}.`);
+    checkOptions(options, rules, { of: 'cluster.queue' });
+    const { timeout = 30_000 } = options;
+    const known = `${name}/${timeout}`;
+    if (!this.#handles.has(known)) this.#handles.set(known, new Queue(new Link(this.#host, name, timeout)));
+    return this.#handles.get(known) as Queue;
+  }
+}

@@ -1,0 +1,104 @@
+import { QueueError } from '../errors.ts';
+import { messageBytes, type NewJob } from '../protocol.ts';
+import { refused, type Link } from './link.ts';
+
+interface Waiting {
+  readonly job: NewJob;
+  /** When its caller gives up, if the queue cannot be reached. */
+  readonly until: number;
+  /** With the id of the job that stands for it. */
+  readonly resolve: (id: string) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+const maxJobs = 1_000;
+const idBytes = 12;
+const idsAtOnce = 64;
+
+/** Brings new jobs to a queue, in order. While a message is on its way, further jobs gather, since those of one message share a write to the log. */
+export class Sender {
+  readonly #link: Link;
+  #name: string | undefined;
+  #serial = 0;
+  #waiting: Waiting[] = [];
+  /** Where the unsent ones begin. */
+  #next = 0;
+  #isSending = false;
+  /** Whether the last message has failed. */
+  #isAway = false;
+  #random: Buffer = Buffer.alloc(0);
+
+  constructor(link: Link) {
+    this.#link = link;
+  }
+
+  /** Nobody can guess it, so it may stand in an address that only its owner gets. */
+  newId(): string {
+    if (this.#random.length === 0) this.#random = Buffer.from(this.#link.host.entropy.bytes(idBytes * idsAtOnce));
+    const id = this.#random.toString('hex', 0, idBytes);
+    this.#random = this.#random.subarray(idBytes);
+    return id;
+  }
+
+  add(job: NewJob): Promise<string> {
+    const { host, timeout } = this.#link;
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ job, until: host.clock.now() + timeout, resolve, reject });
+      if (!this.#isSending) void this.#sendAll();
+    });
+  }
+
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    while (this.#next < this.#waiting.length) {
+      // Callers who were just answered, and the rest of a loop, add theirs first.
+      await new Promise<void>((resolve) => this.#link.host.clock.soon(resolve));
+      await this.#send(this.#take());
+    }
+    this.#isSending = false;
+  }
+
+  #take(): Waiting[] {
+    const taken: Waiting[] = [];
+    for (let bytes = 0; taken.length < maxJobs; this.#next += 1) {
+      const one = this.#waiting[this.#next];
+      bytes += one?.job.args.length ?? 0;
+      if (one === undefined || (taken.length > 0 && bytes > messageBytes)) break;
+      taken.push(one);
+    }
+    if (2 * this.#next >= this.#waiting.length) [this.#waiting, this.#next] = [this.#waiting.slice(this.#next), 0];
+    return taken;
+  }
+
+  async #send(all: readonly Waiting[]): Promise<void> {
+    const message = {
+      sender: (this.#name ??= this.newId()),
+      serial: (this.#serial += 1),
+      jobs: all.map(({ job }) => job),
+    };
+    // A long line before a queue that answers is no reason to give up.
+    const until = this.#isAway ? all.at(-1)?.until : undefined;
+    try {
+      const others = new Map(await this.#link.send('add', message, { until }));
+      for (const [at, { job, resolve, reject }] of all.entries()) {
+        const instead = others.get(at) ?? job.id;
+        if (typeof instead === 'string') resolve(instead);
+        else reject(refused(instead));
+      }
+      this.#isAway = false;
+    } catch (error) {
+      this.#isAway = true;
+      const now = this.#link.host.clock.now();
+      const patient = this.#waiting.findIndex(({ until }, at) => at >= this.#next && until > now);
+      const late = this.#waiting.splice(this.#next, patient < 0 ? Infinity : patient - this.#next);
+      for (const { job, reject } of [...all, ...late]) reject(about(job, error));
+    }
+  }
+}
+
+/** With its id, the caller can find out later whether the job was added. */
+function about({ id }: NewJob, error: unknown): unknown {
+  if (!(error instanceof QueueError) || error.code !== 'unavailable') return error;
+  const why = error.cause instanceof Error ? error.cause.message : 'it has not answered';
+  return new QueueError('unavailable', `the job may have been added or not. ${why}`, { id, cause: error.cause });
+}

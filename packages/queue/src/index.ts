@@ -1,0 +1,8 @@
+export type { QueueOptions, ScheduleOptions } from './actor/declaration.ts';
+export { queue } from './actor/queue.ts';
+export type { QueueDeclaration } from './actor/queue.ts';
+export type { Added, AddOptions, JobInfo, Queue } from './client/queue.ts';
+export { QueueError } from './errors.ts';
+export type { QueueErrorCode } from './errors.ts';
+export { later } from './later.ts';
+export type { Attempt, JobState, JobSummary, QueueStats } from './protocol.ts';

@@ -1,0 +1,248 @@
+// What clients and runners say to the actor of a queue. Builds of different ages speak it, so fields are only ever added.
+import type { QueueErrorCode } from './errors.ts';
+
+/** A queue is the durable actor of this key, whose kind is the name under which the jobs module exports the queue. */
+export const actorKey = 'queue';
+/** The handler for runners. A kind that has it is a queue. */
+export const workHandler = 'work-off';
+/** Larger arguments and results travel in messages of their own, and go to the queue's store if it has one. */
+export const inlineBytes = 65_536;
+/** A message takes no further jobs when their values have so many bytes. */
+export const messageBytes: number = 4 * 2 ** 20;
+export const maxValueBytes = 16_000_000;
+
+export type JobState = 'waiting' | 'delayed' | 'running' | 'completed' | 'failed' | 'cancelled';
+
+/** How often a job is tried, and for how long. */
+export interface Retrying {
+  /** The job has failed when so many attempts have thrown, timed out or exceeded a limit. Default 3. */
+  readonly attempts?: number | undefined;
+  /** The same for attempts whose process or node died. Default 3. */
+  readonly crashes?: number | undefined;
+  /** Milliseconds before a retry: `first`, then twice as many each time, up to `max`. Jitter takes up to half away. Default: 1 s to 1 hour. */
+  readonly backoff?: { readonly first: number; readonly max?: number | undefined } | undefined;
+  /** Milliseconds after which an attempt is killed. Default: none. */
+  readonly timeout?: number | undefined;
+}
+
+/** Jobs with the same `name` do not pile up, and never run at the same time. */
+export interface Unique {
+  readonly name: string;
+  /**
+   * What happens to a second job. `drop` (default): it is not added. `after`: the same, but if the first one is running, it runs once
+   * afterwards. `replace`: like `after`, but a job that waits gets the new arguments and options.
+   */
+  readonly second?: 'drop' | 'after' | 'replace' | undefined;
+  /** With `drop`: for so many milliseconds after a job was added, a second one is dropped even if the first has finished. Default 0. */
+  readonly ms?: number | undefined;
+}
+
+/** A job on its way into the queue. Its options were checked. */
+export interface NewJob {
+  readonly id: string;
+  readonly job: string;
+  /** The packed value. Inside the queue, it may be the key of a stored one. */
+  readonly args: Uint8Array | string;
+  readonly key?: string | undefined;
+  readonly priority?: number | undefined;
+  /** Milliseconds from when the queue gets it. */
+  readonly delay?: number | undefined;
+  /** Milliseconds since the epoch. */
+  readonly at?: number | undefined;
+  readonly unique?: Unique | undefined;
+  /** What differs from the queue's declaration. */
+  readonly retrying?: Retrying | undefined;
+}
+
+/** A sender has one message under way, and numbers them. The queue answers a repetition as before. */
+export interface AddMessage {
+  readonly sender: string;
+  readonly serial: number;
+  readonly jobs: readonly NewJob[];
+}
+
+export interface Refusal {
+  readonly refused: QueueErrorCode;
+  readonly detail: string;
+}
+
+/** The jobs of a message that were not added, by their index: the id of the job that stands for it, or why not. */
+export type AddAnswer = readonly (readonly [index: number, instead: string | Refusal])[];
+
+/** An error as the queue keeps it. */
+export interface AttemptError {
+  readonly name: string;
+  readonly message: string;
+  /** That of the job's own error, or else Muster's. */
+  readonly code?: string | undefined;
+  /** With those of its causes. */
+  readonly stack?: string | undefined;
+}
+
+/** One start of a job. */
+export interface Attempt {
+  readonly node: string;
+  /** Milliseconds since the epoch. */
+  readonly startedAt: number;
+  readonly endedAt?: number | undefined;
+  /** Undefined: it runs. `interrupted`: Muster ended it, as in a drain. That and `later` count as no failure. */
+  readonly outcome?: 'completed' | 'failed' | 'crashed' | 'cancelled' | 'later' | 'interrupted' | undefined;
+  readonly error?: AttemptError | undefined;
+}
+
+/** What lists show of a job. Times are milliseconds since the epoch. */
+export interface JobSummary {
+  readonly id: string;
+  readonly job: string;
+  readonly state: JobState;
+  readonly key: string | undefined;
+  readonly priority: number;
+  readonly addedAt: number;
+  /** It does not start, or start again, before this time. */
+  readonly runAt: number;
+  readonly endedAt: number | undefined;
+  /** Of the last attempt, or why there was none. */
+  readonly error: AttemptError | undefined;
+}
+
+export interface PackedInfo extends JobSummary {
+  /** The latest 20. */
+  readonly attempts: readonly Attempt[];
+  /** `true`: ask for it with `value`. */
+  readonly args: Uint8Array | true;
+  readonly result: Uint8Array | true | undefined;
+  readonly progress: Uint8Array | undefined;
+  /** Differs after each change. */
+  readonly version: string;
+}
+
+/** Answered when the job has finished or is unknown, or no longer has the version `after`; and after `ms`, or 5 s, in any case. */
+export interface WatchMessage {
+  readonly id: string;
+  readonly after?: string | undefined;
+  readonly ms: number;
+}
+
+export interface QueueStats extends Readonly<Record<JobState, number>> {
+  readonly isPaused: boolean;
+  /** For how many milliseconds the job that has been due longest has waited. */
+  readonly oldest: number;
+  /** Of arguments and results in the queue's memory. */
+  readonly bytes: number;
+  /** The nodes that work off the queue now. */
+  readonly nodes: readonly { readonly node: string; readonly running: number }[];
+  /** Names of jobs that are due, and that none of these nodes takes. */
+  readonly unserved: readonly string[];
+  readonly schedules: readonly { readonly name: string; readonly job: string; readonly nextAt: number | undefined }[];
+}
+
+export interface ListFilter {
+  readonly state?: JobState | undefined;
+  readonly job?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+export interface ListPage {
+  readonly jobs: readonly JobSummary[];
+  /** For `after`. Undefined: that was all. */
+  readonly next: number | undefined;
+}
+
+/** Each can be repeated without harm. */
+export type Question =
+  | { readonly op: 'get' | 'cancel' | 'remove'; readonly id: string }
+  /** `failedAt`: only if the job's `endedAt` is still this one. */
+  | { readonly op: 'retry'; readonly jobs: readonly (readonly [id: string, failedAt: number])[] }
+  | { readonly op: 'pause'; readonly isPaused: boolean }
+  | { readonly op: 'stats' }
+  | ({ readonly op: 'list'; readonly limit: number; readonly newest?: boolean; readonly after?: number } & ListFilter);
+
+/** How an attempt has ended. Nothing of it runs any more. */
+export type Outcome =
+  | { readonly is: 'completed'; readonly result: Uint8Array | string }
+  | { readonly is: 'failed'; readonly error: AttemptError; readonly isFinal?: boolean }
+  | { readonly is: 'crashed'; readonly error: AttemptError }
+  /** The job has asked for it. */
+  | { readonly is: 'later'; readonly ms: number }
+  /** The runner has killed it: for a cancel, a drain, or the end of its lease. */
+  | { readonly is: 'interrupted' }
+  /** It never began, so it leaves no trace. */
+  | { readonly is: 'refused'; readonly ms: number };
+
+export interface Ended {
+  readonly id: string;
+  readonly fence: number;
+  readonly outcome: Outcome;
+}
+
+/**
+ * The one message of a runner: it reports, renews the lease, and takes jobs. The queue answers at once if it has something to say, if
+ * the message has ends, or if `wait` is false. Otherwise it does within a tenth of the lease, or when the runner's next message arrives.
+ */
+export interface WorkMessage {
+  /** Names one life of one runner. */
+  readonly runner: string;
+  readonly node: string;
+  /** Rises with each message. A message that another one has overtaken is ignored. */
+  readonly serial: number;
+  /** The runner will start nothing from answers up to this serial that is not in `holds` or `ended`. The queue takes the rest back. */
+  readonly settled: number;
+  /** Milliseconds after the end of its lease within which all its jobs are dead, whatever happens to it. */
+  readonly dying: number;
+  /** The jobs that it takes. Empty: none for now. */
+  readonly jobs: readonly string[];
+  /** The fences of all attempts whose end the queue has not confirmed, except those in `ended`. */
+  readonly holds: readonly number[];
+  /** Those of them that it is killing, which the queue need not name again. */
+  readonly killing: readonly number[];
+  /** With results of at most `inlineBytes`. Larger ones go to the handler `end`, one at a time. */
+  readonly ended: readonly Ended[];
+  readonly progress: readonly (readonly [id: string, fence: number, value: Uint8Array])[];
+  /** Earlier runners of this node, whose jobs are surely dead. */
+  readonly dead?: readonly string[] | undefined;
+  readonly wait: boolean;
+}
+
+/** What `ctx.queued` says to a job that runs from a queue. */
+export interface Queued {
+  readonly queue: string;
+  readonly id: string;
+  readonly key: string | undefined;
+  /** 1, and one more after each failure. The job has failed if this attempt does and has the number `attempts`. */
+  readonly attempt: number;
+  readonly attempts: number;
+  /** Greater than that of any earlier attempt in this queue. A database that keeps it can refuse what an earlier one has sent. */
+  readonly fence: number;
+  /** Milliseconds since the epoch. For a scheduled job: the time for which it is meant. */
+  readonly addedAt: number;
+}
+
+export interface Start extends Omit<Queued, 'queue'> {
+  readonly job: string;
+  /** `true`: ask for them with `value`. */
+  readonly args: Uint8Array | true;
+  readonly timeout: number | undefined;
+  /** An attempt of it has crashed. It gets a process of its own, so that nobody else is blamed for it, nor it for them. */
+  readonly alone: boolean;
+}
+
+export interface WorkAnswer {
+  /**
+   * The runner may run its jobs until so many milliseconds after it sent the message. Undefined: its lease ends as before. An answer with
+   * jobs always has one.
+   */
+  readonly lease: number | undefined;
+  readonly start: readonly Start[];
+  /** The fences of attempts that were cancelled, or that the queue has given up. */
+  readonly kill: readonly number[];
+}
+
+/** The handlers of the actor: what each takes, and what it answers. All can be repeated. */
+export interface Handlers {
+  add(message: AddMessage): AddAnswer;
+  ask(question: Question): unknown;
+  watch(message: WatchMessage): PackedInfo | undefined;
+  value(message: { readonly id: string; readonly of: 'args' | 'result' }): Uint8Array | Refusal;
+  end(ended: Ended): void;
+  [workHandler](message: WorkMessage): WorkAnswer;
+}

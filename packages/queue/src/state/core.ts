@@ -1,0 +1,295 @@
+import { backoffDelay, type Entropy } from '@muster/base';
+import { inlineBytes, messageBytes } from '../protocol.ts';
+import type { AddAnswer, AddMessage, AttemptError, Ended, NewJob, Outcome, Refusal } from '../protocol.ts';
+import type { Fact, Finished } from './facts.ts';
+import { bytesOf, lifeOf, type Job } from './job.ts';
+import { Lineup } from './lineup.ts';
+import { dueOf } from './schedules.ts';
+import type { Keeping, Schedule, Settings } from './settings.ts';
+import type { Shelf, Table } from './table.ts';
+
+/** A runner that asks for jobs. `jobs` gets them. */
+export interface Taker {
+  readonly runner: string;
+  readonly serial: number;
+  readonly names: ReadonlySet<string>;
+  readonly jobs: Job[];
+}
+
+const defaultPriority = 128;
+const hourMs = 3_600_000;
+/** Whatever `keep` says, a finished job stays for so long, so that whoever has added it can still get its result. */
+const minKeptMs = 5_000;
+/** The most bytes of values in the completed jobs, and in the failed ones. */
+const maxKeptBytes = 256 * 2 ** 20;
+/** Finished jobs that one look removes. */
+const maxRemoved = 50_000;
+/** A schedule that is no longer declared is remembered for so long: in a rollout, old and new code take turns. */
+const forgetScheduleMs = 7 * 24 * hourMs;
+
+/**
+ * The decisions of a queue about its jobs. Each becomes a fact, which changes the table at once and must be in the log before anybody hears of it.
+ * `now` is the time since the epoch. Leases are in `Runners`.
+ */
+export class Core {
+  readonly table: Table;
+  readonly lineup: Lineup;
+  readonly settings: Settings;
+  /** Not yet handed to the log. */
+  facts: Fact[] = [];
+  /** Told the id of each job that has changed. */
+  onChange: (id: string) => void = () => undefined;
+  readonly #entropy: Entropy;
+  readonly #ownNames: ReadonlySet<string>;
+  /** When each schedule is due. Infinity: never again. */
+  readonly dueAt: Map<string, number> = new Map();
+
+  /** `names`: the jobs of the module that declares the queue. */
+  constructor(table: Table, settings: Settings, own: { entropy: Entropy; names: Iterable<string>; now: number }) {
+    this.table = table;
+    this.settings = settings;
+    this.#entropy = own.entropy;
+    this.#ownNames = new Set(own.names);
+    this.lineup = new Lineup(settings.perKey.concurrency, table.keyStarts);
+    for (const job of table.open.values())
+      if (job.life?.run !== undefined) this.lineup.started(job, own.now);
+      else this.#lineUp(job, own.now);
+    this.#declare(own.now);
+  }
+
+  /** When `advance` or `hand` may have something new to do. */
+  nextAt(now: number): number {
+    const rateAt = this.table.starts.freeAt('');
+    const times = [this.lineup.nextAt, rateAt > now ? rateAt : Infinity, ...this.dueAt.values()];
+    return Math.min(...times.filter((at) => at > now));
+  }
+
+  record(fact: Fact): void {
+    this.table.apply(fact);
+    this.facts.push(fact);
+  }
+
+  add({ sender, serial, jobs }: AddMessage, now: number): AddAnswer {
+    const last = this.table.senders.get(sender);
+    // Nobody waits for the answer to an earlier message any more.
+    if (last !== undefined && serial <= last.serial) return serial === last.serial ? last.answer : [];
+    const answer = jobs.flatMap((job, index) => {
+      const instead = this.#refuseName(job) ?? this.addOne(job, now);
+      return instead === undefined ? [] : [[index, instead] as const];
+    });
+    this.record(['answered', sender, serial, answer]);
+    return answer;
+  }
+
+  /** Returns the id of the job that stands for this one, or why it was refused. Undefined: it is in the queue. */
+  addOne(job: NewJob, now: number, addedAt: number = now): string | Refusal | undefined {
+    const { table } = this;
+    if (table.find(job.id) !== undefined) return undefined;
+    const { name, second = 'drop', ms = 0 } = job.unique ?? {};
+    const other = name === undefined ? undefined : table.uniques.get(name)?.at(-1);
+    const reserved = name === undefined || second !== 'drop' ? undefined : table.reserved.get(name);
+    if (reserved !== undefined && reserved.until > now) return reserved.id;
+    const isBehind = other === undefined || (second !== 'drop' && other.life?.run !== undefined);
+    if (!isBehind && second !== 'replace') return other.id;
+    const refusal = this.#refuseFull(job, isBehind ? undefined : other);
+    if (refusal !== undefined) return refusal;
+    if (!isBehind) {
+      this.lineup.remove(other);
+      this.record(['remove', [other.id]]);
+    }
+    const id = isBehind ? job.id : other.id;
+    const { key, priority = defaultPriority, args, retrying, at = 0, delay = 0 } = job;
+    this.record(['add', id, job.job, key, priority, addedAt, Math.max(at, now + delay), args, retrying, name]);
+    if (name !== undefined && ms > 0) this.record(['reserve', name, id, now + ms]);
+    this.#lineUp(table.open.get(id) as Job, now);
+    this.onChange(id);
+    return isBehind ? undefined : id;
+  }
+
+  /** Keeps a job that will not run, for somebody who knows its id and has heard no other answer. */
+  addFinished({ id, job, key, args }: NewJob, state: Finished, error: AttemptError, now: number): void {
+    if (this.table.find(id) !== undefined) return;
+    this.record(['add', id, job, key, defaultPriority, now, now, args, undefined, undefined]);
+    this.record(['finish', id, now, state, error]);
+  }
+
+  #refuseName({ job }: NewJob): Refusal | undefined {
+    if (this.#ownNames.has(job) || this.table.names.has(job)) return undefined;
+    const names = [...new Set([...this.#ownNames, ...this.table.names])];
+    return { refused: 'unknown_job', detail: `"${job}"; they have ${names.slice(0, 20).join(', ') || 'none'}` };
+  }
+
+  #refuseFull({ args }: NewJob, replaced: Job | undefined): Refusal | undefined {
+    const [{ size, bytes }, { maxJobs, maxBytes }] = [this.table.open, this.settings];
+    if (replaced === undefined && size >= maxJobs) return { refused: 'full', detail: `${size} jobs wait or run` };
+    if (bytes + args.length - (replaced?.args.length ?? 0) <= maxBytes) return undefined;
+    return { refused: 'full', detail: `its jobs have ${bytes} of ${maxBytes} bytes, and this one has ${args.length}` };
+  }
+
+  /** A job waits outside the lineup while an earlier one of its unique name is open. */
+  #lineUp(job: Job, now: number, isFirst = false): void {
+    if (job.unique === undefined || this.table.uniques.get(job.unique)?.[0] === job) this.lineup.add(job, now, isFirst);
+  }
+
+  /** Starts jobs, one for each runner in turn. The runners must have a lease. */
+  hand(takers: readonly Taker[], now: number): void {
+    const { table, lineup, settings } = this;
+    if (table.isPaused) return;
+    lineup.advance(now);
+    const loadOf = ({ runner }: Taker): number => table.leases.get(runner)?.jobs.size ?? 0;
+    let bytes = 0;
+    for (let hungry = takers; hungry.length > 0;) {
+      hungry = hungry.toSorted((a, b) => loadOf(a) - loadOf(b));
+      hungry = hungry.filter((taker) => {
+        const hasRoom = table.running < settings.concurrency && table.starts.freeAt('') <= now && bytes < messageBytes;
+        const job = hasRoom && loadOf(taker) < settings.perNode ? lineup.next(taker.names) : undefined;
+        if (job === undefined) return false;
+        this.#start(job, taker, now);
+        bytes += Math.min(job.args.length, inlineBytes) + 1_024;
+        return true;
+      });
+    }
+  }
+
+  #start(job: Job, { runner, serial, jobs }: Taker, now: number): void {
+    const fact: Fact = ['start', runner, serial, now, [job.id]];
+    const last = this.facts.at(-1);
+    this.table.apply(fact);
+    // One fact for all that a runner gets together keeps the log short.
+    if (last?.[0] === 'start' && last[1] === runner && last[2] === serial && last[3] === now)
+      (last[4] as string[]).push(job.id);
+    else this.facts.push(fact);
+    this.lineup.started(job, now);
+    jobs.push(job);
+    this.onChange(job.id);
+  }
+
+  /** Ends an attempt that is dead. The end of any but the running one is ignored. */
+  end({ id, fence, outcome }: Ended, now: number): void {
+    const job = this.table.open.get(id);
+    if (job?.life?.run?.fence !== fence) return;
+    const next = this.#after(job, outcome, now);
+    const [result, error] = [
+      'result' in outcome ? outcome.result : undefined,
+      'error' in outcome ? outcome.error : undefined,
+    ];
+    this.record(['end', id, now, outcome.is, next, result, error]);
+    // Before the key is let go, which would forget its turn.
+    if (typeof next === 'number') this.#lineUp(job, now, outcome.is !== 'failed' && outcome.is !== 'later');
+    else this.#lineUpSuccessor(job, now);
+    this.lineup.ended(job, now);
+    this.onChange(id);
+  }
+
+  /** How the job has finished, or when it is tried again. */
+  #after(job: Job, outcome: Outcome, now: number): Finished | number {
+    if (outcome.is === 'completed') return 'completed';
+    const { run, failures, crashes } = lifeOf(job);
+    if (run?.isCancelled === true) return 'cancelled';
+    if (outcome.is === 'interrupted') return Math.min(job.runAt, now);
+    if (outcome.is === 'later' || outcome.is === 'refused') return now + outcome.ms;
+    const [{ retrying }, { settings }] = [job, this];
+    const { first, max = Math.max(first, hourMs) } = retrying?.backoff ?? settings.backoff;
+    // A crash says nothing about what the job was waiting for.
+    if (outcome.is === 'crashed') return crashes + 1 >= (retrying?.crashes ?? settings.crashes) ? 'failed' : now;
+    if (outcome.isFinal === true || failures + 1 >= (retrying?.attempts ?? settings.attempts)) return 'failed';
+    return now + Math.ceil(backoffDelay({ first, max }, failures, this.#entropy));
+  }
+
+  /** The first job of its unique name has finished. */
+  #lineUpSuccessor({ unique }: Job, now: number): void {
+    const next = unique === undefined ? undefined : this.table.uniques.get(unique)?.[0];
+    if (next !== undefined) this.lineup.add(next, now);
+  }
+
+  /** A running job stays so until its runner says that it is dead. */
+  cancel(id: string, now: number): void {
+    const job = this.table.open.get(id);
+    if (job === undefined || job.life?.run?.isCancelled === true) return;
+    if (job.life?.run !== undefined) return this.record(['cancel', id]);
+    const isFirst = job.unique !== undefined && this.table.uniques.get(job.unique)?.[0] === job;
+    this.lineup.remove(job);
+    this.record(['finish', id, now, 'cancelled', undefined]);
+    if (isFirst) this.#lineUpSuccessor(job, now);
+    this.onChange(id);
+  }
+
+  /** Gives a job that has failed or was cancelled all its attempts again. A full queue takes it too: it was accepted once. */
+  retry(id: string, endedAt: number, now: number): void {
+    const job = this.table.find(id);
+    if (job?.life?.endedAt !== endedAt || job.life.finished === 'completed') return;
+    this.record(['retry', id, now]);
+    this.#lineUp(job, now);
+    this.onChange(id);
+  }
+
+  /** Returns whether the job is gone. One that has not finished stays. */
+  remove(id: string): boolean {
+    if (this.table.open.has(id)) return false;
+    if (this.table.find(id) !== undefined) this.record(['remove', [id]]);
+    return true;
+  }
+
+  /** Adds the jobs of schedules that are due. */
+  advance(now: number): void {
+    this.lineup.advance(now);
+    for (const [name, schedule] of this.settings.schedules)
+      if ((this.dueAt.get(name) ?? Infinity) <= now) this.#fire(name, schedule, now);
+  }
+
+  #declare(now: number): void {
+    const { schedules } = this.settings;
+    for (const [name, { last }] of this.table.schedules)
+      if (!schedules.has(name) && last < now - forgetScheduleMs) this.record(['schedule', name, undefined, 0]);
+    for (const [name, { form, next }] of schedules) {
+      const known = this.table.schedules.get(name);
+      // New times owe nothing for the past.
+      const last = known?.form === form ? known.last : Math.max(now, known?.last ?? 0);
+      if (known?.form !== form) this.record(['schedule', name, form, last]);
+      this.dueAt.set(name, next(last) ?? Infinity);
+    }
+  }
+
+  #fire(name: string, schedule: Schedule, now: number): void {
+    const before = this.table.schedules.get(name)?.last ?? now;
+    const due = dueOf(schedule, before, now);
+    // What a full queue refuses stays due.
+    const refused = due.times.findIndex(
+      (at) => typeof this.addOne({ ...schedule.job, id: `${name}@${at}` }, now, at) === 'object',
+    );
+    const last = refused < 0 ? due.last : (due.times[refused - 1] ?? before);
+    if (last !== before) this.record(['schedule', name, schedule.form, last]);
+    this.dueAt.set(name, schedule.next(last) ?? Infinity);
+  }
+
+  /** Removes the finished jobs that are too old or too many, and forgets what no longer matters. */
+  tidy(now: number): void {
+    const { table, settings } = this;
+    const ids = [
+      ...surplusOf(table.completed, settings.keep.completed, now),
+      ...surplusOf(table.failed, settings.keep.failed, now),
+    ];
+    if (ids.length > 0) this.record(['remove', ids]);
+    table.keyStarts.forgetOld(now);
+    // From the front, and those that still count go to the back: so each look is short, and all get their turn.
+    let left = Math.min(table.reserved.size, maxRemoved / 10);
+    for (const [name, reserved] of table.reserved) {
+      if ((left -= 1) < 0) break;
+      table.reserved.delete(name);
+      if (reserved.until > now) table.reserved.set(name, reserved);
+    }
+  }
+}
+
+function surplusOf(shelf: Shelf, { count, ms }: Keeping, now: number): string[] {
+  const ids: string[] = [];
+  let { bytes } = shelf;
+  for (const job of shelf.values()) {
+    const age = now - (job.life?.endedAt ?? 0);
+    const isSurplus = age > ms || shelf.size - ids.length > count || bytes > maxKeptBytes;
+    if (!isSurplus || age < minKeptMs || ids.length >= maxRemoved) break;
+    ids.push(job.id);
+    bytes -= bytesOf(job);
+  }
+  return ids;
+}

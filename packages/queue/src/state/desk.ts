@@ -1,0 +1,292 @@
+import { onAbort, type Entropy, type Timer } from '@muster/base';
+import type {
+  AddAnswer,
+  AddMessage,
+  Ended,
+  NewJob,
+  PackedInfo,
+  Question,
+  QueueStats,
+  Refusal,
+  WatchMessage,
+  WorkAnswer,
+  WorkMessage,
+} from '../protocol.ts';
+import { Core } from './core.ts';
+import type { Fact } from './facts.ts';
+import type { Job } from './job.ts';
+import { Runners, type Asking, type Now } from './runners.ts';
+import type { Settings } from './settings.ts';
+import type { Table } from './table.ts';
+import { infoOf, pageOf, versionOf, type Progress } from './views.ts';
+
+/** The surroundings of a queue: those of its actor, or of a simulation. */
+export interface DeskPort {
+  readonly entropy: Entropy;
+  /** The jobs of the module that declares the queue. */
+  readonly names: Iterable<string>;
+  now(): Now;
+  after(ms: number, run: () => void): Timer;
+  /** Hands facts to the log, all or none. No answer that is given afterwards may leave before they are saved. */
+  record(facts: readonly Fact[]): void;
+}
+
+/** A row of the inbox. `problem`: it cannot be read, and becomes a failed job. */
+export interface InboxJob extends NewJob {
+  readonly problem?: string | undefined;
+}
+
+interface Parked<Answer> {
+  /** Monotonic. */
+  readonly until: number;
+  readonly resolve: (answer: Answer) => void;
+}
+
+type Poll = Parked<WorkAnswer> & { readonly asking: Asking };
+type Watcher = Parked<PackedInfo | undefined> & WatchMessage;
+
+/** How often the queue looks at leases, old jobs and parked messages. */
+const tickMs = 100;
+/** A watcher then asks again, so that a node that drains need not wait for longer. */
+const watchMs = 5_000;
+const nothing: WorkAnswer = { lease: undefined, start: [], kill: [] };
+
+/** One life of a queue. It takes messages to the core, its facts to the log, and answers those who wait. */
+export class Desk {
+  readonly #port: DeskPort;
+  readonly #core: Core;
+  readonly #runners: Runners;
+  readonly #polls: Map<string, Poll> = new Map();
+  readonly #watchers: Map<string, Set<Watcher>> = new Map();
+  readonly #changed: Set<string> = new Set();
+  #planned: { readonly at: number; readonly timer: Timer } | undefined;
+  #tickedAt = -Infinity;
+
+  /** The table has all that the log has. */
+  constructor(table: Table, settings: Settings, port: DeskPort) {
+    const now = port.now();
+    this.#port = port;
+    this.#core = new Core(table, settings, { entropy: port.entropy, names: port.names, now: now.wall });
+    this.#core.onChange = (id) => void (this.#watchers.has(id) && this.#changed.add(id));
+    // Lining up a million jobs takes a while, in which no runner could be heard.
+    this.#runners = new Runners(this.#core, port.now());
+    this.#settle(now);
+  }
+
+  add(message: AddMessage): AddAnswer {
+    return this.#change(({ wall }) => this.#core.add(message, wall));
+  }
+
+  end(ended: Ended): void {
+    this.#change(({ wall }) => this.#core.end(ended, wall));
+  }
+
+  /** For facts that need no decision. */
+  note(fact: Fact): void {
+    this.#change(() => this.#core.record(fact));
+  }
+
+  /** The ids of rows that are jobs already, and must be deleted from the inbox before more are taken. */
+  get inboxTaken(): readonly string[] {
+    return this.#core.table.inbox;
+  }
+
+  /** Takes rows of the inbox as far as there is room. Returns the ids that may be deleted there once the log has them. */
+  fromInbox(jobs: readonly InboxJob[]): readonly string[] {
+    return this.#change(({ wall }) => {
+      const taken = new Set(this.inboxTaken);
+      const before = taken.size;
+      for (const job of jobs) {
+        if (!taken.has(job.id) && !this.#fromInbox(job, wall)) break;
+        taken.add(job.id);
+      }
+      if (taken.size > before) this.#core.record(['inbox', [...taken]]);
+      return this.inboxTaken;
+    });
+  }
+
+  /** Whoever has inserted the row knows only its id, so that always leads to a job. */
+  #fromInbox(job: InboxJob, now: number): boolean {
+    const core = this.#core;
+    const instead = job.problem === undefined ? core.addOne(job, now) : undefined;
+    if (job.problem !== undefined) core.addFinished(job, 'failed', { name: 'QueueError', message: job.problem }, now);
+    if (typeof instead === 'string') {
+      const message = `The job ${instead} has the same unique name, and runs in its place.`;
+      core.addFinished(job, 'cancelled', { name: 'QueueError', message }, now);
+    }
+    return typeof instead !== 'object';
+  }
+
+  /** The rows of `inboxTaken` are deleted. */
+  inboxCleared(): void {
+    if (this.inboxTaken.length > 0) this.note(['inbox', []]);
+  }
+
+  ask(question: Question): unknown {
+    const core = this.#core;
+    return this.#change((now) => {
+      switch (question.op) {
+        case 'get':
+          return this.#infoOf(question.id, now);
+        case 'cancel':
+          core.cancel(question.id, now.wall);
+          return this.#infoOf(question.id, now);
+        case 'remove':
+          return core.remove(question.id);
+        case 'retry':
+          return question.jobs.forEach(([id, endedAt]) => core.retry(id, endedAt, now.wall));
+        case 'pause':
+          return core.record(['pause', question.isPaused]);
+        case 'stats':
+          return this.stats(now);
+        case 'list':
+          return pageOf(core.table, question, now.wall);
+        default:
+          return { refused: 'unsupported', detail: (question as Question).op } satisfies Refusal;
+      }
+    });
+  }
+
+  stats(now: Now = this.#port.now()): QueueStats {
+    const { table, lineup, settings, dueAt } = this.#core;
+    const { open, completed, failed, running, cancelled, isPaused } = table;
+    const present = this.#runners.present(now);
+    return {
+      waiting: open.size - running - lineup.delayed,
+      delayed: lineup.delayed,
+      running,
+      completed: completed.size - cancelled,
+      failed: failed.size,
+      cancelled,
+      isPaused,
+      oldest: Math.max(0, now.wall - lineup.oldest),
+      bytes: open.bytes + completed.bytes + failed.bytes,
+      nodes: present.map(({ runner, node }) => ({ node, running: table.leases.get(runner)?.jobs.size ?? 0 })),
+      unserved: lineup.names.filter((name) => !present.some(({ names }) => names.has(name))),
+      schedules: Array.from(settings.schedules, ([name, { job }]) => {
+        const at = dueAt.get(name);
+        return { name, job: job.job, nextAt: at === Infinity ? undefined : at };
+      }),
+    };
+  }
+
+  /** `signal`: the runner no longer waits. */
+  work(message: WorkMessage, signal?: AbortSignal): Promise<WorkAnswer> {
+    const now = this.#port.now();
+    const asking = this.#runners.hear(message, now);
+    if (asking === undefined) return Promise.resolve(this.#change(() => nothing));
+    const { runner } = message;
+    const wait = message.wait && message.ended.length === 0;
+    this.#leave(runner);
+    return parked(signal, (resolve) => {
+      const poll: Poll = { asking, resolve, until: wait ? now.monotonic + this.#runners.parkMs : -Infinity };
+      this.#polls.set(runner, poll);
+      this.#settle(now);
+      return () => this.#polls.get(runner) === poll && this.#leave(runner);
+    });
+  }
+
+  #leave(runner: string): void {
+    const poll = this.#polls.get(runner);
+    this.#polls.delete(runner);
+    poll?.resolve({ ...this.#runners.answerOf(poll.asking), kill: [] });
+  }
+
+  watch(message: WatchMessage, signal?: AbortSignal): Promise<PackedInfo | undefined> {
+    const now = this.#port.now();
+    if (message.ms <= 0 || this.#isOver(message, now)) return Promise.resolve(this.#infoOf(message.id, now));
+    return parked(signal, (resolve) => {
+      const watcher: Watcher = { ...message, resolve, until: now.monotonic + Math.min(message.ms, watchMs) };
+      this.#watchers.set(message.id, (this.#watchers.get(message.id) ?? new Set()).add(watcher));
+      return () => this.#release(watcher, this.#port.now());
+    });
+  }
+
+  #isOver({ id, after }: WatchMessage, { wall }: Now): boolean {
+    const job = this.#core.table.open.get(id);
+    return job === undefined || (after !== undefined && versionOf(job, this.#progressOf(job), wall) !== after);
+  }
+
+  #release(watcher: Watcher, now: Now): void {
+    const others = this.#watchers.get(watcher.id);
+    others?.delete(watcher);
+    if (others?.size === 0) this.#watchers.delete(watcher.id);
+    watcher.resolve(this.#infoOf(watcher.id, now));
+  }
+
+  #progressOf({ life }: Job): Progress | undefined {
+    return life?.run && this.#runners.progress.get(life.run);
+  }
+
+  #infoOf(id: string, { wall }: Now): PackedInfo | undefined {
+    const job = this.#core.table.find(id);
+    return job && infoOf(job, this.#progressOf(job), wall);
+  }
+
+  #change<T>(decide: (now: Now) => T): T {
+    const now = this.#port.now();
+    const result = decide(now);
+    this.#settle(now);
+    return result;
+  }
+
+  /** Starts what can start, records all facts, and only then answers. */
+  #settle(now: Now): void {
+    const [core, runners] = [this.#core, this.#runners];
+    const polls = [...this.#polls.values()];
+    runners.serve(
+      polls.map(({ asking }) => asking),
+      now,
+    );
+    const { facts } = core;
+    core.facts = [];
+    if (facts.length > 0) this.#port.record(facts);
+    for (const { asking, until, resolve } of polls) {
+      if (asking.jobs.length === 0 && until > now.monotonic && runners.killsOf(asking).length === 0) continue;
+      this.#polls.delete(asking.runner);
+      resolve(runners.answerOf(asking));
+    }
+    for (const id of this.#changed)
+      for (const watcher of this.#watchers.get(id) ?? []) if (this.#isOver(watcher, now)) this.#release(watcher, now);
+    this.#changed.clear();
+    this.#plan(now);
+  }
+
+  #plan({ monotonic, wall }: Now): void {
+    const ms = Math.min(tickMs, this.#core.nextAt(wall) - wall);
+    if (this.#planned !== undefined && this.#planned.at <= monotonic + ms + 1) return;
+    this.#planned?.timer.cancel();
+    this.#planned = { at: monotonic + ms, timer: this.#port.after(ms, () => this.#tick()) };
+  }
+
+  #tick(): void {
+    this.#planned = undefined;
+    const isTime = this.#change((now) => {
+      this.#core.advance(now.wall);
+      if (now.monotonic - this.#tickedAt < tickMs / 2) return false;
+      this.#tickedAt = now.monotonic;
+      this.#runners.expire(now);
+      this.#core.tidy(now.wall);
+      return true;
+    });
+    if (!isTime) return;
+    const now = this.#port.now();
+    for (const watchers of this.#watchers.values())
+      for (const watcher of watchers) if (watcher.until <= now.monotonic) this.#release(watcher, now);
+  }
+}
+
+/** `park` returns how to answer early, when the caller has left. */
+function parked<T>(signal: AbortSignal | undefined, park: (resolve: (answer: T) => void) => () => unknown): Promise<T> {
+  let [isAnswered, forget]: [boolean, (() => void) | undefined] = [false, undefined];
+  let resolve!: (answer: T) => void;
+  const answer = new Promise<T>((settle) => (resolve = settle));
+  // Outside of the promise, whose rejection would hide that the table is ahead of the log.
+  const leave = park((given) => {
+    isAnswered = true;
+    forget?.();
+    resolve(given);
+  });
+  if (!isAnswered && signal !== undefined) forget = onAbort(signal, leave);
+  return answer;
+}

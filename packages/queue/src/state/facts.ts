@@ -1,0 +1,55 @@
+// What the log of a queue holds: what has happened, never why. So a later life replays it alike, whatever its declaration says.
+// Stored for good: a kind keeps its fields, and is never reused.
+import type { AddAnswer, AttemptError, Outcome, Retrying } from '../protocol.ts';
+
+/** A packed value, or the key of a stored one. */
+export type Value = Uint8Array | string;
+export type Finished = 'completed' | 'failed' | 'cancelled';
+
+export type Fact =
+  | readonly [
+      kind: 'add',
+      id: string,
+      job: string,
+      key: string | undefined,
+      priority: number,
+      addedAt: number,
+      runAt: number,
+      args: Value,
+      retrying: Retrying | undefined,
+      unique: string | undefined,
+    ]
+  /** Until then, jobs of this unique name are dropped. */
+  | readonly [kind: 'reserve', unique: string, id: string, until: number]
+  | readonly [kind: 'answered', sender: string, serial: number, answer: AddAnswer]
+  /** `holdMs`: how long the runner's jobs may run after it was last heard. */
+  | readonly [kind: 'lease', runner: string, node: string, holdMs: number]
+  /** The jobs get the next fences, in order. `serial`: of the runner's message. */
+  | readonly [kind: 'start', runner: string, serial: number, at: number, ids: readonly string[]]
+  /** `next`: how the job has finished, or when it is tried again. */
+  | readonly [
+      kind: 'end',
+      id: string,
+      at: number,
+      outcome: Outcome['is'],
+      next: Finished | number,
+      result: Value | undefined,
+      error: AttemptError | undefined,
+    ]
+  /** A job that does not run has finished. */
+  | readonly [kind: 'finish', id: string, at: number, state: Finished, error: AttemptError | undefined]
+  /** A running job is to be killed. */
+  | readonly [kind: 'cancel', id: string]
+  | readonly [kind: 'retry', id: string, at: number]
+  | readonly [kind: 'remove', ids: readonly string[]]
+  | readonly [kind: 'left', runner: string]
+  | readonly [kind: 'pause', isPaused: boolean]
+  /** A runner has these jobs. */
+  | readonly [kind: 'names', names: readonly string[]]
+  /** All occurrences up to `last` are dealt with. Without a form: the schedule is forgotten. */
+  | readonly [kind: 'schedule', name: string, form: string | undefined, last: number]
+  /** These rows of the inbox are jobs by now, and may not have been deleted yet. */
+  | readonly [kind: 'inbox', ids: readonly string[]]
+  /** A value may be stored under this key, and no job has it yet. */
+  | readonly [kind: 'storing', key: string]
+  | readonly [kind: 'evicted', keys: readonly string[]];

@@ -1,0 +1,71 @@
+import type { Attempt, AttemptError, Retrying } from '../protocol.ts';
+import type { Finished, Value } from './facts.ts';
+
+/**
+ * A value in memory: its packed bytes as a one-byte string, which takes 200 bytes less than a Buffer; or its key in the store. A packed
+ * value begins with a control character, and a key does not.
+ */
+export type Kept = string;
+
+export function kept(value: Value): Kept {
+  if (typeof value === 'string') return value;
+  return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1');
+}
+
+export const isStored = (value: Kept): boolean => value.charCodeAt(0) > 32;
+export const valueOf = (value: Kept): Value => (isStored(value) ? value : Buffer.from(value, 'latin1'));
+
+/** The attempt that is running. */
+export interface Run {
+  readonly runner: string;
+  readonly serial: number;
+  readonly fence: number;
+  isCancelled: boolean;
+}
+
+/** What has become of a job. One that only waits has none. */
+export interface Life {
+  attempts: Attempt[];
+  failures: number;
+  crashes: number;
+  run: Run | undefined;
+  finished: Finished | undefined;
+  endedAt: number | undefined;
+  /** Why it has finished without an attempt. */
+  error: AttemptError | undefined;
+  result: Kept | undefined;
+}
+
+export interface Job {
+  readonly id: string;
+  readonly name: string;
+  readonly key: string | undefined;
+  readonly priority: number;
+  readonly addedAt: number;
+  runAt: number;
+  readonly args: Kept;
+  readonly retrying: Retrying | undefined;
+  readonly unique: string | undefined;
+  /** Rises along each map of the table. */
+  serial: number;
+  life: Life | undefined;
+  /** The rest belongs to `Lineup`: the neighbours in its line, and its index among the delayed jobs or -1. */
+  before: Job | undefined;
+  behind: Job | undefined;
+  delayedAt: number;
+}
+
+export const bytesOf = ({ args, life }: Job): number => args.length + (life?.result?.length ?? 0);
+
+export function lifeOf(job: Job): Life {
+  return (job.life ??= {
+    attempts: [],
+    failures: 0,
+    crashes: 0,
+    run: undefined,
+    finished: undefined,
+    endedAt: undefined,
+    error: undefined,
+    result: undefined,
+  });
+}

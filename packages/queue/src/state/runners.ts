@@ -1,0 +1,179 @@
+import type { AttemptError, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
+import type { Core, Taker } from './core.ts';
+import { lifeOf, type Job } from './job.ts';
+import { inline } from './views.ts';
+
+/** A moment on both clocks: leases go by the monotonic one, and all else by the time since the epoch. */
+export interface Now {
+  readonly monotonic: number;
+  readonly wall: number;
+}
+
+/** A runner, as this life of the queue has heard it. */
+interface Heard {
+  /** Monotonic: when its last message came, and the last one for which its lease was recorded. */
+  at: number;
+  renewedAt: number;
+  serial: number;
+  readonly node: string;
+  names: ReadonlySet<string>;
+}
+
+/** A message of a runner that has not been answered. */
+export interface Asking extends Taker {
+  readonly message: WorkMessage;
+  /** When it came, on the monotonic clock. */
+  readonly at: number;
+  /** Whether a fact was recorded since it came. Only that proves that no later life of the queue had begun by then. */
+  isRenewed: boolean;
+}
+
+/** Clocks of different machines may differ in speed by so much. */
+const drift = 1.05;
+
+/**
+ * The leases of runners. A runner counts its lease from when it sent a message. The queue counts from when that arrived, and adds the time for a
+ * kill. So a job is dead before the queue gives it to anybody else. A new life has heard nobody, and counts from its own beginning.
+ */
+export class Runners {
+  readonly #core: Core;
+  readonly #heard: Map<string, Heard> = new Map();
+  /** The latest progress of running jobs. It is not stored. */
+  readonly progress: WeakMap<object, { readonly value: Uint8Array; readonly version: string }> = new WeakMap();
+
+  constructor(core: Core, { monotonic }: Now) {
+    this.#core = core;
+    for (const [runner, { node }] of core.table.leases)
+      this.#heard.set(runner, { at: monotonic, renewedAt: -Infinity, serial: 0, node, names: new Set() });
+  }
+
+  /** How long a message may stay unanswered. */
+  get parkMs(): number {
+    return this.#core.settings.lease / 10;
+  }
+
+  /** The runners that have asked lately. */
+  present({
+    monotonic,
+  }: Now): { readonly runner: string; readonly node: string; readonly names: ReadonlySet<string> }[] {
+    const recent = [...this.#heard].filter(([, { at, serial }]) => serial > 0 && monotonic - at < 3 * this.parkMs);
+    return recent.map(([runner, { node, names }]) => ({ runner, node, names }));
+  }
+
+  /** Takes what a runner reports. Undefined: a later message has overtaken this one, so only its ends count. */
+  hear(message: WorkMessage, now: Now): Asking | undefined {
+    const core = this.#core;
+    const { runner, node, serial, jobs } = message;
+    for (const ended of message.ended) core.end(ended, now.wall);
+    const heard = this.#heard.get(runner) ?? { at: 0, renewedAt: -Infinity, serial: 0, node, names: new Set() };
+    if (serial <= heard.serial) return undefined;
+    this.#heard.set(runner, heard);
+    [heard.at, heard.serial] = [now.monotonic, serial];
+    if (jobs.length !== heard.names.size || jobs.some((name) => !heard.names.has(name))) this.#learn(heard, jobs);
+    this.#takeBackUnheard(message, now);
+    for (const dead of message.dead ?? []) if (dead !== runner) this.#giveUp(dead, 'has restarted', now);
+    for (const [id, fence, value] of message.progress) this.#progressed(id, fence, value, serial);
+    const asking: Asking = { runner, serial, names: heard.names, jobs: [], message, at: heard.at, isRenewed: false };
+    const holds = (core.table.leases.get(runner)?.jobs.size ?? 0) > 0;
+    // When the log is written anyway, a renewal costs nothing.
+    if (holds && (core.facts.length > 0 || now.monotonic - heard.renewedAt >= this.parkMs / 2)) this.#renew(asking);
+    return asking;
+  }
+
+  #learn(heard: Heard, names: readonly string[]): void {
+    heard.names = new Set(names);
+    const unknown = names.filter((name) => !this.#core.table.names.has(name));
+    if (unknown.length > 0) this.#core.record(['names', unknown]);
+  }
+
+  /** Jobs whose answer was lost on its way have never begun. */
+  #takeBackUnheard({ runner, settled, holds }: WorkMessage, { wall }: Now): void {
+    const held = new Set(holds);
+    for (const [fence, { id, life }] of this.#core.table.leases.get(runner)?.jobs ?? [])
+      if (!held.has(fence) && (life?.run?.serial ?? 0) <= settled)
+        this.#core.end({ id, fence, outcome: { is: 'refused', ms: 0 } }, wall);
+  }
+
+  #progressed(id: string, fence: number, value: Uint8Array, serial: number): void {
+    const run = this.#core.table.open.get(id)?.life?.run;
+    if (run?.fence !== fence) return;
+    this.progress.set(run, { value, version: `${fence}.${serial}` });
+    this.#core.onChange(id);
+  }
+
+  #renew(asking: Asking): void {
+    if (asking.isRenewed) return;
+    const { runner, node, dying } = asking.message;
+    this.#core.record(['lease', runner, node, Math.ceil((this.#core.settings.lease + dying) * drift)]);
+    asking.isRenewed = true;
+    const heard = this.#heard.get(runner);
+    if (heard !== undefined) heard.renewedAt = heard.at;
+  }
+
+  /** Gives the jobs that may start to these runners. */
+  serve(all: Iterable<Asking>, { monotonic, wall }: Now): void {
+    const { table, lineup, settings } = this.#core;
+    if (table.isPaused || table.running >= settings.concurrency || table.starts.freeAt('') > wall) return;
+    lineup.advance(wall);
+    // After the queue has stood still, a message may be older than any lease that it could get.
+    const takers = [...all].filter(
+      ({ runner, names, at }) =>
+        monotonic - at <= 2 * this.parkMs &&
+        (table.leases.get(runner)?.jobs.size ?? 0) < settings.perNode &&
+        lineup.next(names) !== undefined,
+    );
+    for (const asking of takers) this.#renew(asking);
+    this.#core.hand(takers, wall);
+  }
+
+  /** The attempts that a runner must kill, and is not killing yet. */
+  killsOf({ runner, message: { holds, killing } }: Asking): number[] {
+    const jobs = this.#core.table.leases.get(runner)?.jobs;
+    const kills = holds.filter((fence) => jobs?.has(fence) !== true);
+    for (const [fence, { life }] of jobs ?? []) if (life?.run?.isCancelled === true) kills.push(fence);
+    return kills.filter((fence) => !killing.includes(fence));
+  }
+
+  answerOf(asking: Asking): WorkAnswer {
+    const { lease } = this.#core.settings;
+    const start = asking.jobs.map((job) => this.#startOf(job));
+    return { lease: asking.isRenewed ? lease : undefined, start, kill: this.killsOf(asking) };
+  }
+
+  #startOf(job: Job): Start {
+    const { id, name, key, addedAt, args, retrying } = job;
+    const { run, failures, crashes } = lifeOf(job);
+    const { settings } = this.#core;
+    const timeout = retrying?.timeout ?? settings.timeout;
+    return {
+      id,
+      job: name,
+      key,
+      addedAt,
+      args: inline(args),
+      fence: run?.fence ?? 0,
+      attempt: failures + 1,
+      attempts: retrying?.attempts ?? settings.attempts,
+      timeout: timeout === Infinity ? undefined : timeout,
+      alone: crashes > 0,
+    };
+  }
+
+  /** Takes the jobs of silent runners back, now that they are surely dead. */
+  expire(now: Now): void {
+    const { table, settings } = this.#core;
+    for (const [runner, { at }] of this.#heard)
+      if (now.monotonic - at > (table.leases.get(runner)?.holdMs ?? settings.lease))
+        this.#giveUp(runner, 'has fallen silent', now);
+  }
+
+  #giveUp(runner: string, why: string, { wall }: Now): void {
+    this.#heard.delete(runner);
+    const lease = this.#core.table.leases.get(runner);
+    if (lease === undefined) return;
+    const error: AttemptError = { name: 'ClusterError', code: 'down', message: `The node ${lease.node} ${why}.` };
+    const outcome: Outcome = { is: 'crashed', error };
+    for (const [fence, { id }] of lease.jobs) this.#core.end({ id, fence, outcome }, wall);
+    this.#core.record(['left', runner]);
+  }
+}

@@ -1,0 +1,43 @@
+import type { NewJob } from '../protocol.ts';
+
+/** At most `max` jobs start within any `ms` milliseconds. */
+export interface Rate {
+  readonly max: number;
+  readonly ms: number;
+}
+
+export interface Limits {
+  readonly concurrency: number;
+  readonly rate: Rate | undefined;
+}
+
+export interface Keeping {
+  readonly count: number;
+  readonly ms: number;
+}
+
+export interface Schedule {
+  /** Differs if the times do. */
+  readonly form: string;
+  /** The first occurrence after a time. Undefined: there is none. */
+  readonly next: (after: number) => number | undefined;
+  readonly missed: 'skip' | 'once' | 'all';
+  /** How many milliseconds `all` goes back. */
+  readonly window: number;
+  readonly job: Omit<NewJob, 'id'>;
+}
+
+/** The declaration of a queue, checked, with all defaults. It is never stored: the next life may have another one. */
+export interface Settings extends Limits {
+  readonly perNode: number;
+  readonly perKey: Limits;
+  readonly attempts: number;
+  readonly crashes: number;
+  readonly backoff: { readonly first: number; readonly max?: number | undefined };
+  readonly timeout: number;
+  readonly keep: { readonly completed: Keeping; readonly failed: Keeping };
+  readonly maxJobs: number;
+  readonly maxBytes: number;
+  readonly lease: number;
+  readonly schedules: ReadonlyMap<string, Schedule>;
+}

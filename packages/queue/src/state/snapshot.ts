@@ -1,0 +1,119 @@
+import type { Retrying } from '../protocol.ts';
+import type { Fact } from './facts.ts';
+import { isStored, kept, valueOf, type Job, type Life } from './job.ts';
+import type { Value } from './facts.ts';
+import { newerLog, type Table } from './table.ts';
+
+type StoredLife = Omit<Life, 'result'> & { readonly result: Value | undefined };
+
+/** `args`: their key, or their length in the bytes of the piece. */
+type Row = readonly [
+  id: string,
+  name: string,
+  key: string | undefined,
+  priority: number,
+  addedAt: number,
+  runAt: number,
+  args: string | number,
+  retrying: Retrying | undefined,
+  unique: string | undefined,
+  serial: number,
+  life: StoredLife | undefined,
+];
+
+/** Some jobs. Their arguments share one binary, since a million Buffers would take seconds and much memory. */
+interface Piece {
+  readonly rows: readonly Row[];
+  readonly bytes: Uint8Array;
+}
+
+export interface Snapshot {
+  readonly version: 1;
+  readonly serial: number;
+  readonly fence: number;
+  /** All that is small, as the facts that would lead to it. */
+  readonly facts: readonly Fact[];
+  readonly starts: readonly (readonly number[])[];
+  readonly keyStarts: readonly (readonly [string, readonly number[]])[];
+  readonly pieces: readonly Piece[];
+}
+
+const pieceBytes = 2 ** 20;
+
+export function snapshotOf(table: Table): Snapshot {
+  const { serial, fence, starts, keyStarts } = table;
+  return {
+    version: 1,
+    serial,
+    fence,
+    facts: [...factsOf(table)],
+    starts: [...starts.times.values()],
+    keyStarts: [...keyStarts.times],
+    pieces: [...piecesOf(table)],
+  };
+}
+
+function* factsOf(table: Table): Generator<Fact> {
+  yield ['pause', table.isPaused];
+  yield ['names', [...table.names]];
+  yield ['inbox', table.inbox];
+  for (const [runner, { node, holdMs }] of table.leases) yield ['lease', runner, node, holdMs];
+  for (const [unique, { id, until }] of table.reserved) yield ['reserve', unique, id, until];
+  for (const [sender, { serial, answer }] of table.senders) yield ['answered', sender, serial, answer];
+  for (const [name, { form, last }] of table.schedules) yield ['schedule', name, form, last];
+  for (const key of table.loose) yield ['storing', key];
+}
+
+function* piecesOf(table: Table): Generator<Piece> {
+  let [rows, text]: [Row[], string] = [[], ''];
+  for (const shelf of table.shelves)
+    for (const job of shelf.values()) {
+      rows.push(rowOf(job));
+      if (!isStored(job.args)) text += job.args;
+      if (text.length < pieceBytes) continue;
+      yield { rows, bytes: Buffer.from(text, 'latin1') };
+      [rows, text] = [[], ''];
+    }
+  yield { rows, bytes: Buffer.from(text, 'latin1') };
+}
+
+function rowOf({ id, name, key, priority, addedAt, runAt, args, retrying, unique, serial, life }: Job): Row {
+  const stored = life && { ...life, result: life.result === undefined ? undefined : valueOf(life.result) };
+  return [
+    id,
+    name,
+    key,
+    priority,
+    addedAt,
+    runAt,
+    isStored(args) ? args : args.length,
+    retrying,
+    unique,
+    serial,
+    stored,
+  ];
+}
+
+/** Fills an empty table. @throws ClusterError `version_mismatch` */
+export function restoreInto(table: Table, snapshot: Snapshot): void {
+  if (snapshot.version !== 1) throw newerLog();
+  for (const fact of snapshot.facts) table.apply(fact);
+  for (const at of snapshot.starts.flat()) table.starts.add('', at);
+  for (const [key, times] of snapshot.keyStarts) for (const at of times) table.keyStarts.add(key, at);
+  for (const piece of snapshot.pieces) restorePiece(table, piece);
+  Object.assign(table, { serial: snapshot.serial, fence: snapshot.fence, logged: 0 });
+}
+
+function restorePiece(table: Table, { rows, bytes }: Piece): void {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  let at = 0;
+  for (const [id, name, key, priority, addedAt, runAt, size, retrying, unique, serial, life] of rows) {
+    const args = typeof size === 'string' ? size : buffer.toString('latin1', at, (at += size));
+    const job = table.made(['add', id, name, key, priority, addedAt, runAt, args, retrying, unique]);
+    job.life = life && { ...life, result: life.result === undefined ? undefined : kept(life.result) };
+    table.put(job, serial);
+    if (life?.run === undefined) continue;
+    table.leases.get(life.run.runner)?.jobs.set(life.run.fence, job);
+    table.running += 1;
+  }
+}

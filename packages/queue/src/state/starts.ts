@@ -1,0 +1,37 @@
+import type { Rate } from './settings.ts';
+
+/** When jobs have started lately, for a rate limit: a window that slides, so that no burst gets through at its edge. */
+export class Starts {
+  /** By key, oldest first. The key with the oldest last start comes first. */
+  readonly times: Map<string, number[]> = new Map();
+  readonly #rate: Rate | undefined;
+
+  constructor(rate: Rate | undefined) {
+    this.#rate = rate;
+  }
+
+  add(key: string, at: number): void {
+    if (this.#rate === undefined) return;
+    const times = this.times.get(key) ?? [];
+    this.times.delete(key);
+    this.times.set(key, times);
+    times.push(at);
+    // Only the latest `max` count. Removing the others one by one would move the rest each time.
+    if (times.length >= 2 * this.#rate.max) times.splice(0, times.length - this.#rate.max);
+  }
+
+  /** The time from which one more job may start, after `pending` that are not noted yet. Infinity: that depends on their time. */
+  freeAt(key: string, pending = 0): number {
+    if (this.#rate === undefined) return -Infinity;
+    const { max, ms } = this.#rate;
+    if (pending >= max) return Infinity;
+    return (this.times.get(key)?.at(pending - max) ?? -Infinity) + ms;
+  }
+
+  forgetOld(now: number): void {
+    for (const [key, times] of this.times) {
+      if ((times.at(-1) ?? 0) + (this.#rate?.ms ?? 0) > now) return;
+      this.times.delete(key);
+    }
+  }
+}

@@ -1,0 +1,255 @@
+import { ClusterError } from '@muster/base';
+import type { AddAnswer, Attempt } from '../protocol.ts';
+import type { Fact, Finished } from './facts.ts';
+import { bytesOf, isStored, kept, lifeOf, type Job, type Kept } from './job.ts';
+import type { Settings } from './settings.ts';
+import { Starts } from './starts.ts';
+
+type Of<Kind> = Extract<Fact, readonly [Kind, ...unknown[]]>;
+
+/** Jobs in the order in which they came here. */
+export class Shelf extends Map<string, Job> {
+  bytes = 0;
+}
+
+export interface Lease {
+  readonly node: string;
+  holdMs: number;
+  /** By fence. */
+  readonly jobs: Map<number, Job>;
+}
+
+const keptAttempts = 20;
+/** Senders whose last answer is kept. One that is forgotten is recognised by the ids of its jobs, while those are kept. */
+const keptSenders = 10_000;
+/** So many bytes of values cost a replay as much as a job does. */
+const bytesPerJob = 256;
+
+/** All that a queue must not lose. Only facts change it. */
+export class Table {
+  /** Waiting and running. */
+  readonly open: Shelf = new Shelf();
+  /** With the cancelled ones. */
+  readonly completed: Shelf = new Shelf();
+  readonly failed: Shelf = new Shelf();
+  cancelled = 0;
+  running = 0;
+  isPaused = false;
+  serial = 0;
+  fence = 0;
+  readonly leases: Map<string, Lease> = new Map();
+  /** The open jobs of each unique name. Only the first may run. */
+  readonly uniques: Map<string, Job[]> = new Map();
+  readonly reserved: Map<string, { readonly id: string; readonly until: number }> = new Map();
+  readonly senders: Map<string, { readonly serial: number; readonly answer: AddAnswer }> = new Map();
+  readonly schedules: Map<string, { readonly form: string; readonly last: number }> = new Map();
+  /** Of all jobs that a runner has ever had. */
+  readonly names: Set<string> = new Set();
+  inbox: readonly string[] = [];
+  /** Keys in the store that no job has. */
+  readonly loose: Set<string> = new Set();
+  readonly starts: Starts;
+  readonly keyStarts: Starts;
+  /** How much work the facts since the last snapshot are for a replay, in jobs. */
+  logged = 0;
+  readonly #texts: Map<string, string> = new Map();
+
+  constructor({ rate, perKey }: Pick<Settings, 'rate' | 'perKey'>) {
+    this.starts = new Starts(rate);
+    this.keyStarts = new Starts(perKey.rate);
+  }
+
+  get shelves(): readonly Shelf[] {
+    return [this.open, this.completed, this.failed];
+  }
+
+  /** Whether a snapshot would save a replay more than it costs. A large queue would otherwise write itself out for each renewed lease. */
+  get isWorthSnapshot(): boolean {
+    const size = this.shelves.reduce((sum, { size: jobs, bytes }) => sum + jobs + bytes / bytesPerJob, 0);
+    return this.logged > Math.max(1_000, size);
+  }
+
+  find(id: string): Job | undefined {
+    return this.open.get(id) ?? this.completed.get(id) ?? this.failed.get(id);
+  }
+
+  /** @throws ClusterError `version_mismatch` */
+  apply(fact: Fact): void {
+    this.logged += 1;
+    switch (fact[0]) {
+      case 'add':
+        return this.put(this.made(fact));
+      case 'reserve':
+        return void this.reserved.set(fact[1], { id: fact[2], until: fact[3] });
+      case 'answered':
+        return this.#answered(fact);
+      case 'lease':
+        return this.#lease(fact);
+      case 'start':
+        return this.#start(fact);
+      case 'end':
+        return this.#end(fact);
+      case 'finish':
+        lifeOf(this.#job(fact[1])).error = fact[4];
+        return this.#finish(this.#job(fact[1]), fact[3], fact[2]);
+      case 'cancel':
+        return void Object.assign(this.#job(fact[1]).life?.run ?? {}, { isCancelled: true });
+      case 'retry':
+        return this.#retry(this.#job(fact[1]), fact[2]);
+      case 'remove':
+        return fact[1].forEach((id) => this.#remove(this.#job(id)));
+      case 'left':
+        return void this.leases.delete(fact[1]);
+      case 'pause':
+        return void (this.isPaused = fact[1]);
+      case 'names':
+        return fact[1].forEach((name) => this.names.add(name));
+      case 'schedule':
+        if (fact[2] === undefined) return void this.schedules.delete(fact[1]);
+        return void this.schedules.set(fact[1], { form: fact[2], last: fact[3] });
+      case 'inbox':
+        return void (this.inbox = fact[1]);
+      case 'storing':
+        return void this.loose.add(fact[1]);
+      case 'evicted':
+        return fact[1].forEach((key) => this.loose.delete(key));
+      default:
+        throw newerLog();
+    }
+  }
+
+  /** A job that is on no shelf yet. */
+  made([, id, name, key, priority, addedAt, runAt, value, retrying, unique]: Of<'add'>): Job {
+    return {
+      id,
+      name: this.#shared(name),
+      key,
+      priority,
+      addedAt,
+      runAt,
+      args: this.#taken(kept(value)),
+      retrying,
+      unique,
+      serial: 0,
+      life: undefined,
+      before: undefined,
+      behind: undefined,
+      delayedAt: -1,
+    };
+  }
+
+  /** Puts a job at the end of the shelf for its state. */
+  put(job: Job, serial: number = (this.serial += 1)): void {
+    const shelf = this.#shelfOf(job);
+    job.serial = serial;
+    shelf.set(job.id, job);
+    shelf.bytes += bytesOf(job);
+    if (job.life?.finished === 'cancelled') this.cancelled += 1;
+    if (job.unique === undefined || shelf !== this.open) return;
+    this.uniques.set(job.unique, [...(this.uniques.get(job.unique) ?? []), job]);
+  }
+
+  #takeOff(job: Job): void {
+    const shelf = this.#shelfOf(job);
+    shelf.delete(job.id);
+    shelf.bytes -= bytesOf(job);
+    if (job.life?.finished === 'cancelled') this.cancelled -= 1;
+    if (job.unique === undefined || shelf !== this.open) return;
+    const others = this.uniques.get(job.unique)?.filter((other) => other !== job) ?? [];
+    if (others.length === 0) this.uniques.delete(job.unique);
+    else this.uniques.set(job.unique, others);
+  }
+
+  #shelfOf({ life }: Job): Shelf {
+    if (life?.finished === undefined) return this.open;
+    return life.finished === 'failed' ? this.failed : this.completed;
+  }
+
+  #job(id: string): Job {
+    const job = this.find(id);
+    if (job === undefined) throw new ClusterError('unavailable', `The log of the queue lacks the job ${id}.`);
+    return job;
+  }
+
+  /** A million jobs of one name then have one string. */
+  #shared(text: string): string {
+    if (!this.#texts.has(text)) this.#texts.set(text, text);
+    return this.#texts.get(text) ?? text;
+  }
+
+  #taken(value: Kept): Kept {
+    if (isStored(value)) this.loose.delete(value);
+    this.logged += value.length / bytesPerJob;
+    return value;
+  }
+
+  #answered([, sender, serial, answer]: Of<'answered'>): void {
+    const { senders } = this;
+    senders.delete(sender);
+    senders.set(sender, { serial, answer });
+    if (senders.size < 2 * keptSenders) return;
+    for (const oldest of senders.keys()) if (senders.size > keptSenders) senders.delete(oldest);
+  }
+
+  #lease([, runner, node, holdMs]: Of<'lease'>): void {
+    const known = this.leases.get(runner);
+    // An earlier life may have promised more.
+    if (known !== undefined) known.holdMs = Math.max(known.holdMs, holdMs);
+    else this.leases.set(runner, { node, holdMs, jobs: new Map() });
+  }
+
+  #start([, runner, serial, at, ids]: Of<'start'>): void {
+    const lease = this.leases.get(runner);
+    for (const id of ids) {
+      const job = this.#job(id);
+      const life = lifeOf(job);
+      life.run = { runner, serial, fence: (this.fence += 1), isCancelled: false };
+      life.attempts = [...life.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
+      lease?.jobs.set(this.fence, job);
+      this.running += 1;
+      this.starts.add('', at);
+      if (job.key !== undefined) this.keyStarts.add(job.key, at);
+    }
+  }
+
+  #end([, id, at, outcome, next, result, error]: Of<'end'>): void {
+    const job = this.#job(id);
+    const life = lifeOf(job);
+    const { runner = '', fence = 0 } = life.run ?? {};
+    this.leases.get(runner)?.jobs.delete(fence);
+    life.run = undefined;
+    this.running -= 1;
+    const { node, startedAt } = life.attempts.pop() as Attempt;
+    if (outcome !== 'refused') {
+      const how = outcome === 'interrupted' && next === 'cancelled' ? next : outcome;
+      life.attempts.push({ node, startedAt, endedAt: at, outcome: how, error });
+    }
+    if (outcome === 'failed') life.failures += 1;
+    if (outcome === 'crashed') life.crashes += 1;
+    if (typeof next === 'number') job.runAt = next;
+    else this.#finish(job, next, at, result === undefined ? undefined : this.#taken(kept(result)));
+  }
+
+  #finish(job: Job, finished: Finished, endedAt: number, result?: Kept): void {
+    this.#takeOff(job);
+    const life = lifeOf(job);
+    [life.finished, life.endedAt, life.result] = [finished, endedAt, result];
+    this.put(job);
+  }
+
+  #retry(job: Job, at: number): void {
+    this.#takeOff(job);
+    Object.assign(lifeOf(job), { failures: 0, crashes: 0, finished: undefined, endedAt: undefined, error: undefined });
+    job.runAt = at;
+    this.put(job);
+  }
+
+  #remove(job: Job): void {
+    this.#takeOff(job);
+    for (const value of [job.args, job.life?.result]) if (value !== undefined && isStored(value)) this.loose.add(value);
+  }
+}
+
+export function newerLog(): ClusterError {
+  return new ClusterError('version_mismatch', 'A later version has written the log of the queue. Upgrade this node.');
+}

@@ -1,0 +1,82 @@
+// What a queue shows of its jobs. Nothing here changes anything.
+import { inlineBytes } from '../protocol.ts';
+import type { JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
+import { isStored, type Job, type Kept } from './job.ts';
+import type { Table } from './table.ts';
+
+/** A small value itself. `true`: it is fetched by a message of its own. */
+export function inline(value: Kept): Uint8Array | true {
+  return isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
+}
+
+function stateOf({ life, runAt }: Job, now: number): JobState {
+  if (life?.finished !== undefined) return life.finished;
+  if (life?.run !== undefined) return 'running';
+  return runAt > now ? 'delayed' : 'waiting';
+}
+
+function summaryOf(job: Job, now: number): JobSummary {
+  const { id, name, key, priority, addedAt, runAt, life } = job;
+  const error = life?.error ?? life?.attempts.at(-1)?.error;
+  return { id, job: name, state: stateOf(job, now), key, priority, addedAt, runAt, endedAt: life?.endedAt, error };
+}
+
+export interface Progress {
+  readonly value: Uint8Array;
+  readonly version: string;
+}
+
+export function versionOf(job: Job, progress: Progress | undefined, now: number): string {
+  return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${progress?.version ?? job.life?.run?.fence}`;
+}
+
+export function infoOf(job: Job, progress: Progress | undefined, now: number): PackedInfo {
+  const { attempts = [], result } = job.life ?? {};
+  return {
+    ...summaryOf(job, now),
+    attempts: [...attempts],
+    args: inline(job.args),
+    result: result === undefined ? undefined : inline(result),
+    progress: progress?.value,
+    version: versionOf(job, progress, now),
+  };
+}
+
+const maxPage = 500;
+
+/** Jobs in the order in which they were added, or have finished. A job that finishes between two pages may be on both. */
+export function pageOf(table: Table, question: Extract<Question, { op: 'list' }>, now: number): ListPage {
+  const { state, job: name, key, newest = false, after = newest ? Infinity : 0 } = question;
+  const limit = Math.min(question.limit, maxPage);
+  const fits = (job: Job): boolean =>
+    (newest ? job.serial < after : job.serial > after) &&
+    (name === undefined || job.name === name) &&
+    (key === undefined || job.key === key) &&
+    (state === undefined || stateOf(job, now) === state);
+  const found = jobsIn(table, state).flatMap((jobs) =>
+    newest ? lastOf(jobs, fits, limit) : firstOf(jobs, fits, limit),
+  );
+  const page = found.sort((a, b) => (newest ? b.serial - a.serial : a.serial - b.serial)).slice(0, limit);
+  return { jobs: page.map((job) => summaryOf(job, now)), next: page.length < limit ? undefined : page.at(-1)?.serial };
+}
+
+/** Lists that have all jobs of a state, each in the order of their serials. */
+function jobsIn(table: Table, state: JobState | undefined): Iterable<Job>[] {
+  if (state === undefined) return table.shelves.map((shelf) => shelf.values());
+  if (state === 'running')
+    return [[...table.leases.values()].flatMap(({ jobs }) => [...jobs.values()]).sort((a, b) => a.serial - b.serial)];
+  if (state === 'failed') return [table.failed.values()];
+  return [(state === 'waiting' || state === 'delayed' ? table.open : table.completed).values()];
+}
+
+function firstOf(jobs: Iterable<Job>, fits: (job: Job) => boolean, limit: number): Job[] {
+  const found: Job[] = [];
+  for (const job of jobs) if (fits(job) && found.push(job) >= limit) break;
+  return found;
+}
+
+function lastOf(jobs: Iterable<Job>, fits: (job: Job) => boolean, limit: number): Job[] {
+  const found: Job[] = [];
+  for (const job of jobs) if (fits(job) && found.push(job) >= 2 * limit) found.splice(0, limit);
+  return found.slice(-limit);
+}

@@ -1,0 +1,33 @@
+import { ClusterError } from '@muster/base';
+import { ValueCodec } from '@muster/rexi';
+import { isHolding, looksLikeObjectKey, refHook, type Resolver } from '@muster/store';
+import { maxValueBytes } from './protocol.ts';
+
+let codec: ValueCodec | undefined;
+
+/**
+ * Packs the arguments, the progress or the result of a queued job.
+ * @throws ClusterError `not_serializable`, also for a reference whose object would be gone before the job is
+ */
+export function packValue(value: unknown, root: string): Uint8Array {
+  codec ??= lastingCodec();
+  return codec.pack(value, root);
+}
+
+function lastingCodec(): ValueCodec {
+  // Nothing is unpacked here, so no reference is resolved.
+  const hook = refHook(undefined as unknown as Resolver);
+  const encode = (value: object): string | undefined => {
+    const key = isHolding(value) ? undefined : hook.encode(value);
+    if (isHolding(value) || (key !== undefined && looksLikeObjectKey(key))) throw passing();
+    return key;
+  };
+  return new ValueCodec({ refs: { ...hook, encode }, limits: { bytes: maxValueBytes } });
+}
+
+function passing(): ClusterError {
+  return new ClusterError(
+    'not_serializable',
+    'A queue cannot keep an object that ends with its node, session or owner; pass the value itself, or a reference to it in a store that lasts (openStore).',
+  );
+}
