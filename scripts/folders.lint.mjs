@@ -7,6 +7,7 @@ const mayImport = {
     lmdb: [],
     redis: [],
     nats: [],
+    postgres: [],
   },
   base: {
     os: [],

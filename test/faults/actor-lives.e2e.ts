@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { lacksPostgres, startPostgres } from '../../packages/store/src/testing/postgres.ts';
 import { lacks, startNats, startRedis } from '../../packages/store/src/testing/servers.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
@@ -31,11 +32,11 @@ async function start(id: string, logs?: string) {
   return { node, cluster, keys, reach: ['--nodes', node.address, '--secret', lab.secretFile] };
 }
 
-it.skipIf(lacks('redis-server') || lacks('nats-server'))(
-  'A backup of a running node brings its actors to Redis and to NATS, where reminders fire, actors expire, and one is deleted',
+it.skipIf(lacks('redis-server') || lacks('nats-server') || lacksPostgres())(
+  'A backup of a running node brings its actors to Redis, NATS and PostgreSQL, where reminders fire, actors expire, and one is deleted',
   async () => {
-    const [redis, nats] = await Promise.all([startRedis(), startNats()]);
-    onTestFinished(async () => void (await Promise.all([redis.stop(), nats.stop()])));
+    const [redis, nats, postgres] = await Promise.all([startRedis(), startNats(), startPostgres()]);
+    onTestFinished(async () => void (await Promise.all([redis.stop(), nats.stop(), postgres.stop()])));
     const backup = join(lab.dir, 'backup.jsonl');
     const first = await start('first');
     const large = 'x'.repeat(700_000);
@@ -55,6 +56,7 @@ it.skipIf(lacks('redis-server') || lacks('nats-server'))(
     for (const config of [
       { kind: 'redis', url: redis.url },
       { kind: 'nats', servers: [nats.url] },
+      { kind: 'postgres', url: postgres.url },
     ]) {
       const logs = join(lab.dir, `${config.kind}.json`);
       writeFileSync(logs, JSON.stringify(config), { mode: 0o600 });

@@ -16,6 +16,7 @@ const kinds: ReadonlyMap<string, () => Promise<Open> | Open> = new Map<string, (
   ['memory', () => memoryLogs],
   ['lmdb', async () => (await import('./stores/lmdb.ts')).lmdbLogs],
   ['nats', async () => (await import('./stores/nats.ts')).natsLogs],
+  ['postgres', async () => (await import('./stores/postgres.ts')).postgresLogs],
   ['redis', async () => (await import('./stores/redis.ts')).redisLogs],
 ]);
 

@@ -109,7 +109,7 @@ export type Reply<T> = { readonly ok: true; readonly value: T } | { readonly ok:
 
 /** The configuration of a connector as plain data that can be stored as JSON. */
 export interface ConnectorConfig {
-  /** The kind of connector: `memory`, `server`, `file`, `lmdb`, `redis`, `nats`, `multi`, or a registered one. */
+  /** The kind of connector: `memory`, `server`, `file`, `lmdb`, `redis`, `nats`, `postgres`, `multi`, or a registered one. */
   readonly kind: string;
   /** Its name in keys and errors. */
   readonly name: string;

@@ -20,6 +20,10 @@ const kinds = new Map<string, OpenConnector>([
   ['redis', async (config, seams) => (await import('../connectors/redis.ts')).redisConnector(optionsOf(config, seams))],
   ['nats', async (config, seams) => (await import('../connectors/nats.ts')).natsConnector(optionsOf(config, seams))],
   [
+    'postgres',
+    async (config, seams) => (await import('../connectors/postgres.ts')).postgresConnector(optionsOf(config, seams)),
+  ],
+  [
     'server',
     async (config, seams) => (await import('../connectors/server.ts')).serverConnector(optionsOf(config, seams)),
   ],

@@ -44,6 +44,20 @@ export async function newDatabase(server: { readonly url: string }): Promise<str
   return server.url.replace(/\w+$/, name);
 }
 
+/** Waits until so many statements wait for this, such as `advisory`, `relation` or `SyncRep`. */
+export async function untilWaiting(server: { readonly url: string }, event: string, count = 1): Promise<void> {
+  const waiting = 'select from pg_stat_activity where wait_event = $1';
+  await poll(async () => (await sql(server, waiting, [event])).length === count || undefined);
+}
+
+/** Runs SQL in a transaction that stays open, with its locks, until the returned function commits it. */
+export async function holding({ url }: { readonly url: string }, text: string): Promise<() => Promise<void>> {
+  const client = new pg.Client(url).on('error', () => {});
+  await client.connect();
+  await client.query(`begin; ${text}`);
+  return () => client.query('commit').then(() => client.end());
+}
+
 /**
  * Its `url` has the superuser and the database `postgres`, who needs no password. Other users need theirs.
  * `settings` are like `synchronous_commit=off`. With `replicaOf`, it follows that server until `select pg_promote()`.
@@ -107,14 +121,14 @@ export async function startPostgres(settings: readonly string[] = [], replicaOf?
   });
 }
 
-/** PgBouncer in transaction mode, for all databases and users of a server. `settings` are like `default_pool_size=2`. */
+/** PgBouncer in transaction mode, for all databases of a server, and the users `postgres` and `app:app`. `settings` are like `default_pool_size=2`. */
 export async function startPgBouncer(
   behind: Pick<TestServer, 'port'>,
   settings: readonly string[] = [],
 ): Promise<TestServer> {
   const [port, { dir, user }] = [await freePort(), ownFolder('pgbouncer')];
   const [file, users] = [join(dir, 'pgbouncer.ini'), join(dir, 'users.txt')];
-  writeFileSync(users, '"postgres" ""\n');
+  writeFileSync(users, '"postgres" ""\n"app" "app"\n');
   const lines = [
     '[databases]',
     `* = host=127.0.0.1 port=${behind.port}`,

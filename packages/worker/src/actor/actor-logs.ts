@@ -63,7 +63,7 @@ export class ActorLogs {
     this.node = node;
     this.roster = new KeptRoster(node);
     this.vanished = new VanishedLogs(node);
-    this.isShared = 'kind' in config ? ['nats', 'redis'].includes(config.kind) : config.reach === 'network';
+    this.isShared = 'kind' in config ? ['nats', 'postgres', 'redis'].includes(config.kind) : config.reach === 'network';
     this.lasts = memory !== undefined && !('kind' in config && config.kind === 'memory');
     this.#config = config;
     this.#memory = memory;

@@ -50,7 +50,7 @@ async function openNamed({ kind, ...options }: SnapshotStore): Promise<Named> {
   const connector = await openConnector({ name: 'snapshots', ...options, kind });
   if (isNamed(connector) && connector.capabilities.durable) return connector;
   await connector.close();
-  const text = `A store of the kind "${kind}" cannot keep snapshots; use file, lmdb, redis, nats or s3.`;
+  const text = `A store of the kind "${kind}" cannot keep snapshots; use file, lmdb, redis, nats, postgres or s3.`;
   throw new ClusterError('bad_options', text, { detail: 'snapshots' });
 }
 

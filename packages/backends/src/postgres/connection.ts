@@ -1,0 +1,220 @@
+import { aText, checkOptions, onAbort, systemClock, type Clock } from '@muster/base';
+import { BackendError } from '../backend-error.ts';
+import { importPeer } from '../import-peer.ts';
+import { Outage } from '../outage.ts';
+import { timeoutOf } from '../timeout.ts';
+import { failureOf, isReadOnly, stateOf } from './errors.ts';
+import type { PostgresOptions } from './options.ts';
+import { PostgresSocket, type Request } from './socket.ts';
+import { reading, writing, type Row, type Table } from './sql.ts';
+
+/** The feature that uses a connection. */
+interface PostgresUser {
+  /** In messages: `postgres connector`. */
+  readonly kind: string;
+  readonly table: Table;
+  readonly clock?: Clock | undefined;
+  /** Gets warnings and outages. Default: a warning of the process. */
+  readonly report?: ((text: string) => void) | undefined;
+  /** The feature does so itself. */
+  readonly reportsOutages?: boolean;
+}
+
+interface Query extends Request {
+  /** Takes it out of the line. */
+  readonly signal?: AbortSignal | undefined;
+  /** Asked when it is its turn. */
+  readonly isGivenUp?: (() => boolean) | undefined;
+}
+
+interface Waiter {
+  readonly query: Query;
+  /** Without an error: it is its turn. */
+  readonly end: (error?: BackendError) => void;
+}
+
+/** Tables are missing; and somebody else has created them meanwhile. */
+const [missing, taken] = [/^(42P01|3F000)/, /^(23505|42P06|42P07|42710)/];
+/** The warnings about settings that this process has given, since it may open the same server again and again. */
+const warned = new Set<string>();
+
+/**
+ * The connections to PostgreSQL for one table. Every request is one transaction, and ends with its answer or a `BackendError`. None is
+ * repeated after it may have had its effect.
+ *
+ * Not on the pool of `pg`: that has no way out of its line, and keeps idle connections to a server that is silent or no longer the primary.
+ */
+export class PostgresConnection {
+  /** With its schema, for statements. */
+  readonly table: string;
+  /** Grows with each answer. */
+  readonly answers: { count: number } = { count: 0 };
+  readonly #schema: string;
+  readonly #user: PostgresUser;
+  readonly #outage: Outage | undefined;
+  readonly #newSocket: () => PostgresSocket;
+  readonly #idle: PostgresSocket[] = [];
+  readonly #busy = new Set<PostgresSocket>();
+  readonly #line = new Set<Waiter>();
+  #free: number;
+  #preparing: Promise<void> | undefined;
+  #isClosed = false;
+
+  private constructor(options: PostgresOptions, user: PostgresUser, library: { readonly Client: never }) {
+    const { url, tls, schema = 'muster', connections = 4 } = options;
+    const { kind, table, clock = systemClock, report = warn } = user;
+    this.#schema = `"${schema}"`;
+    this.table = `${this.#schema}.${table.name}`;
+    this.#user = user;
+    this.#free = connections;
+    this.#outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
+    const silent = (error: BackendError): void => this.#silent(error);
+    this.#newSocket = () => new PostgresSocket({ library, url, tls, timeout: timeoutOf(options), silent });
+  }
+
+  /**
+   * Takes options that `postgresRules` has checked, and creates the table if it is missing.
+   * @throws ClusterError `bad_options`, also if `pg` is not installed; BackendError
+   */
+  static async open(options: PostgresOptions, user: PostgresUser): Promise<PostgresConnection> {
+    const texts = { ca: aText, cert: aText, key: aText, servername: aText };
+    checkOptions(options.tls ?? {}, texts, { of: 'tls', within: 'tls.' });
+    const { default: library } = await importPeer(user.kind, 'pg', () => import('pg'));
+    const connection = new PostgresConnection(options, user, library as never);
+    try {
+      await connection.#prepare();
+      await connection.#warnIfUnsafe();
+      return connection;
+    } catch (error) {
+      connection.close();
+      throw error;
+    }
+  }
+
+  /** The rows of the last statement. @throws BackendError */
+  async query(query: Query): Promise<Row[]> {
+    try {
+      const rows = await this.#run(query).catch(async (error: unknown) => {
+        if (!missing.test(stateOf(error))) throw error;
+        // The server is back without its data.
+        await (this.#preparing ??= this.#prepare().finally(() => (this.#preparing = undefined)));
+        return this.#run(query);
+      });
+      this.#outage?.worked();
+      return rows;
+    } catch (error) {
+      if (!this.#isClosed && !isLeft(query)) this.#outage?.failed(error as BackendError);
+      throw error;
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const { end } of this.#line) end(closed());
+    for (const socket of [...this.#idle.splice(0), ...this.#busy]) socket.close();
+  }
+
+  async #warnIfUnsafe(): Promise<void> {
+    const { kind, report } = this.#user;
+    if ((await this.#run({ text: 'show fsync' }))[0]?.[0] !== 'off') return;
+    const text = `The ${kind} can lose acknowledged data: its PostgreSQL flushes no write (set fsync = on).`;
+    if (report) report(text);
+    else if (!warned.has(text)) warn(text);
+    warned.add(text);
+  }
+
+  /** It looks first, because `if not exists` needs the right to create even if there is nothing to do. */
+  async #prepare(): Promise<void> {
+    const { table } = this.#user;
+    const look = `select to_regnamespace('${this.#schema}'), to_regclass('${this.table}')`;
+    for (let attempt = 0; ; attempt += 1) {
+      const [[hasSchema, hasTable] = []] = await this.#run({ text: reading + look });
+      if (hasTable) return;
+      const statements = [
+        ...(hasSchema ? [] : [`create schema ${this.#schema}`]),
+        `create table ${this.table} (${table.columns})`,
+        ...(table.bulky ? [`alter table ${this.table} alter ${table.bulky} set storage external`] : []),
+      ].join('; ');
+      try {
+        return void (await this.#run({ text: writing + statements }));
+      } catch (cause) {
+        if (taken.test(stateOf(cause)) && attempt < 5) continue;
+        if (stateOf(cause) !== '42501') throw cause;
+        const todo = `Let a user who may do so run this, and grant the use of the table: ${statements}`;
+        throw new BackendError('denied', `${this.table} is missing, and ${(cause as Error).message}. ${todo}`, {
+          cause,
+        });
+      }
+    }
+  }
+
+  async #run(query: Query): Promise<Row[]> {
+    if (this.#free > 0) this.#free -= 1;
+    else await this.#turn(query);
+    let socket: PostgresSocket | undefined;
+    try {
+      if (this.#isClosed) throw closed();
+      if (isLeft(query)) throw left();
+      // The one that was used last, so that those of a busy moment can expire.
+      do socket = this.#idle.pop();
+      while (socket?.isOver);
+      this.#busy.add((socket ??= this.#newSocket()));
+      const rows = await socket.run(query);
+      this.answers.count += 1;
+      this.#idle.push(socket);
+      return rows;
+    } catch (error) {
+      // The address may lead to another server by now.
+      if (isReadOnly(error)) this.#closeIdle();
+      // `pg` reads the files that an address names.
+      throw failureOf(error, 'its address');
+    } finally {
+      if (socket) this.#busy.delete(socket);
+      const [next] = this.#line;
+      if (next) next.end();
+      else this.#free += 1;
+    }
+  }
+
+  #turn(query: Query): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (isLeft(query)) return reject(left());
+      const end = (error?: BackendError): void => {
+        this.#line.delete(waiter);
+        forget?.();
+        if (error) reject(error);
+        else resolve();
+      };
+      const waiter = { query, end };
+      this.#line.add(waiter);
+      const forget = query.signal && onAbort(query.signal, () => end(left()));
+    });
+  }
+
+  /** The other connections are probably silent too, and the line would grow with each attempt of its callers. */
+  #silent(error: BackendError): void {
+    this.#closeIdle();
+    for (const { query, end } of this.#line) if (!query.patience) end(error);
+  }
+
+  #closeIdle(): void {
+    for (const socket of this.#idle.splice(0)) socket.close();
+  }
+}
+
+function isLeft({ signal, isGivenUp }: Query): boolean {
+  return signal?.aborted === true || isGivenUp?.() === true;
+}
+
+function left(): BackendError {
+  return new BackendError('timeout', 'nobody waits for the answer any more');
+}
+
+function closed(): BackendError {
+  return new BackendError('refused', 'the connection to PostgreSQL was closed');
+}
+
+function warn(text: string): void {
+  // oxlint-disable-next-line no-restricted-globals -- warnings go to whoever runs the process
+  process.emitWarning(text, 'MusterWarning');
+}

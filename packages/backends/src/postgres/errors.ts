@@ -1,0 +1,46 @@
+import { BackendError, type BackendErrorCode } from '../backend-error.ts';
+import { reasonOf } from '../reason.ts';
+import { tlsMistakeIn } from '../tls.ts';
+
+/** The SQLSTATE of an error that a server has sent, also behind a `BackendError`. Empty: it is of another kind. */
+export function stateOf(error: unknown): string {
+  const { severity, code = '' } = ((error instanceof BackendError ? error.cause : error) ?? {}) as Record<
+    string,
+    string
+  >;
+  return severity === undefined ? '' : code;
+}
+
+/** Whether the server is a replica, or takes no writes for another reason. */
+export function isReadOnly(error: unknown): boolean {
+  return ['25006', '0A000'].includes(stateOf(error));
+}
+
+/** By SQLSTATE. Anything else is `refused`. */
+const codes: readonly (readonly [RegExp, BackendErrorCode])[] = [
+  [/^53100/, 'full'],
+  [/^(28|42501)/, 'denied'],
+  // Connections, deadlocks, resources, locks, shutdowns and cancelled statements, the server's system.
+  [/^(08|40|53|55P03|57|58)/, 'unreachable'],
+];
+
+/** `place`: host and port, for the message. */
+export function failureOf(cause: unknown, place: string): BackendError {
+  if (cause instanceof BackendError) return cause;
+  const [state, reason] = [stateOf(cause), reasonOf(cause)];
+  const failure = (code: BackendErrorCode, text: string): BackendError =>
+    new BackendError(code, `PostgreSQL at ${place} ${text}`, { cause });
+  if (isReadOnly(cause))
+    return failure('unreachable', `is a replica or read-only, but the primary is needed: ${reason}`);
+  // PgBouncer has one state for all of its errors.
+  if (state === '08P01' && /authentication failed|no such (user|database)/.test(reason))
+    return failure('denied', `says: ${reason}`);
+  if (state !== '') return failure(codes.find(([states]) => states.test(state))?.[1] ?? 'refused', `says: ${reason}`);
+  if (/password must be a/.test(reason)) return failure('denied', 'demands a password: give it in url or PGPASSWORD');
+  const mistake = /does not support SSL/.test(reason)
+    ? 'it has no TLS: leave out tls and sslmode'
+    : tlsMistakeIn(cause);
+  return mistake
+    ? failure('refused', `cannot be used: ${mistake}`)
+    : failure('unreachable', `does not answer: ${reason}`);
+}

@@ -1,0 +1,5 @@
+export { PostgresConnection } from './connection.ts';
+export { postgresRules } from './options.ts';
+export type { PostgresOptions } from './options.ts';
+export { bytesOf, reading, sqlOf, writing } from './sql.ts';
+export type { Row, Table } from './sql.ts';

@@ -1,0 +1,38 @@
+import { anInteger, isObject, type Rules } from '@muster/base';
+
+/** How to reach PostgreSQL, directly or through a pooler. Connectors and logs take these options. */
+export interface PostgresOptions {
+  /** `postgres://user:password@host:port/database`. What it leaves out comes from `PGPASSWORD` and the like. */
+  readonly url: string;
+  /** The schema of Muster's tables. It and they are created if they are missing. Default `muster`. */
+  readonly schema?: string | undefined;
+  /** Turns TLS on. `ca`, `cert` and `key` are texts in PEM format; `servername` is the name in the server's certificate. */
+  readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>> | undefined;
+  /** The most connections at a time. They open when they are needed. Default 4. */
+  readonly connections?: number | undefined;
+  /** Milliseconds for connecting, and for an answer. Default 10 s. */
+  readonly timeout?: number | undefined;
+}
+
+export const postgresRules: Rules<PostgresOptions> = {
+  url: { holds: isAddress, is: 'an address such as postgres://user@127.0.0.1:5432/database' },
+  schema: {
+    holds: (value) => typeof value === 'string' && /^(?!pg_)[a-z_][a-z0-9_]{0,62}$/.test(value),
+    is: 'a name of up to 63 small letters, digits and _, that begins with neither a digit nor pg_',
+  },
+  tls: { holds: isObject, is: 'an object with ca, cert, key or servername' },
+  connections: anInteger(1),
+  timeout: { ...anInteger(1), is: 'a whole number of milliseconds above 0' },
+};
+
+function isAddress(value: unknown): boolean {
+  try {
+    // The address of a unix socket has a user but no host.
+    const { protocol, username, password, pathname, hash } = new URL((value as string).replace('@/', '@socket/'));
+    decodeURIComponent(username + password);
+    // After an unescaped / or #, a part of the password would be taken for the port or the database, and show in errors.
+    return /^postgres(ql)?:$/.test(protocol) && !pathname.includes('@') && hash === '';
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,164 @@
+import { Socket } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
+import { onAbort, systemEntropy } from '@muster/base';
+import type { Client, ClientConfig, QueryArrayResult } from 'pg';
+import { BackendError } from '../backend-error.ts';
+import { failureOf } from './errors.ts';
+import type { PostgresOptions } from './options.ts';
+import type { Row } from './sql.ts';
+
+export interface Request {
+  readonly text: string;
+  /** Only for a text with one statement. */
+  readonly values?: readonly unknown[];
+  /** Until it is aborted, the request outlasts the silence of its connection. */
+  readonly patience?: AbortSignal;
+  /** The server is to finish it even if that takes longer than anybody waits. */
+  readonly isLong?: boolean;
+}
+
+interface SocketOptions extends Pick<PostgresOptions, 'url' | 'tls'> {
+  readonly library: { readonly Client: new (config: ClientConfig) => object };
+  readonly timeout: number;
+  /** A request has had no answer for the timeout. */
+  readonly silent: (error: BackendError) => void;
+}
+
+/** Milliseconds after which an unused connection is closed, before a firewall forgets it. */
+const idleMs = 30_000;
+const asText = { getTypeParser: () => (value: string) => value };
+
+/** One connection, for one request at a time. Only a request keeps the process alive. */
+export class PostgresSocket {
+  readonly #options: SocketOptions;
+  readonly #client: Client;
+  readonly #socket = new Socket();
+  /** Begins each text, so that another connection can find the statement. */
+  readonly #mark = `/* ${Buffer.from(systemEntropy.bytes(8)).toString('hex')} */`;
+  #holdsProcess = true;
+  readonly #place: string;
+  #isConnected = false;
+  #isOver = false;
+  #running: { readonly request: Request; readonly fail: (error: unknown) => void; forget?: () => void } | undefined;
+
+  constructor(options: SocketOptions) {
+    const { library, url, tls } = options;
+    this.#options = options;
+    this.#client = new library.Client({
+      // `pg` would let the address replace all settings of TLS.
+      connectionString: tls ? url.replaceAll(/(?<=[?&])ssl(mode|rootcert|cert|key)?=[^&]*&?/g, '') : url,
+      ...(tls && {
+        ssl: {
+          ...tls,
+          checkServerIdentity: (_, cert) => checkServerIdentity(tls.servername ?? this.#client.host, cert),
+        },
+      }),
+      fallback_application_name: 'muster',
+      stream: () => this.#socket,
+      types: asText,
+    }) as Client;
+    this.#place = `${this.#client.host}:${this.#client.port}`;
+    this.#client.on('error', () => this.close());
+    this.#client.on('notice', ({ routine }) => {
+      // The server then reports success, although no standby may have the transaction.
+      if (routine !== 'SyncRepWaitForLSN') return;
+      this.#running?.fail(new BackendError('unconfirmed', `no standby of PostgreSQL at ${this.#place} has confirmed`));
+      this.close();
+    });
+  }
+
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** The rows of the last statement. @throws BackendError */
+  async run(request: Request): Promise<Row[]> {
+    try {
+      return await new Promise<Row[]>((resolve, fail) => {
+        this.#running = { request, fail };
+        this.#send(request).then(resolve, fail);
+      });
+    } catch (error) {
+      // After most errors, nobody knows what state the connection is in.
+      if (!this.#isOver) this.close();
+      throw failureOf(error, this.#place);
+    } finally {
+      this.#running?.forget?.();
+      this.#running = undefined;
+      if (!this.#isOver) this.#stream.unref().setTimeout(idleMs);
+    }
+  }
+
+  close(): void {
+    this.#isOver = true;
+    if (this.#isConnected) this.#client.end().catch(() => {});
+    this.#socket.destroy();
+  }
+
+  /** With TLS, it is not `#socket`. */
+  get #stream(): Socket {
+    return this.#client.connection.stream as Socket;
+  }
+
+  async #send({ text, values }: Request): Promise<Row[]> {
+    const { timeout } = this.#options;
+    if (!this.#isConnected) {
+      const late = (): void => this.#late();
+      if (!this.#holdsProcess) this.#socket.unref();
+      this.#socket.setTimeout(timeout).on('timeout', late);
+      await this.#client.connect();
+      this.#socket.setTimeout(0).off('timeout', late);
+      this.#stream.on('timeout', late);
+      this.#isConnected = true;
+    }
+    // Bytes in either direction begin the time anew.
+    this.#stream.setTimeout(timeout);
+    if (this.#holdsProcess) this.#stream.ref();
+    const results: QueryArrayResult | QueryArrayResult[] = await this.#client.query({
+      text: this.#mark + text,
+      values: [...(values ?? [])],
+      rowMode: 'array',
+    });
+    return [results].flat().at(-1)?.rows ?? [];
+  }
+
+  #late(): void {
+    const running = this.#running;
+    if (running === undefined) return this.close();
+    const { timeout, silent } = this.#options;
+    const hint = this.#isConnected ? ': it may be cut off, or wait for a lock or a synchronous standby' : '';
+    const error = new BackendError(
+      'timeout',
+      `no answer from PostgreSQL at ${this.#place} within ${timeout} ms${hint}`,
+    );
+    const { patience, isLong } = running.request;
+    const giveUp = (): void => {
+      this.#isOver = true;
+      running.fail(error);
+      this.#reset();
+      if (this.#isConnected && !isLong) this.#cancel();
+    };
+    if (this.#isConnected && patience?.aborted === false) running.forget ??= onAbort(patience, giveUp);
+    else giveUp();
+    silent(error);
+  }
+
+  /**
+   * A statement that waits does not notice that its client has gone, so each further attempt would take another of the server's connections.
+   * Never use the cancel request of the protocol: PgBouncer 1.18 crashes if its sender is cut off.
+   */
+  #cancel(): void {
+    const other = new PostgresSocket({ ...this.#options, silent: () => {} });
+    const text = `select pg_cancel_backend(pid) from pg_stat_activity where state = 'active' and starts_with(query, '${this.#mark}')`;
+    const close = (): void => other.close();
+    other.#holdsProcess = false;
+    other.run({ text, isLong: true }).then(close, close);
+  }
+
+  /** After an orderly close, the kernel would go on trying to deliver the request. */
+  #reset(): void {
+    const isTcp = !this.#socket.destroyed && this.#socket.remotePort !== undefined;
+    if (isTcp) this.#socket.resetAndDestroy();
+    else this.#socket.destroy();
+  }
+}

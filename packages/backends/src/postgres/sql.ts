@@ -1,0 +1,29 @@
+/** Values as PostgreSQL writes them, whatever parsers the program has set for `pg`. */
+export type Row = readonly (string | null)[];
+
+export interface Table {
+  readonly name: string;
+  /** What `create table` has in brackets. */
+  readonly columns: string;
+  /** A column that PostgreSQL should not try to compress. */
+  readonly bulky?: string;
+}
+
+// Several statements in one text are one message and one transaction. So they need one round trip, keep no state in a session, and a
+// client that freezes or is cut off never holds a lock. They cannot have parameters, so values are numbers or pass `sqlOf`.
+
+/** Begins a text that reads. A replica refuses it: what that lacks may exist. */
+export const reading = 'set transaction isolation level read committed, read write;';
+
+/** Begins a text that writes. Each statement sees what was committed before it, and the answer follows the flush, whatever the defaults are. */
+export const writing = 'set transaction isolation level read committed; set local synchronous_commit = on;';
+
+/** Bytes as an expression. It has no quote and no backslash, so no setting changes its meaning. */
+export function sqlOf(bytes: Uint8Array): string {
+  return `decode('${Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64')}', 'base64')`;
+}
+
+/** The bytes of a value that was selected with `encode(…, 'base64')`. */
+export function bytesOf(value: string | null | undefined): Buffer {
+  return Buffer.from(value ?? '', 'base64');
+}

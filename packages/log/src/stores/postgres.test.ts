@@ -1,0 +1,203 @@
+import { inspect } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { PostgresConnection } from '@muster/backends/postgres';
+import { addressOf } from '../../../backends/src/testing/redis-servers.ts';
+import { holdPort } from '../../../rexi/src/testing/held-port.ts';
+import { FaultyProxy } from '../../../store/src/testing/faulty-proxy.ts';
+import {
+  holding,
+  lacksPgBouncer,
+  sql,
+  startPgBouncer,
+  startPostgres,
+  untilWaiting,
+} from '../../../store/src/testing/postgres.ts';
+import { openSockets, type TestServer } from '../../../store/src/testing/servers.ts';
+import type { Log, LogStore } from '../log.ts';
+import { bundledSuite, sharesSlowLink } from '../testing/bundled-suite.ts';
+import { logSuite } from '../testing/index.ts';
+import { survivesCuts } from '../testing/survives-cuts.ts';
+import { postgresLogs, type PostgresLogsOptions } from './postgres.ts';
+
+const one = [Buffer.from('x')];
+const at = (port: number, user = 'postgres'): string => `postgres://${user}@127.0.0.1:${port}/postgres`;
+
+async function opened(options: PostgresLogsOptions): Promise<LogStore> {
+  const store = await postgresLogs({ report: () => {}, ...options });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+async function positionsOf(log: Log): Promise<number[]> {
+  const positions: number[] = [];
+  for await (const { position } of log.read()) positions.push(position);
+  return positions;
+}
+
+describe.skipIf(lacksPgBouncer())('On a real PostgreSQL', () => {
+  let server: TestServer;
+  let bouncer: TestServer;
+  let url: string;
+  let places = 0;
+  const newSchema = (): string => `s${(places += 1)}`;
+  beforeAll(async () => {
+    // Defaults that the store must not rely on.
+    const defaults = ['default_transaction_isolation=repeatable read', 'synchronous_commit=off', 'bytea_output=escape'];
+    server = await startPostgres([...defaults, 'standard_conforming_strings=off']);
+    bouncer = await startPgBouncer(server, ['default_pool_size=3']);
+    url = server.url;
+  });
+  afterAll(() => Promise.all([bouncer.stop(), server.stop()]));
+
+  logSuite({ describe, it }, 'postgresLogs behind PgBouncer', {
+    open: () => postgresLogs({ url: bouncer.url, schema: newSchema() }),
+    again: () => postgresLogs({ url, schema: `s${places}` }),
+    seeds: [1, 2],
+  });
+  bundledSuite({ describe, it }, 'postgresLogs', {
+    open: () => postgresLogs({ url: bouncer.url, schema: newSchema() }),
+  });
+
+  it('lets followers catch up over a slow link, and appends meanwhile', async () => {
+    const open = (port: number): Promise<LogStore> => postgresLogs({ url: at(port), schema: 'slow', timeout: 3_000 });
+    expect(await sharesSlowLink(server.port, open)).toBe('xxxx');
+  });
+
+  it('appends once and in order while connections are cut', async () => {
+    const proxy = new FaultyProxy(() => server.port);
+    onTestFinished(() => proxy.stop());
+    await expect(survivesCuts(await opened({ url: at(await proxy.start()) }), proxy)).resolves.toBeUndefined();
+  });
+
+  it('has flushed an append before it answers, although the server by default does not', async () => {
+    const log = (await opened({ url, schema: 'flushed' })).open('a');
+    for (let n = 0; n < 5; n += 1) {
+      const [before] = await sql(server, 'select pg_current_wal_insert_lsn() as lsn');
+      await log.append(one);
+      expect(await sql(server, 'select pg_current_wal_flush_lsn() > $1 as is', [before?.['lsn']])).toEqual([
+        { is: true },
+      ]);
+    }
+  });
+
+  it('needs one round trip for an append, and updates no row', async () => {
+    const store = await opened({ url, schema: 'counted' });
+    await sql(server, 'create rule fixed as on update to counted.records do instead select 1 / 0');
+    const log = store.open('a');
+    await log.append(one, { after: 0 });
+    const spy = vi.spyOn(PostgresConnection.prototype, 'query');
+    onTestFinished(() => spy.mockRestore());
+    await log.append(one, { after: 1 });
+    expect(spy).toHaveBeenCalledOnce();
+  });
+
+  it('lets one of two writers win whose appends overlap and end at different positions', async () => {
+    const store = await opened({ url, schema: 'overlap' });
+    await sql(
+      server,
+      `create function overlap.slow() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock_shared(1); return new; end';
+      create trigger slow before insert on overlap.records for each row execute function overlap.slow()`,
+    );
+    const release = await holding(server, 'select pg_advisory_xact_lock(1)');
+    const both = Promise.allSettled(
+      [one, [...one, ...one]].map((values) => store.open('a').append(values, { after: 0 })),
+    );
+    await untilWaiting(server, 'advisory', 2);
+    await release();
+    expect((await both).map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+  });
+
+  it('reads, lists and trims more rows than one statement takes', async () => {
+    const store = await opened({ url, schema: 'many' });
+    await store.open('a').append(one);
+    // Copies of the record, each at its position.
+    await sql(
+      server,
+      `insert into many.records select log, n, id, id, overlay(record placing int8send(n) from 14)
+        from many.records, generate_series(2::bigint, 4500) as n;
+      insert into many.records select n::text::bytea, 1, id, null, record from many.records, generate_series(1, 4000) as n where last = 1`,
+    );
+    expect(await store.list?.('')).toHaveLength(4_001);
+    expect(await positionsOf(store.open('a'))).toHaveLength(4_500);
+    await store.open('a').trim(4_498);
+    expect(await positionsOf(store.open('a'))).toEqual([4_499, 4_500]);
+  });
+
+  it('creates its table once when several open it at the same time', async () => {
+    const stores = await Promise.all([1, 2, 3, 4, 5, 6].map(() => opened({ url, schema: 'race' })));
+    expect((await Promise.all(stores.map((store) => store.open('a').append(one)))).sort((a, b) => a - b)).toEqual([
+      1, 2, 3, 4, 5, 6,
+    ]);
+  });
+
+  it('tells a user who may create nothing what to have run, and works with the documented permissions then', async () => {
+    await sql(server, "create user narrow password 's3cret'");
+    const options = { url: at(server.port, 'narrow:s3cret'), schema: 'narrow' };
+    const detail = await postgresLogs(options).then(String, (error: { detail: string }) => error.detail);
+    expect(detail).toMatch(/records is missing, and .* permission denied/);
+    await sql(server, detail.slice(detail.indexOf('create schema')));
+    await sql(
+      server,
+      'grant usage on schema narrow to narrow; grant select, insert, update, delete on narrow.records to narrow',
+    );
+    const store = await opened(options);
+    for (const _ of [1, 2]) await store.open('a').append(one);
+    await store.open('a').trim(1);
+    expect(await positionsOf(store.open('a'))).toEqual([2]);
+    await store.remove('a');
+  });
+
+  it('names what is wrong with an address, and never its password', async () => {
+    using held = await holdPort();
+    await sql(server, "create user ann password 'right'");
+    for (const [wrong, cause] of [
+      [at(server.port, 'ann:s3cret'), /password authentication failed/],
+      [at(held.port, 'ann:s3cret'), /ECONNREFUSED/],
+      [`${at(server.port, 'postgres:s3cret')}x`, /database "postgresx" does not exist/],
+      [`${at(server.port, 'ann:s3cret')}?ssl=true`, /has no TLS/],
+      [at(server.port, 'ann:s3cret').replace('postgres:', 'mysql:'), /url must be/],
+      [at(server.port, 'ann:12/s3cret'), /url must be/],
+    ] as const) {
+      const error = inspect(await postgresLogs({ url: wrong }).catch((thrown: unknown) => thrown), { depth: 9 });
+      expect(error).toMatch(cause);
+      expect(error).not.toContain('s3cret');
+    }
+    await expect(postgresLogs({} as never)).rejects.toThrow('need url');
+    await expect(postgresLogs({ url, schema: 'a"b' })).rejects.toThrow('schema must be');
+  });
+
+  it('goes on when the server has ended its idle connections, and keeps no process alive', async () => {
+    const reports: string[] = [];
+    const own = `${url}?application_name=idle`;
+    const log = (await opened({ url: own, report: (text) => reports.push(text) })).open('idle');
+    await log.append(one);
+    await sql(server, "select pg_terminate_backend(pid, 20000) from pg_stat_activity where application_name = 'idle'");
+    expect(await log.append(one)).toBe(2);
+    expect(reports).toEqual([]);
+    await expect.poll(() => openSockets(server)).toBe(0);
+  });
+
+  it('lets a follower go on after its connections have fallen silent', async () => {
+    const address = await addressOf(server);
+    const writer = (await opened({ url })).open('silent');
+    const reader = (await opened({ url: at(address.port), timeout: 1_500 })).open('silent');
+    const follower = reader.follow()[Symbol.asyncIterator]();
+    await writer.append(one);
+    await follower.next();
+    address.silence();
+    await writer.append(one);
+    expect((await follower.next()).value).toMatchObject({ position: 2 });
+  });
+
+  it('leaves no statement waiting on the server when it gives up', async () => {
+    for (const port of [server.port, bouncer.port]) {
+      await opened({ url, schema: 'locked' });
+      const log = (await opened({ url: at(port), schema: 'locked', timeout: 1_500 })).open('a');
+      const release = await holding(server, 'lock locked.records');
+      await expect(log.append(one, { after: 0 })).rejects.toMatchObject({ code: 'unavailable' });
+      await untilWaiting(server, 'relation', 0);
+      await release();
+      expect(await log.end()).toBe(0);
+    }
+  });
+});

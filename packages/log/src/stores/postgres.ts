@@ -1,0 +1,246 @@
+import { BackendError } from '@muster/backends';
+import {
+  bytesOf,
+  PostgresConnection,
+  postgresRules,
+  reading,
+  sqlOf,
+  writing,
+  type PostgresOptions,
+  type Row,
+  type Table,
+} from '@muster/backends/postgres';
+import {
+  aFunction,
+  backoffDelay,
+  hasLoneSurrogate,
+  systemClock,
+  type Clock,
+  type Rules,
+  type Timer,
+} from '@muster/base';
+import type { LogBackend, Span } from '../backend/backend.ts';
+import { BackedLogs, logErrorOf, type LogSeams } from '../backend/backed-logs.ts';
+import { idOf, readRecord } from '../backend/record.ts';
+import { Watchers } from '../backend/watchers.ts';
+import { LogError } from '../errors.ts';
+import type { LogStore } from '../log.ts';
+import { checkStore } from './options.ts';
+
+export interface PostgresLogsOptions extends PostgresOptions, LogSeams {
+  /** Named in errors. Default `postgres`. */
+  readonly name?: string;
+  /** Called once per outage, and if the server's settings can lose entries. Default: a warning of the process. */
+  readonly report?: ((text: string) => void) | undefined;
+}
+
+const rules: Rules<Omit<PostgresLogsOptions, 'name' | keyof LogSeams>> = { ...postgresRules, report: aFunction };
+
+/**
+ * A row for each record, with its last position, its id, and that of the record before. No row is ever updated, so a long transaction of
+ * somebody else leaves no versions that an append would have to pass.
+ */
+const table: Table = {
+  name: 'records',
+  columns: 'log bytea, last bigint, id bytea not null, behind bytea, record bytea not null, primary key (log, last)',
+  bulky: 'record',
+};
+
+/** A page ends at so many records, or with the one that reaches so many bytes. */
+const page = { records: 512, bytes: 256 * 1024 };
+/** Rows that one statement trims or lists. */
+const rowsAtOnce = 2_000;
+/** Milliseconds between two looks at the followed logs: short after a change, then longer. */
+const looks = { first: 10, max: 250 };
+
+/**
+ * Logs in a table of PostgreSQL, also behind a pooler in transaction mode. Needs the package `pg`. An acknowledged append is flushed, on
+ * the server's synchronous standbys too.
+ * @throws ClusterError `bad_options`, also if `pg` is not installed; LogError `unavailable` if nobody answers
+ */
+export async function postgresLogs(options: PostgresLogsOptions): Promise<LogStore> {
+  checkStore('postgres', options ?? {}, rules, 'url');
+  const { name = 'postgres', timeout = 10_000, clock = systemClock, report } = options;
+  const user = { kind: `log store "${name}"`, table, clock, report };
+  const connection = await PostgresConnection.open(options, user).catch((error: unknown) => {
+    throw error instanceof BackendError ? logErrorOf(error, name) : error;
+  });
+  const backend = new PostgresBackend(connection, clock);
+  return new BackedLogs({ ...options, name, reach: 'network', timeout, backend });
+}
+
+class PostgresBackend implements LogBackend {
+  readonly answers: { count: number };
+  readonly #connection: PostgresConnection;
+  readonly #table: string;
+  readonly #clock: Clock;
+  readonly #watchers = new Watchers();
+  /** The id of the newest record of each followed log at the last look. */
+  #looked = new Map<string, Row[number] | undefined>();
+  #look: Timer | undefined;
+  #isClosed = false;
+
+  constructor(connection: PostgresConnection, clock: Clock) {
+    this.answers = connection.answers;
+    this.#connection = connection;
+    this.#table = connection.table;
+    this.#clock = clock;
+  }
+
+  /**
+   * An earlier attempt may have stored the record without a standby's confirmation. Locking the newest row is a write, so a refusal too
+   * waits for the standbys.
+   */
+  async append(log: string, record: Uint8Array, { first, last, behind, isGivenUp }: Span): Promise<boolean> {
+    const key = keyOf(log);
+    const text = `${writing} ${this.#lock(key)}
+      with newest as (${this.#newest('last, id', key)} for key share)
+      insert into ${this.#table} select ${key}, ${last}, ${sqlOf(idOf(record))}, id, ${sqlOf(record)}
+      from (select) as one left join newest on true
+      where coalesce(last, 0) = ${first - 1} ${behind ? `and id = ${sqlOf(behind)}` : ''} returning 1`;
+    const isStored = (await this.#connection.query({ text, isGivenUp })).length > 0;
+    if (isStored) this.#watchers.wake(log);
+    return isStored;
+  }
+
+  async newest(log: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    const text = `${reading} select encode(record, 'base64') from (${this.#newest('record', keyOf(log))}) as newest`;
+    const [row] = await this.#connection.query({ text, signal });
+    return row && bytesOf(row[0]);
+  }
+
+  async *read(
+    log: string,
+    after: number,
+    seen?: Uint8Array,
+    signal?: AbortSignal,
+  ): AsyncGenerator<readonly Uint8Array[]> {
+    for (let [from, before] = [after, seen]; ;) {
+      // The row that ends at the position comes too, without its record.
+      const text = `${reading}
+        select last, encode(id, 'base64'), encode(behind, 'base64'), encode(record, 'base64') from (
+          select *, sum(length(record)) over (order by last rows between unbounded preceding and 1 preceding) as bytes from (
+            select last, id, behind, case when last > ${from} then record end as record from ${this.#table}
+            where log = ${keyOf(log)} and last >= ${from} order by last limit ${page.records}
+          ) as near
+        ) as counted where coalesce(bytes, 0) < ${page.bytes} order by last`;
+      const rows = await this.#connection.query({ text, signal });
+      if (before && !continues(rows[0], from, idOf(before)))
+        throw new LogError('conflict', { log, detail: `the entries up to ${from} were lost or removed` });
+      const records = rows.flatMap(([, , , record]) => (record === null ? [] : [bytesOf(record)]));
+      if (records.length === 0) return;
+      // Else a log that comes and goes between two looks would seem unchanged to a follower that has read it.
+      if (this.#looked.get(log) === null) this.#looked.delete(log);
+      yield records;
+      if (rows.length < page.records && records.reduce((sum, { length }) => sum + length, 0) < page.bytes) return;
+      [from, before] = [Number(rows.at(-1)?.[0]), records.at(-1)];
+    }
+  }
+
+  /** It needs no lock, and so holds up no append: a statement deletes only rows that were there together with the newest one that it sees. */
+  async trim(log: string, upTo: number, writer: Uint8Array = new Uint8Array()): Promise<void> {
+    const key = keyOf(log);
+    const text = `${writing} with gone as (
+        delete from ${this.#table} where log = ${key}
+        and last <= least(${upTo}, (select last from ${this.#table} where log = ${key} order by last offset ${rowsAtOnce - 1} limit 1))
+        and last < (select last from (${this.#newest('last, id', key)}) as newest where substr(id, 1, ${writer.length}) = ${sqlOf(writer)})
+        returning 1
+      ) select count(*) from gone`;
+    for (let gone = rowsAtOnce; gone === rowsAtOnce;) gone = Number((await this.#connection.query({ text }))[0]?.[0]);
+  }
+
+  remove(log: string): Promise<void> {
+    return this.#removeIf(log, 'true');
+  }
+
+  removeAt(log: string, last: number, id?: Uint8Array): Promise<void> {
+    const newest = `(${this.#newest('last, id', keyOf(log))}) as newest`;
+    return this.#removeIf(
+      log,
+      `exists (select from ${newest} where last = ${last} ${id ? `and id = ${sqlOf(id)}` : ''})`,
+    );
+  }
+
+  /** It jumps from name to name in the index, however many records lie between. */
+  async *list(): AsyncGenerator<readonly string[]> {
+    const next = (key: string): string => `(select log from ${this.#table} where log > ${key} order by log limit 1)`;
+    for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined;) {
+      const text = `${reading} with recursive names (name) as (
+          select ${next(sqlOf(from))} union all select ${next('name')} from names where name is not null
+        ) select encode(name, 'base64') from names where name is not null limit ${rowsAtOnce}`;
+      const keys: Buffer[] = (await this.#connection.query({ text })).map(([key]) => bytesOf(key));
+      yield keys.map((key) => (key[0] === 0xff ? key.toString('utf16le', 1) : key.toString()));
+      from = keys[rowsAtOnce - 1];
+    }
+  }
+
+  /** It polls: LISTEN hears nothing behind a pooler, and NOTIFY makes the commits of a whole server take turns. */
+  watch(log: string, wake: () => void): () => void {
+    const stop = this.#watchers.add(log, wake);
+    if (this.#look === undefined) this.#lookLater(0);
+    return stop;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#look?.cancel();
+    this.#connection.close();
+  }
+
+  #lookLater(quiet: number): void {
+    const look = async (): Promise<void> => {
+      const hasChanged = await this.#wakeChanged();
+      if (this.#isClosed || this.#watchers.size === 0) this.#look = undefined;
+      else this.#lookLater(hasChanged ? 0 : quiet + 1);
+    };
+    this.#look = this.#clock.after(backoffDelay(looks, quiet), () => void look());
+  }
+
+  /** One question for all followed logs. If it fails, the followers read, and meet the cause themselves. */
+  async #wakeChanged(): Promise<boolean> {
+    const { logs } = this.#watchers;
+    const text = `${reading} select (${this.#newest('id', 'name')})
+      from unnest(array[${logs.map(keyOf).join()}]) with ordinality as followed (name, n) order by n`;
+    const rows = logs.length === 0 ? [] : await this.#connection.query({ text }).catch(() => []);
+    const changed = logs.filter((log, at) => rows[at] === undefined || rows[at][0] !== this.#looked.get(log));
+    this.#looked = new Map(logs.map((log, at) => [log, rows[at]?.[0]]));
+    for (const log of changed) this.#watchers.wake(log);
+    return changed.length > 0 && rows.length > 0;
+  }
+
+  async #removeIf(log: string, condition: string): Promise<void> {
+    const key = keyOf(log);
+    // The row that comes and goes is a write, for the standbys to confirm also if an earlier attempt has removed everything.
+    const text = `${writing} ${this.#lock(key)}
+      delete from ${this.#table} where log = ${key} and ${condition};
+      insert into ${this.#table} values (${key}, 0, '', null, '');
+      delete from ${this.#table} where log = ${key} and last = 0`;
+    await this.#connection.query({ text, isLong: true });
+    this.#watchers.wake(log);
+  }
+
+  /** Appends and removals of one log take turns. The lock ends with the transaction. */
+  #lock(key: string): string {
+    return `select pg_advisory_xact_lock(hashtextextended('${this.#table}' || encode(${key}, 'hex'), 0));`;
+  }
+
+  #newest(columns: string, key: string): string {
+    return `select ${columns} from ${this.#table} where log = ${key} order by last desc limit 1`;
+  }
+}
+
+/** A name as an expression. One that UTF-8 would change begins with a byte that no text has. */
+function keyOf(log: string): string {
+  return sqlOf(
+    hasLoneSurrogate(log) ? Buffer.concat([Buffer.of(0xff), Buffer.from(log, 'utf16le')]) : Buffer.from(log),
+  );
+}
+
+/** Whether the first row from a position on fits the record that a reader has seen there. A gap is for the reader to find. */
+function continues(row: Row | undefined, position: number, seen: Uint8Array): boolean {
+  if (row === undefined) return false;
+  const [, id, behind, record] = row;
+  if (record === null) return bytesOf(id).equals(seen);
+  const { first } = readRecord(bytesOf(record));
+  return first > position + 1 || (first === position + 1 && bytesOf(behind).equals(seen));
+}
