@@ -138,6 +138,11 @@ describe('An attempt on a node with one executor', () => {
     expect(await here('resume', 'gate')).toBe('gate: completed');
   });
 
+  it('is looked at by a command that ends without an error', async () => {
+    await gated('looked', '--mark-done', 'first');
+    await expect(here('log', 'looked')).resolves.toBeUndefined();
+  });
+
   it('stays completed with --accept, and is undone without a question with --yes', async () => {
     await gated('yes', '--mark-done', 'first');
     const changed = ['--args', '{"n":1}', '--pause-before', 'second'];

@@ -129,7 +129,8 @@ export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: 
   let isTold = false;
   cluster.on('node', ({ state }) => {
     if (state === 'up') isTold = false;
-    if (isTold || !cluster.nodes().every((node) => node.state === 'dialling')) return;
+    // A cluster that closes tells of its nodes too, and cannot list them any more.
+    if (isTold || state !== 'dialling' || !cluster.nodes().every((node) => node.state === 'dialling')) return;
     isTold = true;
     terminal.err('muster: No node can be reached; waiting for one to come back.\n');
   });
