@@ -275,7 +275,7 @@ describe('muster run', () => {
       };
       expect(await start(dir, words('c')).ended).toMatch(/^0 /);
       const back = ['run', jobs, '--define', 'appending', '--back-to', 'waits'];
-      expect([await answer(back, '', ' > /dev/null 2>&1'), await answer(words('b'), 'y')]).toEqual([
+      expect([await answer(back, '', ' < /dev/tty > /dev/null 2>&1'), await answer(words('b'), 'y')]).toEqual([
         ['1', 'c'],
         ['0', 'b'],
       ]);

@@ -10,15 +10,21 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 // Who no longer reads wants no more.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => end.abort());
 
-/** Where both outputs go elsewhere, the terminal of standard input can be written to, except on Windows. */
+/**
+ * Where both outputs go elsewhere, the terminal can still be written to, except on Windows. Standard input comes second, since it may be
+ * open only for reading. Once `process.stdin` exists, it takes only a part of a long text.
+ */
 function show(text: string): void {
   const screen = [process.stdout, process.stderr].find(({ isTTY }) => isTTY);
   if (screen) return void screen.write(text);
-  try {
-    writeFileSync(process.stdin.fd, text);
-  } catch {
-    process.stderr.write(text);
+  for (const file of ['/dev/tty', 0]) {
+    try {
+      return writeFileSync(file, text, { flag: 'r+' });
+    } catch {
+      // The next one may work.
+    }
   }
+  process.stderr.write(text);
 }
 
 async function ask(question: string): Promise<string> {
