@@ -69,7 +69,7 @@ export class Model {
     const behind = from === undefined ? [] : order.slice(order.indexOf(from));
     const place = [...this.completed, ''].findIndex((name) => name === '' || behind.includes(name));
     if (changed === 'refuse' && this.unchanged < place) return undefined;
-    const kept = changed === 'keep' ? place : Math.min(place, this.unchanged);
+    const kept = changed === 'keep' || backTo !== undefined ? place : Math.min(place, this.unchanged);
     const wanted =
       backTo === undefined ? order.slice(0, pauseBefore === undefined ? undefined : order.indexOf(pauseBefore)) : [];
     const stay = this.completed.slice(0, kept);

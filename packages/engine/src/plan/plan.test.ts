@@ -123,6 +123,13 @@ describe('A plan', () => {
     expect([plan.undo, does(plan)]).toEqual([['c', 'b'], { a: 'keep', b: 'hold', c: 'hold', d: 'hold' }]);
   });
 
+  it.each<[string, Given]>([
+    ['has changed', { a: { args: 2 }, b: { parallel: true } }],
+    ['is not registered any more', { b: {} }],
+  ])('does not go back over an earlier checkpoint that %s', (_, now) => {
+    expect(planOf(known(now, 'a b', { a: {}, b: { parallel: true } }), { backTo: 'b' }).undo).toEqual(['b']);
+  });
+
   it.each<[string, Given, string]>([
     ['other arguments', { ...given, b: { args: { n: 2 } } }, 'b has other arguments than when it was completed'],
     ['another job', { ...given, b: { job: 'other' } }, 'b ran the job b, and now has the job other'],
