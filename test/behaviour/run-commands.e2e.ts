@@ -106,6 +106,18 @@ describe('An attempt on a node with one executor', () => {
     expect(left).toEqual(['a use of the document', 'process.exitCode 1']);
   });
 
+  it('has a warning in the log if it changes the document after an answer that it has not awaited', async () => {
+    const engine = new Engine(cluster, { run: 'forgetsChange' }).register('forgetsChange');
+    await engine.execute().done;
+    expect(await engine.log({ level: 'warn' })).toMatchObject([{ fields: { left: 'a use of the document' } }]);
+  });
+
+  it('fails if work that it has not awaited fails at once', async () => {
+    const engine = new Engine(cluster, { run: 'forgetsFailure' }).register('forgetsFailure');
+    expect((await engine.execute().done).status).toBe('failed');
+    expect(await engine.errors()).toMatchObject([{ message: 'No such table.' }]);
+  });
+
   it('imports a file as its node has loaded it, although that has changed since', async () => {
     const engine = new Engine(cluster, { run: 'late' }).register('importsLate');
     await engine.plan();

@@ -36,6 +36,8 @@ export interface TransactionSeams {
   readonly isOfCheckpoint?: boolean | undefined;
   /** Is told of each question and each change. */
   readonly onUse?: (() => void) | undefined;
+  /** Gets the reply to each question while that is on its way. */
+  readonly onAsk?: ((reply: Promise<unknown>) => void) | undefined;
 }
 
 /** Levels of the value of a field: the event around it needs the others. */
@@ -255,7 +257,9 @@ export class Transaction extends Reader {
         throw error;
       }
     };
-    let answered = await send(false, false);
+    const reply = send(false, false);
+    this.#seams.onAsk?.(reply);
+    let answered = await reply;
     if ('again' in answered) {
       this.#told = 0;
       answered = await send(true, false);

@@ -120,7 +120,14 @@ export async function perform(
   const port = new OwnerClient(cluster as WithActors, attempt.run);
   let lateUse = '';
   const onUse = (): void => void (lateUse = 'a use of the document');
-  const document = new Transaction({ port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse }, before);
+  const asked = new Set<Promise<unknown>>();
+  const onAsk = (reply: Promise<unknown>): void => {
+    const forget = (): void => void asked.delete(reply);
+    asked.add(reply);
+    reply.then(forget, forget);
+  };
+  const seams = { port, newId: ids(systemEntropy), scope, isOfCheckpoint: true, onUse, onAsk };
+  const document = new Transaction(seams, before);
   const { signal, ref, trace, node, shard, deadline, dataDir, store } = ctx;
   signal.addEventListener('abort', () => output?.flush(), { once: true });
   const context: CheckpointContext = {
@@ -141,7 +148,7 @@ export async function perform(
   let result: Omit<Outcome, 'lines'>;
   try {
     // The first notice leaves at the end of this turn. It tells the engine where to look if the function blocks.
-    if (output !== undefined) await new Promise<void>((resolve) => systemClock.soon(resolve));
+    if (output !== undefined) await nextTurn();
     signal.throwIfAborted();
     const value = await run(args, context);
     if (types.isGeneratorObject(value))
@@ -152,6 +159,8 @@ export async function perform(
       throw new EngineError('failed', { detail: `the checkpoint has set process.exitCode to ${output.exitCode}` });
     result = { draft: document.draft(true), value: dropsValue ? undefined : value, error: undefined };
     lateUse = '';
+    // Work that it has not awaited shows only after its answers, and Node tells of a rejection only at the end of a turn.
+    if (output !== undefined) await Promise.allSettled(asked).then(nextTurn);
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
@@ -168,6 +177,7 @@ export async function perform(
   const left =
     result.error === undefined &&
     ((await unfinished?.()) || lateUse || (output?.exitCode ? `process.exitCode ${output.exitCode}` : ''));
+  output?.stopHiding();
   if (left)
     spool.write(
       'warn',
@@ -175,6 +185,10 @@ export async function perform(
       { left },
     );
   return { ...result, lines: spool.end(signal.aborted) };
+}
+
+function nextTurn(): Promise<void> {
+  return new Promise((resolve) => systemClock.soon(resolve));
 }
 
 /** Tells the engine about progress and lines. Each notice has all of the progress, since it may replace the one before. */

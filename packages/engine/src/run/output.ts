@@ -201,6 +201,7 @@ export class Output {
   readonly #spool: Spool;
   readonly #streams: readonly Splitter[];
   readonly #restores: (() => void)[] = [];
+  readonly #unhides: (() => void)[] = [];
   #pipe: Pipe | undefined;
   #hasTried: boolean = false;
   /** Number of values that are being loaded. Their commands may outlive the attempt, and so its pipe. */
@@ -227,8 +228,9 @@ export class Output {
       const [own] = events.listeners(event) as ((...said: unknown[]) => void)[];
       if (own === undefined) continue;
       events.off(event, own);
-      this.#listen(event, (error, ...more) => own(withoutSecrets(error, spool.forms), ...more));
-      this.#restores.push(() => events.prependListener(event, own));
+      const hiding = (error: unknown, ...more: unknown[]): void => own(withoutSecrets(error, spool.forms), ...more);
+      events.prependListener(event, hiding);
+      this.#unhides.push(() => events.off(event, hiding).prependListener(event, own));
     }
   }
 
@@ -248,6 +250,11 @@ export class Output {
     this.flush(true);
     for (const restore of this.#restores) restore();
     if (this.#pipe !== undefined) this.#spool.lose(await this.#pipe.close());
+  }
+
+  /** Errors that nobody catches lose their secrets until then, since work of the attempt may fail after its end. */
+  stopHiding(): void {
+    for (const unhide of this.#unhides) unhide();
   }
 
   /** The same loader, whose commands keep the output of this process. */
