@@ -1,0 +1,135 @@
+import { ObjectRef } from '@muster/store';
+import { describe, expect, it } from 'vitest';
+import { Bench, done, threw } from '../testing/bench.ts';
+import { packValue } from '../values.ts';
+
+describe('Adding', () => {
+  it('combines jobs of one turn into one message, and keeps their order', async () => {
+    const bench = new Bench();
+    const numbers = Array.from({ length: 1_500 }, (_, n) => n);
+    await bench.soon(Promise.all(numbers.map((n) => bench.queue.jobs['a']!.add(n))));
+    expect(bench.sent).toEqual(['add', 'add']);
+    expect(await bench.runner().workOff()).toEqual(numbers);
+  });
+
+  it('adds a job once if the answer is lost, even if it has been worked off and removed before the repetition', async () => {
+    const bench = new Bench({ keep: { completed: { count: 0 } } });
+    bench.link = 'one way';
+    const added = bench.queue.add('a', 1, { unique: 'u' });
+    await bench.clock.settle();
+    bench.link = 'down';
+    const runner = bench.runner();
+    expect(await runner.workOff()).toEqual([1]);
+    await bench.clock.pass(10_000);
+    bench.restart();
+    bench.link = 'up';
+    await bench.clock.pass(1_000);
+    expect(await added).toMatchObject({ isNew: true });
+    expect(await runner.workOff()).toEqual([]);
+  });
+
+  it('gives up after 30 s, with the id by which the caller can find out what has happened', async () => {
+    const bench = new Bench();
+    bench.link = 'one way';
+    const failures: { code: string; id: string }[] = [];
+    const add = (): unknown => bench.queue.add('a').catch((error) => failures.push(error));
+    add();
+    await bench.clock.pass(10_000);
+    add();
+    await bench.clock.pass(19_000);
+    expect(failures).toEqual([]);
+    await bench.clock.pass(1_000);
+    expect(failures).toMatchObject([{ code: 'unavailable' }]);
+    await bench.clock.pass(10_000);
+    expect(failures).toHaveLength(2);
+    bench.link = 'up';
+    expect(await bench.queue.get(failures[0]!.id)).toMatchObject({ state: 'waiting' });
+  });
+
+  it('refuses a job that no node has ever had, and takes one that a node has announced', async () => {
+    const bench = new Bench();
+    await expect(bench.add('c')).rejects.toMatchObject({ code: 'unknown_job', message: /they have a, b/ });
+    await bench.runner('n1', ['c']).take();
+    bench.restart();
+    expect(await bench.add('c')).toMatch(/^[0-9a-f]{24}$/);
+  });
+
+  it.each([
+    [{ atempts: 2 }, /did you mean "attempts"/],
+    [{ key: 7 }, /key must be a string of 1 to 256 bytes; got 7/],
+    [{ delay: Number.NaN }, /delay must be milliseconds/],
+    [{ at: '2027-01-01' }, /at must be a valid Date/],
+    [{ backoff: { max: 1 } }, /backoff.first is missing/],
+    [{ unique: { name: 'u', second: 'after', ms: 1 } }, /does not go with/],
+  ])('refuses the options %j', async (options, message) => {
+    await expect(new Bench().add('a', 1, options as never)).rejects.toThrow(message);
+  });
+
+  it('refuses a reference to an object that ends with its node, and takes one of a store', () => {
+    const atNode = new ObjectRef('o1.89abcdef01234567.AAAAAAAAAAAAAAAAAAAAAA.2s.n1@ws://10.0.0.1:7101');
+    expect(() => packValue({ file: atNode }, 'args')).toThrow(/ends with its node/);
+    expect(packValue({ file: new ObjectRef('@files/redis.abc') }, 'args').length).toBeGreaterThan(0);
+  });
+});
+
+describe('Waiting for a job', () => {
+  it('lasts through retries and an outage, and returns a large result', async () => {
+    const bench = new Bench();
+    const [added, runner] = [await bench.soon(bench.queue.add('a')), bench.runner()];
+    const result = added.result();
+    await runner.end((await runner.take())[0]!, threw());
+    bench.link = 'down';
+    await bench.clock.pass(20_000);
+    bench.link = 'up';
+    await runner.end((await runner.take())[0]!, done('x'.repeat(100_000)));
+    await bench.clock.pass(1_000);
+    expect(await result).toHaveLength(100_000);
+  });
+
+  it('ends at its timeout, and at once for a job that the queue does not have', async () => {
+    const bench = new Bench();
+    const late = bench.queue
+      .result(await bench.add('a'), { timeout: 7_000 })
+      .catch(({ code }) => [code, bench.clock.now()]);
+    await bench.clock.pass(8_000);
+    expect(await late).toEqual(['timeout', 7_000]);
+    await expect(bench.queue.result('nothing')).rejects.toMatchObject({ code: 'not_found' });
+  });
+
+  it('shows each state and the progress between them', async () => {
+    const bench = new Bench();
+    const [id, runner] = [await bench.add('a', 'file'), bench.runner()];
+    const seen: unknown[] = [];
+    const watching = (async () => {
+      for await (const { state, args, progress, result } of bench.queue.watch(id))
+        seen.push([state, args, progress ?? result]);
+    })();
+    await bench.clock.pass(12_000);
+    const [start] = await runner.take();
+    await bench.clock.settle();
+    await runner.say({ progress: [[id, start!.fence, packValue(0.5, 'progress')]] });
+    await bench.clock.settle();
+    await runner.end(start!, done('small'));
+    await watching;
+    expect(seen).toEqual([
+      ['waiting', 'file', undefined],
+      ['running', 'file', undefined],
+      ['running', 'file', 0.5],
+      ['completed', 'file', 'small'],
+    ]);
+  });
+});
+
+it('A list has all jobs that fit its filter, over many pages and in both directions', async () => {
+  const bench = new Bench();
+  const adds = Array.from({ length: 2_200 }, (_, n) => bench.queue.add('a', n, { key: `${n % 2}` }));
+  const odd = (await bench.soon(Promise.all(adds))).filter((_, n) => n % 2 === 1).map(({ id }) => id);
+  const listed = async (options: object): Promise<string[]> => {
+    const ids = [];
+    for await (const { id } of bench.queue.list({ key: '1', ...options })) ids.push(id);
+    return ids;
+  };
+  expect(await listed({})).toEqual(odd);
+  expect(await listed({ newest: true, limit: 700 })).toEqual(odd.toReversed().slice(0, 700));
+  expect(await listed({ state: 'failed' })).toEqual([]);
+});

@@ -1,0 +1,92 @@
+import { describe, expect, it } from 'vitest';
+import { settingsOf, type ScheduleOptions } from '../actor/declaration.ts';
+import { Bench } from '../testing/bench.ts';
+
+const hour = 3_600_000;
+const declared = (schedule: Omit<ScheduleOptions, 'job'>) => ({ schedules: { nightly: { job: 'a', ...schedule } } });
+const timesOf = ({ table }: Bench): string[] => [...table.open.values()].map(({ addedAt }) => shown(addedAt));
+const shown = (at: number): string => new Date(at).toISOString().slice(5, 16);
+
+function occurrences(schedule: Omit<ScheduleOptions, 'job'>, from: string, count: number): string[] {
+  const { next } = settingsOf(declared(schedule)).schedules.get('nightly')!;
+  let at = Date.parse(from);
+  return Array.from({ length: count }, () => shown((at = next(at)!)));
+}
+
+/** Lets time pass while the queue is away. */
+function away(bench: Bench, ms: number, options?: Parameters<Bench['restart']>[0]): void {
+  bench.stop();
+  bench.clock.advance(ms);
+  bench.restart(options);
+  bench.clock.advance(1_000);
+}
+
+describe('Around a change of daylight saving', () => {
+  const berlin = { cron: '30 2 * * *', zone: 'Europe/Berlin' };
+
+  it('a time that is skipped runs after the gap', () => {
+    const [before, gap, after] = occurrences(berlin, '2027-03-27T00:00Z', 3);
+    expect([before, gap?.slice(0, 8), after]).toEqual(['03-27T01:30', '03-28T01', '03-29T00:30']);
+  });
+
+  it('a time that comes twice runs once', () => {
+    expect(occurrences(berlin, '2027-10-30T00:00Z', 3)).toEqual(['10-30T00:30', '10-31T00:30', '11-01T01:30']);
+  });
+
+  it('intervals continue', () => {
+    const times = ['10-31T00:00', '10-31T00:30', '10-31T01:00', '10-31T01:30', '10-31T02:00'];
+    expect(occurrences({ every: hour / 2 }, '2027-10-30T23:45Z', 5)).toEqual(times);
+    expect(occurrences({ ...berlin, cron: '*/30 * * * *' }, '2027-10-30T23:45Z', 5)).toEqual(times);
+  });
+});
+
+describe('A schedule', () => {
+  it('adds one job for each time, named after it, however often the queue restarts', () => {
+    const bench = new Bench(declared({ cron: '* * * * *' }), '2027-01-01T00:00:30Z');
+    for (let i = 0; i < 15; i += 1) away(bench, 9_000);
+    expect([...bench.table.open.keys()]).toEqual([1, 2, 3].map((n) => `nightly@${Date.UTC(2027, 0, 1, 0, n)}`));
+  });
+
+  it.each([
+    [{ missed: 'skip' }, []],
+    [{}, ['01-01T03:00']],
+    [{ missed: 'all' }, ['01-01T03:00', '01-02T03:00', '01-03T03:00']],
+    [{ missed: 'all', window: 48 * hour }, ['01-02T03:00', '01-03T03:00']],
+  ] as const)('with %j makes up for three missed nights by %j', (missed, times) => {
+    const bench = new Bench(declared({ cron: '0 3 * * *', ...missed }));
+    away(bench, 60 * hour);
+    expect(timesOf(bench)).toEqual(times);
+    away(bench, 15 * hour - 1_000);
+    expect(timesOf(bench)).toEqual([...times, '01-04T03:00']);
+  });
+
+  it('stops when the code no longer has it, and owes nothing for the past when its times change', async () => {
+    const bench = new Bench(declared({ cron: '0 20 * * *' }));
+    away(bench, 12 * hour, declared({ cron: '0 3 * * *' }));
+    expect((await bench.queue.stats()).schedules).toEqual([
+      { name: 'nightly', job: 'a', nextAt: Date.UTC(2027, 0, 2, 3) },
+    ]);
+    away(bench, 48 * hour, {});
+    expect(timesOf(bench)).toEqual([]);
+  });
+
+  it('stays due while the queue is full', async () => {
+    const bench = new Bench({ ...declared({ every: hour }), maxJobs: 1 });
+    await bench.add('b', 'in the way');
+    away(bench, 1.5 * hour);
+    const runner = bench.runner('n1', ['b']);
+    expect(await runner.workOff()).toEqual(['in the way']);
+    bench.clock.advance(1_000);
+    expect(timesOf(bench)).toEqual(['01-01T01:00']);
+  });
+
+  it.each([
+    [{ cron: '0 25 * * *' }, /cannot use cron "0 25 \* \* \*"/],
+    [{ cron: '0 3 * * *', zone: 'Europe/Berlim' }, /in the zone "Europe\/Berlim"/],
+    [{ cron: '0 3 30 2 *' }, /would never run/],
+    [{ every: 1_000, zone: 'UTC' }, /either cron/],
+    [{}, /either cron/],
+  ])('with %j is refused when the module loads', (schedule, message) => {
+    expect(() => settingsOf(declared(schedule))).toThrow(message);
+  });
+});
