@@ -35,6 +35,7 @@ const internal = new Set([
   './coordinator/testing',
   './stream/topics',
   './batch/operator',
+  './queue/runner',
   './queue/client',
   './metrics/server',
   './metrics/testing',

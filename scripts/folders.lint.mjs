@@ -36,7 +36,7 @@ const mayImport = {
     request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
     actor: ['contract', 'placement', 'request'],
-    children: ['actor', 'contract', 'explain', 'request', 'session'],
+    children: ['actor', 'contract', 'explain', 'type hub', 'request', 'session'],
     api: [
       'actor',
       'children',
@@ -77,6 +77,7 @@ const mayImport = {
     commands: ['actors', 'batches', 'certs', 'dev', 'runs', 'topics'], // upward: actors, batches, dev, runs, topics
     http: [],
     reduce: [],
+    runner: [],
     bin: ['commands'],
     local: ['bin'],
     actors: ['commands'],
@@ -89,6 +90,7 @@ const mayImport = {
     state: [],
     client: [],
     actor: ['state'],
+    runner: [],
   },
   rexi: {
     deprecated: [],

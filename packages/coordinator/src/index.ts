@@ -76,6 +76,10 @@ export type { OperateOptions, OperateSeams, OperatingRole } from './operator/opt
 // For `muster actors`.
 export { LogKeepers } from './actor/log-keepers.ts';
 
+// For the runner of queues.
+export { Errands } from './children/errand.ts';
+export type { ErrandEnd } from './children/errand.ts';
+
 // For `Cluster.local`.
 export { connectWhen } from './api/connect.ts';
 

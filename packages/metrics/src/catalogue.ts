@@ -21,6 +21,12 @@ export const catalogue = {
   },
   muster_node_ready: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node accepts jobs, as /readyz says.' },
   muster_node_draining: { of: 'node', type: 'gauge', labels: [], help: 'Whether the node lets its last jobs finish.' },
+  muster_queue_unreachable_seconds: {
+    of: 'node',
+    type: 'gauge',
+    labels: ['queue'],
+    help: 'For how long the node has not reached a queue of its jobs module. 0: it does.',
+  },
   muster_jobs: {
     of: 'node',
     type: 'gauge',

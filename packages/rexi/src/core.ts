@@ -42,3 +42,4 @@ export { firstRows, guard } from './value/guard.ts';
 export { hasEscapedKeys, unfitField } from './value/wire.ts';
 export { valueLimits } from './value/limits.ts';
 export * from './verbs.ts';
+export { isQueuedPart, queuedOf } from './queued-part.ts';

@@ -155,3 +155,7 @@ export { ownUser, privacyOf, readSecretFile, warnOnce } from './privacy.ts';
 export { privateDirectory } from './private-directory.ts';
 export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.ts';
 export type { Roster, RosterEntry } from './roster.ts';
+export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './queued-part.ts';
+export type { Queued, QueuedPart } from './queued-part.ts';
+export { workHandler } from './runner-pipe.ts';
+export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';

@@ -12,6 +12,7 @@ import { ClusterActors } from '../actor/cluster-actors.ts';
 import type { ActorOf } from '../actor/typed-actor.ts';
 import { WakeUps } from '../actor/wake-ups.ts';
 import { Children } from '../children/children.ts';
+import { coordinatorOf } from '../children/errand.ts';
 import { checkName, checkRequest } from '../contract/check-options.ts';
 import type {
   AllOptions,
@@ -106,6 +107,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       value: async (...request) => callAt(coordinator, ...request),
       stream: (...request) => streamAt(coordinator, ...request),
     });
+    coordinatorOf.set(this, coordinator);
     rostersOf.set(this, this.#actors.rosters);
     this.#wakeUps = new WakeUps({
       clock: seams.clock,

@@ -9,6 +9,7 @@ import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ChildNotices } from './child-notices.ts';
 import { ChildRows } from './child-rows.ts';
+import type { Kin } from './kin.ts';
 
 /** The answer to a job: its head, and a packed value or rows. */
 export interface ChildReply {
@@ -42,10 +43,13 @@ export class ChildRequest {
   }
 
   /** Starts the request, and returns its value or its first rows. */
-  async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest): Promise<ChildReply> {
+  async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest, kin?: Kin): Promise<ChildReply> {
     try {
       if (begin.carries !== undefined) forwardHolds(packed, begin.carries);
-      const args = new ChildArgs(packed, (node, counters) => void this.casts.push({ node, counters }));
+      const args = new ChildArgs(packed, (node, counters) => {
+        this.casts.push({ node, counters });
+        kin?.add(node, counters);
+      });
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
         this.#stream = made as RowStream<unknown>;

@@ -5,10 +5,12 @@ import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@mu
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
+import { staysInOrder } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
 import type { ChildReply } from './child-request.ts';
 import { ChildRequest } from './child-request.ts';
 import { breakCycles } from './cycles.ts';
+import { Kin } from './kin.ts';
 import type { Parent } from './parents.ts';
 import { Parents } from './parents.ts';
 
@@ -86,7 +88,10 @@ export class Children {
     this.#parents.hold(parent, begin.holds);
     const request = new ChildRequest(begin, this.#codecFor(parent));
     parent.requests.set(begin.request, request);
-    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run));
+    // To confirm the end of a message could cost its actor the process.
+    const kin =
+      begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(parent.node, parent.counter);
+    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run, kin));
   }
 
   /** The job waits for this answer. Forgets the request if it is over afterwards. */

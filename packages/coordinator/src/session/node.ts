@@ -240,6 +240,11 @@ export class ClusterNode {
     this.#guarded.forget();
   }
 
+  /** Gives the session up, if there is one, and opens another. */
+  giveUp(why: string): void {
+    if (this.session.isOpen) this.#lose(new ClusterError('down', why, { node: this.name }));
+  }
+
   /** Ends the conversation permanently. The guardian ends running jobs. */
   close(reason: string): void {
     this.#dialler.stop();

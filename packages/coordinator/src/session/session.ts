@@ -196,12 +196,14 @@ export class Session {
 
   /**
    * Resolves when a job that was cast here cannot run any more: the node has confirmed that nothing of it is left, or
-   * the session was lost and the lease has expired. It does not end running jobs.
+   * the session was lost and the lease has expired. Only with `kills` does it end a running job. `grace`: how long a job that was told to
+   * end may take for that.
    */
-  async whenSurelyDead(counter: number): Promise<void> {
-    await this.casts.whenOver(counter);
+  async whenSurelyDead(counter: number, grace = 0, kills = false): Promise<void> {
+    if (kills) this.casts.forget(counter);
+    else await this.casts.whenOver(counter);
     // The end of a job can arrive before its last process is gone. The answer to this kill arrives after that.
-    if (this.isOpen && this.#surelyDead.isCurrent(counter)) await this.#kills.kill([counter], 0, true);
+    if (this.isOpen && this.#surelyDead.isCurrent(counter)) await this.#kills.kill([counter], grace, true);
     await this.#surelyDead.when(counter);
   }
 
@@ -212,6 +214,11 @@ export class Session {
   /** Whether the node has accepted the session, whatever its link does. */
   get isOpen(): boolean {
     return this.#state.is === 'open';
+  }
+
+  /** After this time without a renewal, the jobs of the open session are dead. 0: there is none. */
+  get bound(): number {
+    return this.#state.is === 'open' ? this.#state.bound : 0;
   }
 
   /** Whether there is a link that is not known to be broken. */

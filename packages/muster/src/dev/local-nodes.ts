@@ -68,6 +68,7 @@ export class LocalNodes {
 
   /** Nodes that run do not wait for a module that is being loaded. */
   async close(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
     const end = (): Promise<unknown> => Promise.all(this.#nodes.map((node) => node.close()));
     await end();
     await this.#loading?.catch(() => undefined);
@@ -87,14 +88,15 @@ export class LocalNodes {
   }
 
   async #startOne(at: number, dir: string): Promise<WorkerNode> {
-    const { jobs, secret, port, logs, tell } = this.#options;
+    const { jobs, secret, count, port, logs, tell } = this.#options;
     const id = `n${at + 1}`;
-    const listen = `ws://127.0.0.1:${port + at}`;
+    const addressOf = (index: number): string => `ws://127.0.0.1:${port + index}`;
+    const [listen, peers] = [addressOf(at), Array.from({ length: count }, (_, index) => addressOf(index))];
     const note = (event: string, facts: object): void => {
       if (event === 'exit') tell(jobError(id, facts as Failure));
     };
     try {
-      const own = { id, listen, dataDir: join(dir, id), log: logOf(id, tell), note };
+      const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note };
       const node = await startNode({ ...own, jobs, secret, ...(logs && { logs }) });
       void node.closed.then((failure) => {
         this.#ended = true;

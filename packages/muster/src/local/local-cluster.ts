@@ -157,6 +157,7 @@ class LocalNodes {
   /** Resolves with their addresses when all are ready. `output`: whether to show what jobs print. */
   async ready(output: boolean): Promise<string[]> {
     const addresses = await Promise.all(this.#nodes.map(ready));
+    for (const node of this.#nodes) node.meet(addresses);
     // What a node prints before it fails to start is part of the error.
     if (output) for (const node of this.#nodes) node.show(print);
     return addresses;
@@ -168,6 +169,7 @@ class LocalNodes {
   }
 
   async #stop(): Promise<void> {
+    await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
     await Promise.all(this.#nodes.map((node) => node.stop()));
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
   }
@@ -204,6 +206,8 @@ function argsOf({
   return [
     '--log-level',
     'warn',
+    '--peers',
+    'parent',
     ...(inline ? ['--inline'] : []),
     ...(env === undefined ? [] : ['--env', env.join() || 'none']),
     // The command splits them at spaces.

@@ -24,7 +24,7 @@ function end(): void {
 
 // Process managers send their signals to this process as well, whose jobs the service may still wait for.
 ignoreSignals();
-process.on('message', drain);
+process.on('message', (order) => order === 'end' && drain());
 if (process.connected) {
   process.on('disconnect', end);
   await import('../bin/muster-worker.ts');

@@ -51,6 +51,7 @@ const mostText = 4_000;
 /** Milliseconds that a node has to end by itself before it is asked again, and before it is killed. */
 const patience = 1_000;
 const lastPatience = 5_000;
+const leavingPatience = 3_000;
 
 /** A `muster-worker` in a process of its own that ends with this one, and what it has told so far. */
 export class NodeProcess {
@@ -135,6 +136,20 @@ export class NodeProcess {
   /** It keeps this process alive no more, until it is stopped. */
   unref(): void {
     for (const held of this.#holding) held.unref();
+  }
+
+  /** For a node that was started with `--peers parent`. */
+  meet(peers: readonly string[]): void {
+    if (this.#child.connected) this.#child.send({ do: 'peers', peers }, () => undefined);
+  }
+
+  /** Lets such a node give its queued jobs back, while the others still run. */
+  async leaveQueues(): Promise<void> {
+    if (this.#address === '' || !this.#child.connected) return;
+    for (const held of this.#holding) held.ref();
+    const left = new Promise((resolve) => this.#child.once('message', resolve));
+    this.#child.send({ do: 'leave-queues' }, () => undefined);
+    await Promise.race([left, this.#closed, sleep(leavingPatience, 'late', { ref: false })]);
   }
 
   /** Ends it, and everything that it has started. */

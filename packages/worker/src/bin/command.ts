@@ -52,6 +52,7 @@ async function obey(signals: Signals): Promise<void> {
   const terminal = new Terminal();
   const node = await start(options, lines);
   obeySignals(signals, { node, lines, terminal, options }); // Set before the ready message, because its reader may end the node at once.
+  obeyParent(node, options);
   const { id, address, incarnation, jobs, health, metricsUrl: metrics } = node;
   const places = [
     ...(health === undefined ? [] : [`its health at ${health}`]),
@@ -95,10 +96,27 @@ async function start(options: WorkerOptions, lines: LineStream): Promise<WorkerN
     ...nodeOptions(options),
     ...(options.snapshots?.endsWith('.json') && { snapshots: readStoreFile('snapshots', options.snapshots) }),
     ...(options.logs?.endsWith('.json') && { logs: readStoreFile('logs', options.logs) }),
+    ...(hasParent(options) && { peers: new Promise((resolve) => fromParent('peers', resolve)) }),
     secret,
     log,
     ...(json && { note: (event, facts) => say({ options, lines }, event, facts, '') }),
   });
+}
+
+/** `Cluster.local` knows the addresses of its nodes only when all have started. */
+function hasParent({ peers }: WorkerOptions): boolean {
+  return peers === 'parent' && process.send !== undefined;
+}
+
+function fromParent(order: 'peers' | 'leave-queues', obey: (peers: readonly string[]) => void): void {
+  process.on('message', (message: { readonly do?: string; readonly peers?: readonly string[] }) => {
+    if (message.do === order) obey(message.peers ?? []);
+  });
+}
+
+function obeyParent(node: WorkerNode, options: WorkerOptions): void {
+  const answer = (): void => void process.send?.('left-queues', () => undefined);
+  if (hasParent(options)) fromParent('leave-queues', () => void node.leaveQueues().then(answer));
 }
 
 /** Logs warnings of the process. Otherwise Node would print them between the lines of the log. */
@@ -200,6 +218,7 @@ const spellings: Readonly<Record<string, string>> = {
   health: '--health-port',
   metrics: '--metrics-port',
   labels: '--label',
+  runnerTls: '--runner-cert',
 };
 
 function say(

@@ -38,6 +38,8 @@ export function nodeOptions(options: WorkerOptions): NodeOptions {
     ...(health && { health }),
     ...(metrics && { metrics }),
     ...(tls && { tls }),
+    ...(options.peers !== undefined && { peers: options.peers }),
+    ...(options.runnerTls && { runnerTls: options.runnerTls }),
     pool: {
       ...(executors !== undefined && { limits: { executors } }),
       ...(spares !== undefined && { spares }),

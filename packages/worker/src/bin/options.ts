@@ -22,6 +22,8 @@ export const usage = `muster-worker: runs a worker node of Muster.
   --advertise A,B      other host:port under which the node can be dialled, for proxies and port mappings
   --dial HOST:PORT     connects to a service that cannot reach this node, where it accepts nodes (accept of connect); may be
                        repeated. A name with several addresses stands for as many services
+  --peers NODES        the nodes of the cluster, needed if the jobs module has a queue: addresses separated by commas,
+                       file:PATH, dns:NAME or dns:NAME:PORT, as services have them; none for a single node
   --label NAME=VALUE   describes the node to coordinators, for example zone=a; may be repeated
   --health-port PORT   answers GET /healthz, /readyz and /metrics on loopback; HOST:PORT answers the first two for other
                        machines; 0 takes a free port
@@ -52,6 +54,8 @@ export const usage = `muster-worker: runs a worker node of Muster.
   --tls-cert FILE      the node's certificate, whose subject has CN=NAME and OU=worker. Renewed files are found by themselves
   --tls-key FILE       the key of that certificate (protected as --secret)
   --tls-pin PIN        accepts only this key from the other side (sha256/…); may be repeated (default: any key)
+  --runner-cert FILE   with TLS and a queue: the certificate with which the node reaches the queue; it has OU=coordinator
+  --runner-key FILE    the key of that certificate (protected as --secret)
   --plaintext          allows connections from other machines without encryption
   --json               prints JSON lines: the node's history on standard output, and the log on standard error
   --json-fd N          writes both to this open file descriptor instead, apart from what jobs and tracers print
@@ -67,6 +71,8 @@ export interface WorkerOptions {
   readonly listen: string;
   readonly advertise: readonly string[];
   readonly dial: readonly string[];
+  readonly peers: string | undefined;
+  readonly runnerTls: Pick<TlsOptions, 'cert' | 'key'> | undefined;
   readonly dataDir: string;
   readonly snapshots: string | undefined;
   readonly logs: string | undefined;
@@ -116,6 +122,8 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
     listen: values.listen ?? `${tls ? 'wss' : 'ws'}://127.0.0.1:0`,
     advertise: values.advertise?.split(',') ?? [],
     dial: values.dial ?? [],
+    peers: values.peers,
+    runnerTls: runnerCertificate(values),
     dataDir: values['data-dir'] ?? `.muster/${id}`,
     snapshots: storePath('snapshots', values.snapshots),
     logs: storePath('logs', values.logs),
@@ -154,6 +162,7 @@ function parse(argv: readonly string[]) {
       listen: text,
       advertise: text,
       dial: texts,
+      peers: text,
       'data-dir': text,
       snapshots: text,
       logs: text,
@@ -176,6 +185,8 @@ function parse(argv: readonly string[]) {
       'tls-cert': text,
       'tls-key': text,
       'tls-pin': texts,
+      'runner-cert': text,
+      'runner-key': text,
       plaintext: flag,
       json: flag,
       'json-fd': text,
@@ -211,6 +222,13 @@ function certificates(values: ReturnType<typeof parse>['values']): TlsOptions | 
   if (cert === undefined) throw badUsage('--tls-cert is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
   if (key === undefined) throw badUsage('--tls-key is missing; TLS needs --tls-ca, --tls-cert and --tls-key.');
   return { ca, cert, key, ...(pins && { pins }) };
+}
+
+function runnerCertificate(values: ReturnType<typeof parse>['values']): WorkerOptions['runnerTls'] {
+  const { 'runner-cert': cert, 'runner-key': key } = values;
+  if (cert === undefined && key === undefined) return undefined;
+  if (cert === undefined || key === undefined) throw badUsage('--runner-cert and --runner-key need each other.');
+  return { cert, key };
 }
 
 function lane(text: string): [string, { concurrency: number; queue?: number }] {

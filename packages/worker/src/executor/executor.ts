@@ -156,6 +156,8 @@ export interface Executor {
   readonly steps?: number;
   /** The same for the jobs that were not aborted. */
   readonly progress?: number;
+  /** The reference of its latest task. Absent: it does not know. */
+  readonly lastRef?: string;
   /** Absent: it is of the agent's own build. */
   understands?(capability: Capability): boolean;
   run(task: Task, events: ExecutorEvents): void;
@@ -262,6 +264,11 @@ export interface Executors {
   whenReplaced?(executor: Executor, move: () => void): () => void;
   /** The executor takes no new task, and ends with its last one that was not aborted. */
   replace?(executor: Executor, why: string): void;
+  /**
+   * Calls `then` when the released job of an exclusive executor has left nothing behind, or the executor is gone with what it has. Absent:
+   * jobs leave nothing.
+   */
+  whenClean?(executor: Executor, then: () => void): void;
   /** The incarnation has ended. Its shared executors, which are unused or killed by now, are replaced. */
   retire(incarnation: string): void;
   /**

@@ -72,7 +72,7 @@ export interface RuntimeOptions {
 
 /** Checks whether a job has left something behind. The optional functions are only needed if anyone uses the result. */
 export type LeftoverChecker = Pick<LeftoverCheck, 'check'> &
-  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended' | 'watchWork'>>;
+  Partial<Pick<LeftoverCheck, 'keeping' | 'hasConnections' | 'ended' | 'watchWork' | 'hasPrograms' | 'endPrograms'>>;
 
 /** After this number of turns, promises of a single running stream are no longer tracked. */
 const maxTrackedTurns = 8;
@@ -288,7 +288,11 @@ export class Runtime implements Host, Tenants, Crowd {
 
   release(task: RunningTask, then: () => void): void {
     const isRefused = task.hasFailed && lackedValues.has(task.context);
-    this.#heldObjects.end(task.id, task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed', then);
+    const how = task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed';
+    // A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs.
+    if (!task.alone && this.#quiet.hasPrograms?.(task) === true && task.context.queued !== undefined)
+      this.#quiet.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
+    else this.#heldObjects.end(task.id, how, then);
   }
 
   ended(task: RunningTask): void {

@@ -1,5 +1,5 @@
-import type { Trace } from '@muster/rexi';
-import { ClusterError } from '@muster/rexi';
+import type { Queued, QueuedPart, Trace } from '@muster/rexi';
+import { ClusterError, isQueuedPart, queuedOf } from '@muster/rexi';
 import type { MessageContext } from '../actor/actor.ts';
 import type { JobContext, JobShard, JobStore } from '../job/context.ts';
 import { TaskCluster } from '../nested/task-cluster.ts';
@@ -35,6 +35,7 @@ export class TaskContext implements MessageContext<unknown> {
   readonly #task: HostedTask;
   readonly #packedShard: Uint8Array;
   #part: JobPart | undefined;
+  #queued: Queued | undefined;
   #controller: AbortController | undefined;
   #aborted: Error | undefined;
   #store: JobStore | undefined;
@@ -71,6 +72,11 @@ export class TaskContext implements MessageContext<unknown> {
 
   get part(): unknown {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.part;
+  }
+
+  get queued(): Queued | undefined {
+    if (!isQueuedPart(this.#packedShard)) return undefined;
+    return (this.#queued ??= queuedOf(this.#task.host.codec.unpack(this.#packedShard) as QueuedPart));
   }
 
   get startAfter(): unknown {

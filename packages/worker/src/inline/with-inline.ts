@@ -66,6 +66,11 @@ export class WithInline implements Executors {
     this.#others.replace?.(executor, why);
   }
 
+  whenClean(executor: Executor, then: () => void): void {
+    if (this.#others.whenClean === undefined) then();
+    else this.#others.whenClean(executor, then);
+  }
+
   retire(incarnation: string): void {
     this.#others.retire(incarnation);
   }

@@ -1,4 +1,4 @@
-import type { Trace } from '@muster/rexi';
+import type { Queued, Trace } from '@muster/rexi';
 import type { KeyLike, ObjectRef } from '@muster/store';
 import type { ClusterOfJob } from './cluster.ts';
 
@@ -52,6 +52,8 @@ export interface JobContext<Jobs = any> {
   readonly shard: JobShard | undefined;
   /** The job's own value, if the caller gave a list of `parts`. */
   readonly part: unknown;
+  /** Which job of which queue this is, and which attempt. Undefined: it was called. */
+  readonly queued?: Queued | undefined;
   /** In a `resumable` job, the last row that the caller has: continue after it. Undefined: start at the beginning. */
   readonly startAfter: unknown;
   /** How many elements of the groups' keys the caller asks for; `partials` uses it. Undefined: all. */

@@ -48,7 +48,9 @@ const maxNameBytes = 128;
  */
 export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap<string, LoadedJob> {
   const table = new Map<string, LoadedJob>();
-  for (const [name, exported] of exportsOf(namespace)) {
+  const exports = exportsOf(namespace);
+  for (const [name, exported] of exports) if (isQueue(exported)) exported[queueMark](name, namesOfJobs(exports));
+  for (const [name, exported] of exports) {
     for (const described of describe(name, exported, files)) {
       if (table.has(described.name)) throw bad(`Two jobs have the name "${described.name}"; rename one.`);
       table.set(described.name, described);
@@ -57,6 +59,19 @@ export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap
   if (table.size === 0)
     throw bad('The jobs module exports no jobs; export async functions or async generators by name.');
   return table;
+}
+
+/** A registered symbol, since queues are of a package that nodes do not load. */
+const queueMark: unique symbol = Symbol.for('muster.queue');
+
+/** A queue learns its name and the jobs that it may run. */
+function isQueue(value: unknown): value is { [queueMark](name: string, jobs: readonly string[]): void } {
+  return isActor(value) && queueMark in value;
+}
+
+function namesOfJobs(exports: readonly [string, unknown][]): string[] {
+  const isRun = (value: unknown): boolean => isJob(value) || (typeof value === 'function' && !isClass(value));
+  return exports.flatMap(([name, exported]) => (isRun(exported) ? name : []));
 }
 
 function exportsOf(namespace: object): [string, unknown][] {

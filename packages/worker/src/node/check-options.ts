@@ -38,6 +38,7 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
         `The connection to ${service} is not encrypted; use certificates, or add --plaintext if the network is trusted.`,
       );
   }
+  checkPeers(options.peers, tls !== undefined);
   const flaw = flawOf(options.labels ?? {});
   if (flaw !== undefined) throw bad('labels', flaw);
   if (listen.startsWith('memory:')) return;
@@ -61,6 +62,17 @@ export function checkOptions({ id, listen, advertise = [], dial = [], plaintext,
       'listen',
       `${listen} can be reached from other machines and is not encrypted; use wss:// with certificates, listen on 127.0.0.1, or add --plaintext if the network is trusted.`,
     );
+  }
+}
+
+function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
+  if (peers === undefined || peers instanceof Promise) return;
+  if (typeof peers === 'string' && /^(?:none|file:.+|dns:(?:\/\/[^/]+\/)?[^/:]+(?::\d+)?)$/.test(peers)) return;
+  const scheme = isSecure ? 'wss' : 'ws';
+  for (const peer of typeof peers === 'string' ? peers.split(',') : peers) {
+    const [, its, authority = ''] = /^(wss?):\/\/([^/]+)\/?$/.exec(peer) ?? [];
+    if (its !== scheme || !isAuthority(authority, 1))
+      throw bad('peers', `"${peer}" must be ${scheme}://HOST:PORT; or give dns:NAME:PORT, file:PATH or none.`);
   }
 }
 

@@ -23,6 +23,14 @@ export interface NodeOptions {
    * several addresses stands for as many services. Default: none.
    */
   readonly dial?: readonly string[];
+  /**
+   * The nodes of the cluster, which a node needs if its jobs module has a queue: their addresses, a text as for `--nodes` such as
+   * `dns:nodes.example.org:7101` or `file:PATH`, or `none` for a single node. A promise is for addresses that are known only later. Default:
+   * a node with a queue does not start.
+   */
+  readonly peers?: string | readonly string[] | Promise<readonly string[]>;
+  /** With `tls` and a queue: a certificate with OU=coordinator and its key, with which the node's runner connects. Default: none. */
+  readonly runnerTls?: Pick<TlsOptions, 'cert' | 'key'>;
   /** The cluster secret, at least 16 bytes. Strings are encoded as UTF-8 without surrounding white space. */
   readonly secret: string | Uint8Array;
   /**

@@ -37,6 +37,11 @@ export interface WorkerNode {
    * time shortens the first one.
    */
   drain(ms?: number): Promise<void>;
+  /**
+   * Kills the node's queued jobs, gives them back to their queues, and takes no more. `close` does so too. Call it first for all nodes that
+   * close together, so that each can still reach the queues.
+   */
+  leaveQueues(): Promise<void>;
   /** Ends links, jobs and executors at once. Resolves when no process of the node is left. May be called twice. */
   close(): Promise<void>;
   /**
@@ -69,6 +74,7 @@ export async function startNode(options: NodeOptions): Promise<WorkerNode> {
     metrics: () => tree.metrics(),
     reloadTls: async () => listener.reload?.(),
     drain: (ms = constants.drain) => tree.drain(ms),
+    leaveQueues: () => tree.leaveQueues(),
     close: () => tree.close(),
     closed: tree.ended,
   };

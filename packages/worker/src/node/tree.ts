@@ -49,6 +49,7 @@ import { Polling } from './jobs/polling.ts';
 import { Objects } from './objects.ts';
 import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
+import { QueueRunner } from './queue-runner.ts';
 import type { Shell } from './requests/requested-node.ts';
 import { PoolWatch } from './health/pool-watch.ts';
 
@@ -77,9 +78,12 @@ export class NodeTree {
   readonly #watch: LaneWatch;
   readonly #log: Log;
   readonly #registry: Registry = new Registry();
+  readonly #runner: QueueRunner;
   #services: DialledServices | undefined;
   #supervisor!: Supervisor;
   #up = false;
+  #isDraining = false;
+  #isClosing = false;
 
   private constructor(options: NodeOptions) {
     const { clock = systemClock, entropy = systemEntropy, transport } = options.seams ?? {};
@@ -103,6 +107,8 @@ export class NodeTree {
     observeProcess(this.#registry);
     this.constants = tableOf(options.constants);
     this.identity = newIdentity('worker', options.id, entropy);
+    const runner = (this.#runner = new QueueRunner(options, { clock, constants: this.constants, log: this.#log }));
+    this.#registry.observed('muster_queue_unreachable_seconds', () => runner.unreachable);
   }
 
   /** @throws ClusterError the reason why a part could not be started */
@@ -129,12 +135,17 @@ export class NodeTree {
 
   /** Resolves when no part is left. With an error: the node had to stop because of a failure. */
   get ended(): Promise<ClusterError | undefined> {
-    return this.#supervisor.ended.then(failureOf);
+    return this.#supervisor.ended.then(async (end) => (await this.#runner.close(), failureOf(end)));
   }
 
   async drain(ms: number): Promise<void> {
     this.#log.write('info', 'the node drains', { ms, running: this.agent.jobs.all.length });
-    await this.agent.drain(ms);
+    const until = this.#clock.now() + ms;
+    this.#isDraining = true;
+    // A draining agent refuses messages, also those that report to a queue on this node.
+    const finishing = this.#runner.finish(ms);
+    if (finishing !== undefined) await finishing;
+    if (!this.#isClosing) await this.agent.drain(finishing ? Math.max(0, until - this.#clock.now()) : ms);
     await this.close();
   }
 
@@ -150,11 +161,19 @@ export class NodeTree {
     await this.#addLanes();
     this.agent.announceJobs();
     this.agent.jobs.actors.renew();
+    await this.#runner.reloaded(this.executors.jobs);
     this.#warnOfLimits?.();
     this.#log.write('info', 'the jobs module was reloaded', { jobs: shownJobs(this.executors.jobs.keys()) });
   }
 
+  async leaveQueues(): Promise<void> {
+    await this.#runner.close();
+  }
+
   async close(): Promise<void> {
+    this.#isClosing = true;
+    const leaving = this.#runner.close();
+    if (leaving !== undefined) await leaving;
     await this.#supervisor.close();
   }
 
@@ -167,6 +186,7 @@ export class NodeTree {
     }
     this.#up = true;
     const { address } = this.listener;
+    this.#runner.start(address, this.executors.jobs);
     const [cgroups, memoryCgroups] = [parentOfGroups() !== undefined, parentOfMemoryGroups() !== undefined];
     const jobs = shownJobs(this.executors.jobs.keys()).length;
     this.#log.write('info', 'the node takes casts', { address, jobs, cgroups, memoryCgroups });
@@ -214,12 +234,13 @@ export class NodeTree {
       phase: this.#phase,
       trouble: this.#up && this.executors.trouble !== undefined ? 'No executor can be started.' : undefined,
       allLanesDown: this.#watch.isAllDown,
+      warnings: this.#runner.warnings,
     });
   }
 
   get #phase(): Phase {
     if (!this.#up) return 'starting';
-    return this.agent.jobs.admission.draining ? 'draining' : 'serving';
+    return this.#isDraining || this.agent.jobs.admission.draining ? 'draining' : 'serving';
   }
 
   async #startExecutors(): Promise<Running> {
@@ -269,6 +290,7 @@ export class NodeTree {
   }
 
   async #startLanes(): Promise<Running> {
+    await this.#runner.check(this.executors.jobs);
     const running = await this.#watch.start();
     this.#lanes.watch = this.#watch;
     await this.#addLanes();

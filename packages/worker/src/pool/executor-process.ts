@@ -54,6 +54,7 @@ export class ExecutorProcess implements PooledExecutor {
   used = false;
   steps = 0;
   progress = 0;
+  lastRef = '';
   #tree: ProcessTree;
   /** Undefined: only regular checks enforce its memory limit. */
   #memory: MemoryGroup | undefined;
@@ -137,6 +138,7 @@ export class ExecutorProcess implements PooledExecutor {
 
   run(task: Task, events: ExecutorEvents): void {
     this.used = true;
+    this.lastRef = task.ref;
     this.#events.set(task.id, events);
     this.#limitMemory(task);
     const alone = this.isolation === 'exclusive';

@@ -62,6 +62,8 @@ export class PoolSlot implements Slot {
   /** Callbacks of tasks that can continue in another executor. */
   readonly moves: Set<() => void> = new Set();
   verdict: Verdict | undefined;
+  /** Those who wait until nothing of its last job is left. */
+  awaited: (() => void)[] | undefined;
   idleSince = 0;
   /** When it must be idle after its latest job. Undefined: no timer watches that. */
   settlesBy: number | undefined;

@@ -249,6 +249,18 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (slot !== undefined && !slot.spoiled) this.#fit(slot, 'spoiled', why);
   }
 
+  whenClean(executor: Executor, then: () => void): void {
+    const slot = this.#bySlot.get(executor);
+    if (slot?.state.is === 'settling' || slot?.state.is === 'ending') (slot.awaited ??= []).push(then);
+    else then();
+  }
+
+  #cleaned(slot: PoolSlot): void {
+    const { awaited } = slot;
+    slot.awaited = undefined;
+    if (awaited !== undefined) for (const then of awaited) then();
+  }
+
   retire(incarnation: string): void {
     const error = this.#unavailable('The incarnation has ended.');
     this.#waiters.refuse(error, (wish) => wish.isolation === 'shared' && wish.incarnation === incarnation);
@@ -505,6 +517,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     if (spoiled) return this.#end(slot, 'a job has left something behind');
     if (verdict === 'forked' && this.#launcher.hasDescendants(executor as E))
       return this.#end(slot, 'a job has left processes behind');
+    this.#cleaned(slot);
     this.#makeSpare(slot);
   }
 
@@ -563,6 +576,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     this.#metrics.gone(slot);
     const executor = slot.executor as E;
     this.#bySlot.delete(executor);
+    this.#cleaned(slot);
     this.#launcher.clear(executor).catch((error: unknown) => this.#settings.warn(String(error)));
     for (const other of this.#slots) if (other.awaitsReplacement && other.state.is === 'shared') this.#replace(other);
     for (const wish of this.#waiters.wishes) this.#makeRoomForFresh(wish);

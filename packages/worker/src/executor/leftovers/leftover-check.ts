@@ -27,6 +27,9 @@ const retryDelaysMs = [1, 10, 50];
 /** The same while objects are being released. */
 const releaseMs = 10;
 
+/** The same while programs die. */
+const killedMs = 2;
+
 /** Time between two looks in ms: after a job or while something is suspect, and while only idle connections are left. */
 const lookMs = { soon: 100, idle: 1_000 };
 
@@ -175,6 +178,24 @@ export class LeftoverCheck {
     this.#isUnchecked ||= !isChecked;
     this.#received = undefined;
     this.#lookAfter(lookMs.soon);
+  }
+
+  hasPrograms(holder: Holder): boolean {
+    return this.#programs.hasStarted(holder);
+  }
+
+  /** Kills the programs that an ended job has started, and calls `then` when none is found any more. */
+  endPrograms(holder: Holder, then: () => void): void {
+    const { clock, found } = this.#options;
+    try {
+      if (this.#programs.kill(holder))
+        return void outside(() =>
+          clock.after(Math.max(killedMs, processes.viewPauseMs), () => this.endPrograms(holder, then)),
+        );
+    } catch {
+      found('the programs of a job cannot be ended');
+    }
+    then();
   }
 
   /** Returns a function that says what the only job has opened from now on, and has not closed. Empty: nothing. */

@@ -96,7 +96,7 @@ export class Programs {
     const ended = [...this.#starters].filter(([, holder]) => holder.isOver);
     if (ended.length === 0 && !isIdle) return undefined;
     try {
-      const holders = this.#holders();
+      const holders = [...this.#holders().values()];
       const at = holders.findIndex((holder) => holder?.isOver ?? isIdle);
       if (at >= 0) return `${holders[at]?.title ?? 'a job'} left a program behind`;
     } catch {
@@ -111,8 +111,25 @@ export class Programs {
     return [...this.#starters.values()].some(({ isOver }) => isOver);
   }
 
+  hasStarted(holder: Holder): boolean {
+    return this.#numbers.has(holder);
+  }
+
+  /** Kills the programs of a holder. Returns whether there were any. @throws if they cannot be listed */
+  kill(holder: Holder): boolean {
+    const pids = [...this.#holders()].flatMap(([pid, its]) => (its === holder ? pid : []));
+    for (const pid of pids) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+      }
+    }
+    return pids.length > 0;
+  }
+
   /** The holder of each running descendant. Servers overwrite their environment, so their parent counts first. */
-  #holders(): (Holder | undefined)[] {
+  #holders(): Map<number, Holder | undefined> {
     const view = processes.view();
     const known = new Map<number, Holder>();
     const children = new Map(this.#children);
@@ -121,11 +138,12 @@ export class Programs {
     if (ofThreads !== undefined) for (const pid of view.childrenOfThreads()) children.set(pid, ofThreads);
     for (const [child, holder] of children)
       for (const pid of [child, ...view.descendantsOf(child)]) known.set(pid, holder);
-    return this.#options.descendants(view).flatMap((pid) => {
+    const found = this.#options.descendants(view).flatMap((pid) => {
       const holder = known.get(pid) ?? this.#starters.get(view.numberIn(pid, starterName) ?? 0);
       // One that has ended since it was listed has no environment any more.
-      return holder === undefined && view.hasEnded(pid) ? [] : [holder];
+      return holder === undefined && view.hasEnded(pid) ? [] : [[pid, holder] as const];
     });
+    return new Map(found);
   }
 
   #numberOf(holder: Holder): number {

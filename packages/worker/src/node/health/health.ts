@@ -8,13 +8,15 @@ export interface HealthFacts {
   readonly trouble?: string | undefined;
   /** Whether there are lanes and all of them are down. */
   readonly allLanesDown?: boolean | undefined;
+  /** What is wrong although the node accepts jobs. */
+  readonly warnings?: readonly string[] | undefined;
 }
 
 /** The health of a node. */
 export interface Health {
   /** Whether it accepts new jobs. */
   readonly ready: boolean;
-  /** Why it does not. */
+  /** Why it does not, and what else is wrong. */
   readonly why: readonly string[];
 }
 
@@ -25,8 +27,8 @@ const phases: Readonly<Record<Phase, readonly string[]>> = {
 };
 
 /** Decides from the state of the parts. */
-export function healthOf({ phase, trouble, allLanesDown = false }: HealthFacts): Health {
+export function healthOf({ phase, trouble, allLanesDown = false, warnings = [] }: HealthFacts): Health {
   const troubles = trouble === undefined ? [] : [trouble];
   const why = [...phases[phase], ...troubles, ...(allLanesDown ? ['All lanes are down.'] : [])];
-  return { ready: why.length === 0, why };
+  return { ready: why.length === 0, why: [...why, ...warnings] };
 }

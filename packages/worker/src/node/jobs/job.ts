@@ -1,4 +1,5 @@
 import type { ErrorCode, Timer } from '@muster/rexi';
+import { isQueuedPart, runsAlone } from '@muster/rexi';
 import type { Executor, Isolation, JobEntry, Task, Totals } from '../../executor/executor.ts';
 import type { JobLimits } from '../../job/limits.ts';
 import { limitsProcess } from '../../job/limits.ts';
@@ -160,8 +161,9 @@ export function releaseSlot(job: Job): void {
   job.slot = undefined;
 }
 
-/** Limits of a process cannot be enforced inside the agent. */
-export function isolationOf({ entry: { isolation }, limits }: Job): Isolation {
+/** Limits of a process cannot be enforced inside the agent, and a queued job must be one that can be killed. */
+export function isolationOf({ entry: { isolation }, limits, task }: Job): Isolation {
+  if (isolation !== 'exclusive' && isQueuedPart(task.shard)) return runsAlone(task.shard) ? 'exclusive' : 'shared';
   return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
 }
 

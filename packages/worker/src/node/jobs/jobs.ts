@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Last, Message, Reply } from '@muster/rexi';
-import { ClusterError, ValueCodec } from '@muster/rexi';
+import { ClusterError, isQueuedPart, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import type { Turn } from '../../actor/live-actor.ts';
@@ -240,9 +240,32 @@ export class Jobs {
   reply(job: Job, message: Reply | Last, keys: readonly string[]): void {
     if (job.state !== 'dying') this.limiter.allows(job, { bytes: message.value.length });
     if (job.state !== 'dying') this.outlets.flush(job);
+    if (isQueuedPart(job.task.shard) && job.state !== 'dying' && job.executor?.isolation === 'exclusive')
+      return this.#replyWhenClean(job, job.executor, message, keys);
     if (job.state !== 'dying' && this.send(job, message)) this.port.adopt(job.session, keys);
     if (this.table.count(job.session) === 1) this.port.hurry(job.session);
     this.finish(job);
+  }
+
+  /** The next job of its key may start as soon as its runner has the value. */
+  #replyWhenClean(job: Job, executor: Executor, message: Reply | Last, keys: readonly string[]): void {
+    const { session, counter, task } = job;
+    const send = (): void => {
+      try {
+        this.port.send(session, message);
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        this.exits.send(session, counter, task, {
+          code: 'not_serializable',
+          detail: 'message',
+          message: error.message,
+        });
+      }
+    };
+    this.port.adopt(session, keys);
+    this.finish(job);
+    if (this.executors.whenClean === undefined) send();
+    else this.executors.whenClean(executor, send);
   }
 
   /** Reports the failure. Nothing of the job runs any more. */

@@ -1,4 +1,5 @@
 import type { ErrorCode, Kill } from '@muster/rexi';
+import { formatRef } from '@muster/rexi';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
 import { hasBegun } from './job.ts';
@@ -78,7 +79,19 @@ export class Kills {
       } else if (!admission.late.drop(session, counter)) own.counters.killed(counter);
       if (by === undefined) port.forget(session, counter);
     }
-    return Promise.all(dying);
+    const ended = Promise.all(dying);
+    if (confirm === 0 || this.#jobs.executors.whenClean === undefined) return ended;
+    return ended.then(() => this.#leftovers(session, counters));
+  }
+
+  /** Resolves when these jobs, which have ended, have nothing left in a process of their own. */
+  #leftovers({ incarnation }: Session, counters: readonly number[]): Promise<unknown> {
+    const { executors } = this.#jobs;
+    const refs = new Set(counters.map((counter) => formatRef({ incarnation, counter })));
+    const used = (executors.processes?.all ?? []).filter(
+      ({ executor }) => executor.isolation === 'exclusive' && refs.has(executor.lastRef ?? ''),
+    );
+    return Promise.all(used.map(({ executor }) => new Promise<void>((then) => executors.whenClean?.(executor, then))));
   }
 
   /** Kills jobs for an operator. Their coordinator gets `reason`. Resolves when their processes are gone. */

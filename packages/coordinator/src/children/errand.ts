@@ -1,0 +1,192 @@
+import { ClusterError, pause } from '@muster/base';
+import type { Exit, Rows } from '@muster/rexi';
+import { rowsName } from '@muster/rexi';
+import type { Coordinator } from '../hub/coordinator.ts';
+import type { Incarnation } from '../hub/incarnation.ts';
+import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
+import type { CastHandler } from '../session/casts.ts';
+import type { ClusterNode } from '../session/node.ts';
+import { Ancestor, Kin } from './kin.ts';
+
+export interface ErrandSpec {
+  readonly node: string;
+  readonly job: string;
+  /** Packed. They have no owned or borrowed objects. */
+  readonly args: Uint8Array;
+  /** What the job is told about itself. */
+  readonly part: unknown;
+  /** Milliseconds, which the node enforces. Undefined: none. */
+  readonly timeout: number | undefined;
+  /** Bytes of all rows of a generator. */
+  readonly maxBytes: number;
+}
+
+/** The value of a generator is the list of its rows. `unsent`: no node has got the job. */
+export type ErrandEnd =
+  | { readonly is: 'value'; readonly value: unknown }
+  | { readonly is: 'error' | 'unsent'; readonly error: ClusterError }
+  | { readonly is: 'killed' };
+
+export interface ErrandEvents {
+  /** Packed. */
+  progress(value: Uint8Array): void;
+  /** Called once and in a later turn, when nothing runs any more of the job and of those that it has asked for. */
+  ended(end: ErrandEnd): void;
+}
+
+/** The coordinators of cluster handles, for runners of queues. */
+export const coordinatorOf: WeakMap<object, Coordinator> = new WeakMap();
+
+const killed: ErrandEnd = { is: 'killed' };
+
+/** Runs single jobs at named nodes, and answers for their death. It never repeats one. */
+export class Errands {
+  readonly #coordinator: Coordinator;
+
+  constructor(cluster: object) {
+    this.#coordinator = coordinatorOf.get(cluster) as Coordinator;
+  }
+
+  /** The longest time after which a node of this handle has killed the jobs of a session that nobody renews. 0: none is up. */
+  get bound(): number {
+    return Math.max(0, ...(this.#coordinator.incarnation?.nodes ?? []).map(({ session }) => session.bound));
+  }
+
+  /** @throws ClusterError `closed` */
+  run(spec: ErrandSpec, events: ErrandEvents): Errand {
+    return new Errand(this.#coordinator.current(), spec, events);
+  }
+}
+
+/** One cast without a request around it. A job that returns and has asked for nothing costs its cast and its reply. */
+export class Errand extends Ancestor implements CastHandler {
+  readonly #incarnation: Incarnation;
+  readonly #spec: ErrandSpec;
+  readonly #events: ErrandEvents;
+  #node: ClusterNode | undefined;
+  #session = 0;
+  #counter = 0;
+  #kin: Kin | undefined;
+  #rows: unknown[] | undefined;
+  #bytes = 0;
+  #isEnding = false;
+  /** Whether the job itself may still run. */
+  #mayRun = false;
+
+  constructor(incarnation: Incarnation, spec: ErrandSpec, events: ErrandEvents) {
+    super();
+    this.#incarnation = incarnation;
+    this.#spec = spec;
+    this.#events = events;
+    this.#cast(spec.job);
+  }
+
+  /** The job gets its signal and the usual grace. */
+  kill(): void {
+    this.#end(killed);
+  }
+
+  /** Gives up the sessions in which a kill is not confirmed yet. Nobody renews them then, so their nodes' leases end the jobs. */
+  abandon(): void {
+    const own = this.#mayRun && this.#node?.session.number === this.#session ? [this.#node] : [];
+    for (const node of [...own, ...(this.#kin?.nodes ?? [])]) node.giveUp('It has not confirmed a kill in time.');
+  }
+
+  kin(): Kin {
+    return (this.#kin ??= new Kin(this.#incarnation.constants.killGrace));
+  }
+
+  #cast(job: string): void {
+    const { guardian, codec, clock } = this.#incarnation;
+    const { args, part, timeout = Infinity } = this.#spec;
+    const node = this.#incarnation.node(this.#spec.node);
+    const unsent = (error: unknown): void => this.#end({ is: 'unsent', error: asClusterError(error, job) });
+    if (this.#isEnding) return;
+    if (node?.takesJobs !== true) return unsent(this.#incarnation.unreachable(this.#spec.node, job));
+    // No job is cast before the guardian knows of it.
+    if (!guardian.has(1)) return void guardian.reserve(1).then(() => this.#cast(job), unsent);
+    try {
+      const cast = { job, args, priority: 128, deadline: clock.now() + timeout };
+      this.#counter = node.session.cast(cast, [{ shard: codec.pack(part), handler: this }])[0] ?? 0;
+      this.#node = node;
+      this.#session = node.session.number;
+      this.#mayRun = true;
+    } catch (error) {
+      this.#end({ is: 'error', error: asClusterError(error, job) });
+    }
+  }
+
+  progress(value: Uint8Array): void {
+    this.#events.progress(value);
+  }
+
+  value(bytes: Uint8Array): void {
+    this.#returned(this.#incarnation.codec.unpack(bytes));
+  }
+
+  init(): void {
+    const { windowRows: rows, windowBytes: bytes } = this.#incarnation.constants;
+    this.#rows = [];
+    this.#node?.session.send({ type: 'stream-start', counter: this.#counter, rows, bytes });
+  }
+
+  rows({ count, batch }: Rows): void {
+    const { job, maxBytes } = this.#spec;
+    const rows = (this.#rows ??= []);
+    this.#bytes += batch.length;
+    if (this.#bytes > maxBytes) {
+      const text = `The rows of the job exceed ${maxBytes} bytes; store them, and yield or return their key.`;
+      return this.#end({ is: 'error', error: new ClusterError('not_serializable', text, { job }) });
+    }
+    for (const row of this.#incarnation.codec.unpackRows(batch, count)) rows.push(row);
+    this.#node?.session.send({ type: 'ack', counter: this.#counter, rows: rows.length, bytes: this.#bytes });
+  }
+
+  last(): void {
+    this.#returned(this.#rows ?? []);
+  }
+
+  exit(exit: Exit): void {
+    const { job, node } = this.#spec;
+    const error = exitError(exit, { job, node }, { codec: this.#incarnation.codec, known: [] });
+    if (this.#rows !== undefined || this.#kin !== undefined || !givesRows(error))
+      return this.#end({ is: 'error', error });
+    // Its function did not show that it gives rows. None was computed.
+    this.#rows = [];
+    this.#cast(rowsName(job));
+  }
+
+  down(error: ClusterError): void {
+    this.#end({ is: 'error', error });
+  }
+
+  /** The node holds the value of a queued job back until what that has left behind is dead. */
+  #returned(value: unknown): void {
+    this.#mayRun = false;
+    if (this.#kin !== undefined) return this.#end({ is: 'value', value });
+    this.#isEnding = true;
+    this.#events.ended({ is: 'value', value });
+  }
+
+  #end(end: ErrandEnd): void {
+    if (this.#isEnding) return;
+    this.#isEnding = true;
+    void this.#bury().then(() => this.#events.ended(end));
+  }
+
+  async #bury(): Promise<void> {
+    const { clock, constants } = this.#incarnation;
+    const session = this.#mayRun ? this.#node?.session : undefined;
+    if (session !== undefined) {
+      await session.whenSurelyDead(this.#counter, constants.killGrace, true);
+      // The reaper of a frozen agent counts from a later moment than the last heartbeat that was heard here.
+      const isLost = !session.isOpen || session.number !== this.#session;
+      if (isLost) await pause(constants.heartbeat + constants.kill, { clock });
+      this.#mayRun = false;
+    }
+    if (this.#kin === undefined) return;
+    // Its open requests are cancelled within this turn, and cast nothing afterwards.
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    await this.#kin.whenDead();
+  }
+}

@@ -1,0 +1,44 @@
+// The process beside an agent that works off its node's queues. It is told everything over its pipe.
+import { holdProcess, pause, systemClock as clock } from '@muster/base';
+import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
+import { NodeRunner } from './node-runner.ts';
+
+function say(message: FromRunner): void {
+  if (process.connected) process.send?.(message, () => undefined);
+}
+
+function fail(error: unknown): never {
+  console.error(error instanceof Error ? error.message : error);
+  process.exit(1);
+}
+
+function begin(setup: RunnerSetup): void {
+  const runner = new NodeRunner(setup);
+  const { heartbeat, kill } = setup.constants;
+  const exit = (): void =>
+    void Promise.race([runner.close(), pause(2 * kill, { clock })]).finally(() => process.exit());
+  const beat = (): void => {
+    runner.tidy();
+    say({ is: 'alive', troubles: runner.troubles });
+    clock.after(heartbeat, beat);
+  };
+  obey = (order) => {
+    if (order.do === 'peers') runner.meet(order.peers).catch(fail);
+    else if (order.do === 'serve') runner.serve(order.queues, order.jobs);
+    else if (order.do === 'finish') void runner.finish(order.ms).then(() => say({ is: 'finished' }));
+    else if (order.do === 'exit') exit();
+  };
+  orphaned = () => void runner.outlive().then(exit);
+  holdProcess();
+  beat();
+}
+
+let obey = (order: ToRunner): void => (order.do === 'begin' ? begin(order.setup) : undefined);
+let orphaned = (): void => process.exit();
+
+// Process managers send these to all processes of a node. The agent says when the runner ends.
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP']) process.on(signal, () => undefined);
+process.stderr.on('error', () => undefined);
+process.on('message', (order: ToRunner) => obey(order));
+process.on('disconnect', () => orphaned());
+if (!process.connected) process.exit();

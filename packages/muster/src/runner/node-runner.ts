@@ -1,0 +1,214 @@
+import { pause, systemClock as clock, systemEntropy } from '@muster/base';
+import type { Cluster, ErrandEnd, PlainActor } from '@muster/coordinator';
+import { connect, Errands } from '@muster/coordinator';
+import type { Outcome, RunnerPort } from '@muster/queue/runner';
+import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
+import type { QueueTrouble, RunnerSetup } from '@muster/rexi';
+import { queuedPart, surelyDeadAfter } from '@muster/rexi';
+import { doubtOf, nodesOf } from './peers.ts';
+import { Predecessors } from './predecessors.ts';
+
+const lookMs = 100;
+
+/** Works off all queues of one node, as a coordinator that starts jobs only there. */
+export class NodeRunner {
+  readonly #setup: RunnerSetup;
+  readonly #name: string;
+  readonly #predecessors: Predecessors;
+  readonly #runners: Map<string, Runner> = new Map();
+  readonly #began: number = clock.now();
+  #connecting: Promise<Cluster> | undefined;
+  #link: { readonly cluster: Cluster; readonly errands: Errands } | undefined;
+  #queues: readonly string[] = [];
+  #jobs: readonly string[] = [];
+  #dead: readonly string[] | undefined;
+  /** Why it has not begun. */
+  #doubt: string | undefined = 'The peers are not known yet.';
+  #isUp = false;
+  #isOrphan = false;
+  readonly #served: Set<string> = new Set();
+  /** The longest time in which a node kills the jobs of a session that nobody renews. */
+  #bound = 0;
+  /** Called when all queues were left. */
+  #finished: (() => void) | undefined;
+
+  constructor(setup: RunnerSetup) {
+    this.#setup = setup;
+    this.#name = `${setup.node}/${Buffer.from(systemEntropy.bytes(8)).toString('hex')}`;
+    this.#predecessors = new Predecessors(setup.dataDir, setup.node);
+    this.#allowFor(surelyDeadAfter(setup.constants));
+    const { all } = this.#predecessors;
+    // They have ended, or lost their agent, before this process began.
+    if (all.length > 0) clock.after(Math.max(...all.map(({ dying }) => dying)), () => this.#buryPredecessors());
+  }
+
+  /**
+   * The worst case after the end of a lease, step by step: this process waits for a kill to be confirmed, and is stopped just before it gives
+   * up. Its guardian renews the sessions for `vouch`, and is cut off. Just before a node's lease ends, its agent is stopped, and the reaper needs
+   * another lease and a kill.
+   */
+  get dying(): number {
+    const lease = Math.max(0, this.#bound - this.#setup.constants.kill) / 1.1;
+    return Math.ceil(this.#confirmMs + this.#vouch + lease + this.#bound);
+  }
+
+  get #confirmMs(): number {
+    const { killGrace, kill } = this.#setup.constants;
+    return killGrace + 2 * kill;
+  }
+
+  get #vouch(): number {
+    const { vouch, lease } = this.#setup.constants;
+    return Math.min(vouch, lease);
+  }
+
+  get troubles(): QueueTrouble[] {
+    const now = clock.now();
+    return this.#queues.flatMap((queue) => {
+      const doubt = this.#doubt && (this.#link?.cluster.discovery?.trouble?.message ?? this.#doubt);
+      const trouble = doubt === undefined ? this.#runners.get(queue)?.trouble : { since: this.#began, why: doubt };
+      return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why };
+    });
+  }
+
+  /** @throws ClusterError */
+  async meet(peers: string | readonly string[]): Promise<void> {
+    const { node, secret, constants, tls } = this.#setup;
+    const { id = `queues-${node}`.slice(0, 64), ...certificates } = tls ?? {};
+    this.#connecting = connect({
+      id,
+      nodes: nodesOf(peers, this.#setup),
+      secret: Buffer.from(secret, 'base64'),
+      ...(tls && { tls: certificates as Omit<typeof tls, 'id'> }),
+      constants: { ...constants, vouch: this.#vouch },
+      minNodes: 0,
+      rest: false,
+      reminders: false,
+    });
+    const cluster = await this.#connecting;
+    this.#link = { cluster, errands: new Errands(cluster) };
+    // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
+    const look = (): void => clock.soon(() => this.#look());
+    cluster.on('node', look).on('trouble', look).on('fenced', look);
+    this.#look();
+  }
+
+  serve(queues: readonly string[], jobs: readonly string[]): void {
+    [this.#queues, this.#jobs] = [queues, jobs];
+    this.#apply();
+  }
+
+  /** Takes no more jobs, and kills those that still run after `ms`. Resolves when the queues know of their ends. */
+  finish(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const before = this.#finished;
+      this.#finished = () => (before?.(), resolve());
+      for (const runner of this.#runners.values()) runner.leave(ms);
+      this.#checkFinished();
+    });
+  }
+
+  /** The agent is gone. Resolves when the queues know that its jobs are dead, or cannot be told. */
+  async outlive(): Promise<void> {
+    this.#isOrphan = true;
+    const finished = this.finish(0).then(() => true);
+    const until = clock.now() + this.dying;
+    const isHopeless = ({ hasLeft, isIdle, trouble }: Runner): boolean =>
+      hasLeft || (isIdle && clock.now() - (trouble?.since ?? Infinity) > this.#confirmMs);
+    while (clock.now() < until && ![...this.#runners.values()].every(isHopeless))
+      if (await Promise.race([finished, pause(lookMs, { clock })])) return;
+  }
+
+  /** Forgets queues that the module no longer has. Their ends may have nobody to go to. */
+  tidy(): void {
+    for (const [queue, runner] of this.#runners) {
+      const isHopeless = runner.isIdle && clock.now() - (runner.trouble?.since ?? Infinity) > this.dying;
+      if (this.#queues.includes(queue) || !isHopeless) continue;
+      runner.stop();
+      this.#runners.delete(queue);
+    }
+    this.#checkFinished();
+  }
+
+  async close(): Promise<void> {
+    for (const runner of this.#runners.values()) runner.stop();
+    this.#link = undefined;
+    await (await this.#connecting)?.close();
+  }
+
+  #look(): void {
+    if (this.#link === undefined) return;
+    const { cluster, errands } = this.#link;
+    const nodes = cluster.nodes();
+    const wasUp = this.#isUp;
+    this.#allowFor(errands.bound);
+    if (this.#doubt !== undefined) this.#doubt = doubtOf(this.#setup.node, nodes);
+    this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
+    if (this.#isUp !== wasUp) this.#apply();
+  }
+
+  #allowFor(bound: number): void {
+    if (bound <= this.#bound) return;
+    this.#bound = bound;
+    this.#predecessors.note({ runner: this.#name, node: this.#setup.node, dying: this.dying });
+  }
+
+  #apply(): void {
+    if (this.#link === undefined || this.#doubt !== undefined || this.#finished !== undefined) return;
+    for (const [queue, runner] of this.#runners) if (!this.#queues.includes(queue)) runner.leave(Infinity);
+    for (const queue of this.#queues) {
+      const runner = this.#runners.get(queue) ?? this.#add(queue, this.#link.cluster, this.#link.errands);
+      runner.serve(this.#isUp ? this.#jobs : []);
+    }
+  }
+
+  #add(queue: string, cluster: Cluster, errands: Errands): Runner {
+    const { node } = this.#setup;
+    const actor = cluster.actor(queue, actorKey) as PlainActor;
+    const port: RunnerPort = {
+      clock,
+      dying: () => this.dying,
+      call: (handler, message, timeout) => actor.call(handler, message, { timeout }) as Promise<never>,
+      run: (start, args, events) =>
+        errands.run(
+          {
+            node,
+            job: start.job,
+            args,
+            part: queuedPart(queue, start),
+            timeout: start.timeout,
+            maxBytes: maxValueBytes,
+          },
+          { progress: (value) => events.progress(value), ended: (end) => events.ended(this.#outcomeOf(end)) },
+        ),
+      left: () => this.#checkFinished(),
+    };
+    // A queue that comes back gets another name, since serials begin anew.
+    const name = this.#served.has(queue) ? `${this.#name}/${clock.now()}` : this.#name;
+    const runner = new Runner({ runner: name, node, confirmMs: this.#confirmMs }, port);
+    if (this.#dead !== undefined) runner.bury(this.#dead);
+    this.#served.add(queue);
+    this.#runners.set(queue, runner);
+    return runner;
+  }
+
+  #buryPredecessors(): void {
+    const dead = (this.#dead = this.#predecessors.all.map(({ runner }) => runner));
+    for (const runner of this.#runners.values()) runner.bury(dead);
+  }
+
+  #checkFinished(): void {
+    if ([...this.#runners.values()].every(({ hasLeft }) => hasLeft)) this.#finished?.();
+  }
+
+  #outcomeOf(end: ErrandEnd): Outcome {
+    if (end.is === 'value') return outcomeOfValue(end.value);
+    if (end.is !== 'killed') return end.is === 'unsent' ? { is: 'refused', ms: refusedMs } : outcomeOfError(end.error);
+    // A job that takes its node down must not be tried for ever.
+    if (!this.#isOrphan) return { is: 'interrupted' };
+    return {
+      is: 'crashed',
+      error: { name: 'ClusterError', code: 'down', message: `The node ${this.#setup.node} has died.` },
+    };
+  }
+}

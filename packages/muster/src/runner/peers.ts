@@ -1,0 +1,40 @@
+import type { ConnectOptions, NodeInfo } from '@muster/coordinator';
+import { nodesFrom } from '@muster/coordinator';
+import type { RunnerSetup } from '@muster/rexi';
+
+const loopback: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::1]']);
+
+/** The same for all spellings of an address. */
+function placeOf(address: string): string {
+  const { hostname, port } = new URL(address.replace(/^(?:wss?:\/\/)?/i, 'muster://'));
+  return `${loopback.has(hostname.toLowerCase()) ? 'localhost' : hostname.toLowerCase()}:${port}`;
+}
+
+/**
+ * The nodes of a runner. A fixed list gets its own node, at the address where that listens. A node answers only to that and to the names that it
+ * advertises, so these are all under which it can be listed.
+ */
+export function nodesOf(
+  peers: string | readonly string[],
+  { address, advertise, tls }: Pick<RunnerSetup, 'address' | 'advertise' | 'tls'>,
+): ConnectOptions['nodes'] {
+  const listed = typeof peers === 'string' ? nodesFrom(peers, { secure: tls !== undefined }) : peers;
+  if (Symbol.asyncIterator in listed) return listed;
+  const own = new Set([address, ...advertise].map(placeOf));
+  const others = new Map(listed.map((peer) => [placeOf(peer), peer] as const).filter(([place]) => !own.has(place)));
+  return [address, ...others.values()];
+}
+
+/**
+ * Why the runner may not speak to a queue yet. Undefined: it may. With a part of the cluster, it could make a second queue of the same name. A
+ * source that does not list the node itself is not up to date.
+ */
+export function doubtOf(node: string, nodes: readonly NodeInfo[]): string | undefined {
+  const unheard = nodes.find(({ state, trouble }) => trouble === undefined && /^(?:dialling|opening)$/.test(state));
+  if (unheard !== undefined) return `The peer ${unheard.address} has not answered yet.`;
+  if (nodes.some(({ id, state }) => id === node && state === 'up')) return undefined;
+  const troubles = nodes.flatMap(({ trouble }) => trouble?.message ?? []).slice(0, 3);
+  return [`This node is not among the peers that answer; list it under a name that it advertises.`, ...troubles].join(
+    ' ',
+  );
+}

@@ -1,0 +1,39 @@
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** A runner that has used a data directory. */
+export interface Predecessor {
+  readonly runner: string;
+  readonly node: string;
+  /** Milliseconds after its end within which its jobs are dead. */
+  readonly dying: number;
+}
+
+/** The jobs of older ones return when their leases are over. */
+const maxKept = 8;
+
+/** The runners of a node, in a file of its data directory. It only saves time, so it need not be readable or survive a power cut. */
+export class Predecessors {
+  readonly all: readonly Predecessor[];
+  readonly #file: string;
+
+  constructor(dataDir: string, node: string) {
+    this.#file = join(dataDir, 'runners.json');
+    try {
+      // A directory may have been copied from a node that still runs.
+      this.all = (JSON.parse(readFileSync(this.#file, 'utf8')) as Predecessor[]).filter((each) => each.node === node);
+    } catch {
+      this.all = [];
+    }
+  }
+
+  /** May be called again with another time. */
+  note(own: Predecessor): void {
+    try {
+      writeFileSync(`${this.#file}.new`, JSON.stringify([...this.all, own].slice(-maxKept)));
+      renameSync(`${this.#file}.new`, this.#file);
+    } catch {
+      // Its jobs wait for their lease then.
+    }
+  }
+}

@@ -1,0 +1,5 @@
+export { outcomeOfError, outcomeOfValue, refusedMs } from './outcomes.ts';
+export { Runner } from './runner.ts';
+export type { AttemptEvents, RunnerPort, RunningAttempt } from './runner.ts';
+export { actorKey, maxValueBytes } from '../protocol.ts';
+export type { Outcome } from '../protocol.ts';

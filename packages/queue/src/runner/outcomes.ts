@@ -1,0 +1,76 @@
+import type { ClusterError, ErrorCode } from '@muster/base';
+import { isObject } from '@muster/base';
+import type { AttemptError, Outcome } from '../protocol.ts';
+import { packValue } from '../values.ts';
+
+/** How long a job waits, and its runner takes nothing, after its node has refused it. */
+export const refusedMs = 500;
+
+const maxName = 200;
+const maxMessage = 2_000;
+const maxStack = 6_000;
+const maxCauses = 4;
+
+/** The job itself has failed. With these arguments, the last two would again. */
+const failures: Readonly<Partial<Record<ErrorCode, 'passing' | 'final'>>> = {
+  job_failed: 'passing',
+  deadline: 'passing',
+  timeout: 'passing',
+  limit: 'passing',
+  killed: 'passing',
+  invalid_args: 'final',
+  not_serializable: 'final',
+};
+const refusals: ReadonlySet<ErrorCode> = new Set([
+  'overloaded',
+  'maintenance',
+  'unavailable',
+  'unknown_job',
+  'poisoned',
+]);
+
+export function outcomeOfValue(value: unknown): Outcome {
+  try {
+    return { is: 'completed', result: packValue(value, 'result') };
+  } catch (error) {
+    return { is: 'failed', error: attemptError(error), isFinal: true };
+  }
+}
+
+/** For an error with which the node has ended a job, or the loss of the session. */
+export function outcomeOfError(error: ClusterError): Outcome {
+  const { code, detail, cause } = error;
+  if (code === 'maintenance' && detail === 'drain') return { is: 'interrupted' };
+  if (refusals.has(code)) return { is: 'refused', ms: refusedMs };
+  const failure = code === 'killed' && detail?.startsWith('operator') !== true ? undefined : failures[code];
+  if (failure === undefined) return { is: 'crashed', error: attemptError(error) };
+  if (code !== 'job_failed' || !isObject(cause))
+    return { is: 'failed', error: attemptError(error), isFinal: failure === 'final' };
+  const { later, final } = cause as { readonly later?: unknown; readonly final?: unknown };
+  if (typeof later === 'number' && later >= 0 && later < Infinity) return { is: 'later', ms: later };
+  return { is: 'failed', error: attemptError(cause, code), isFinal: final === true };
+}
+
+/** `usual`: the code if the error has none. */
+export function attemptError(error: unknown, usual?: string): AttemptError {
+  const { name = 'Error', message, code = usual } = fieldsOf(error);
+  const stacks: string[] = [];
+  for (let each = error; isObject(each) && stacks.length <= maxCauses; each = fieldsOf(each).cause)
+    stacks.push(cut(fieldsOf(each).stack ?? fieldsOf(each).message, maxStack / 2));
+  return {
+    name: cut(name, maxName),
+    message: cut(message, maxMessage),
+    code: cut(code, maxName) || undefined,
+    stack: cut(stacks.join('\nCaused by: '), maxStack) || undefined,
+  };
+}
+
+function fieldsOf(error: unknown): Partial<Record<'name' | 'message' | 'code' | 'stack' | 'cause', unknown>> {
+  return isObject(error) ? error : { message: error };
+}
+
+function cut(value: unknown, max: number): string {
+  const text = typeof value === 'string' || typeof value === 'number' ? String(value) : '';
+  // Half of a surrogate pair could not be sent.
+  return (text.length > max ? `${text.slice(0, max)}…` : text).replaceAll(/\p{Surrogate}/gu, '\uFFFD');
+}

@@ -1,0 +1,306 @@
+import { backoffDelay } from '@muster/base';
+import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
+import { inlineBytes, messageBytes } from '../protocol.ts';
+
+export type RunnerEffect =
+  /** Followed by `answered` or `failed`, at the latest after `timeout`. */
+  | { readonly do: 'send'; readonly message: WorkMessage; readonly timeout: number }
+  /** A large result, for the handler `end`. Followed by `delivered`. */
+  | { readonly do: 'deliver'; readonly ended: Ended }
+  /** Followed by `ended`. */
+  | { readonly do: 'start'; readonly start: Start }
+  | { readonly do: 'kill'; readonly fence: number }
+  /** The lease is over and the kill is not confirmed: nobody may keep the attempt's sessions alive any longer. */
+  | { readonly do: 'abandon'; readonly fence: number };
+
+export interface RunnerCoreOptions {
+  readonly runner: string;
+  readonly node: string;
+  /** Milliseconds after the end of a lease at which attempts that still live are abandoned. */
+  readonly confirmMs: number;
+}
+
+/** An attempt whose end the queue has not confirmed. */
+interface Held {
+  readonly id: string;
+  state: 'running' | 'killing' | 'ended';
+  /** When it is abandoned. */
+  giveUpAt: number;
+}
+
+/** A message without an answer. */
+interface Sent {
+  readonly at: number;
+  readonly wait: boolean;
+  readonly ended: readonly Ended[];
+  readonly progress: WorkMessage['progress'];
+  readonly hasDead: boolean;
+  /** The queue has nothing left at this runner if it has read this message. */
+  readonly isLast: boolean;
+}
+
+const retries = { first: 50, max: 1_000 };
+/** Between two messages that are sent for progress alone. */
+const progressMs = 200;
+/** Until a queue has said what its lease is. */
+const usualLease = 20_000;
+/** The least time for an answer that is not parked. */
+const minPatience = 1_000;
+/** What an end takes in a message beside its result or error. */
+const endBytes = 64;
+const maxEnds = 10_000;
+
+/**
+ * What one runner does for one queue. Events change what it knows, and `step` returns what to do about that.
+ *
+ * A message with ends is answered at once, and further ends gather meanwhile. Only a message with nothing to say may be parked, and the next one
+ * takes its place.
+ */
+export class RunnerCore {
+  /** See `WorkMessage.dying`. */
+  dying = 0;
+  readonly #options: RunnerCoreOptions;
+  readonly #held: Map<number, Held> = new Map();
+  readonly #sent: Map<number, Sent> = new Map();
+  readonly #progress: Map<number, Uint8Array> = new Map();
+  #ended: Ended[] = [];
+  readonly #large: Ended[] = [];
+  #effects: RunnerEffect[] = [];
+  #jobs: readonly string[] = [];
+  #dead: readonly string[] | undefined;
+  #serial = 0;
+  #lease = { ms: usualLease, until: -Infinity, serial: 0 };
+  #running = 0;
+  /** The queue must hear something that is no end. */
+  #hasNews = true;
+  #isDelivering = false;
+  /** When running jobs are killed. Undefined: it serves the queue. */
+  #leaveAt: number | undefined;
+  #hasLeft = true;
+  #failures = 0;
+  #retryAt = -Infinity;
+  #deliverAt = -Infinity;
+  #progressAt = -Infinity;
+  /** It takes no jobs before this time, since its node has refused one. */
+  #restUntil: number | undefined;
+  #giveUpAt = Infinity;
+  #trouble: { readonly since: number; readonly why: string } | undefined;
+
+  constructor(options: RunnerCoreOptions) {
+    this.#options = options;
+  }
+
+  /** Since when no message was answered, and why the last one was not. */
+  get trouble(): { readonly since: number; readonly why: string } | undefined {
+    return this.#trouble;
+  }
+
+  /** It was told to leave, and the queue has nothing at this runner. */
+  get hasLeft(): boolean {
+    return this.#leaveAt !== undefined && this.#hasLeft;
+  }
+
+  /** Takes these jobs from now on. */
+  serve(jobs: readonly string[]): void {
+    this.#jobs = jobs;
+    this.#leaveAt = undefined;
+    this.#hasNews = true;
+  }
+
+  /** Takes no more jobs, and kills those that still run at that time. */
+  leave(at: number): void {
+    this.#hasNews ||= this.#leaveAt === undefined;
+    this.#leaveAt = Math.min(at, this.#leaveAt ?? Infinity);
+  }
+
+  /** The jobs of these runners are surely dead. */
+  bury(runners: readonly string[]): void {
+    this.#dead = runners;
+    this.#hasNews = true;
+  }
+
+  progressed(fence: number, value: Uint8Array): void {
+    if (value.length <= inlineBytes && this.#held.get(fence)?.state === 'running') this.#progress.set(fence, value);
+  }
+
+  /** Nothing of the attempt runs any more. */
+  ended(fence: number, outcome: Outcome, now: number): void {
+    const held = this.#held.get(fence);
+    if (held === undefined || held.state === 'ended') return;
+    if (held.state === 'running') this.#running -= 1;
+    held.state = 'ended';
+    this.#progress.delete(fence);
+    if (outcome.is === 'refused') this.#restUntil = now + outcome.ms;
+    const isLarge = outcome.is === 'completed' && outcome.result.length > inlineBytes;
+    (isLarge ? this.#large : this.#ended).push({ id: held.id, fence, outcome });
+  }
+
+  answered(serial: number, { lease, start, kill }: WorkAnswer, now: number): void {
+    const sent = this.#sent.get(serial);
+    if (sent === undefined) return;
+    this.#sent.delete(serial);
+    this.#failures = 0;
+    this.#trouble = undefined;
+    this.#expire(now);
+    if (lease !== undefined && serial > this.#lease.serial) this.#lease = { ms: lease, until: sent.at + lease, serial };
+    for (const { fence } of sent.ended) this.#held.delete(fence);
+    if (sent.hasDead) this.#dead = undefined;
+    if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
+    const mayStart = this.#leaveAt === undefined && now < Math.min(this.#lease.until, sent.at + (lease ?? 0));
+    if (mayStart) for (const job of start) this.#start(job);
+    else this.#hasNews ||= start.length > 0; // The queue takes back what the next message does not hold.
+    for (const fence of kill) this.#kill(fence, Infinity);
+  }
+
+  /** No answer will come, though the queue may have read the message. */
+  failed(serial: number, why: string, now: number): void {
+    const sent = this.#sent.get(serial);
+    if (sent === undefined) return;
+    this.#sent.delete(serial);
+    this.#ended = [...sent.ended, ...this.#ended];
+    for (const [, fence, value] of sent.progress) if (!this.#progress.has(fence)) this.progressed(fence, value);
+    this.#trouble = { since: this.#trouble?.since ?? now, why };
+    this.#retryAt = now + Math.min(backoffDelay(retries, this.#failures), this.#lease.ms / 10);
+    this.#failures += 1;
+    this.#hasNews = true;
+  }
+
+  delivered(isConfirmed: boolean, now: number): void {
+    this.#isDelivering = false;
+    if (isConfirmed) this.#held.delete(this.#large.shift()?.fence ?? -1);
+    else this.#deliverAt = now + retries.max;
+    this.#hasNews ||= this.#leaveAt !== undefined;
+  }
+
+  /** Call it after events, and at `wakeAt`. */
+  step(now: number): RunnerEffect[] {
+    this.#expire(now);
+    if (this.#restUntil !== undefined && now >= this.#restUntil) [this.#restUntil, this.#hasNews] = [undefined, true];
+    const [large] = this.#large;
+    if (large !== undefined && !this.#isDelivering && now >= this.#deliverAt) {
+      this.#isDelivering = true;
+      this.#effects.push({ do: 'deliver', ended: large });
+    }
+    if (now >= this.#sendAt()) this.#send(now);
+    const effects = this.#effects;
+    this.#effects = [];
+    return effects;
+  }
+
+  /** When `step` has something to do even without an event. */
+  get wakeAt(): number {
+    return Math.min(
+      this.#sendAt(),
+      this.#running > 0 ? Math.min(this.#lease.until, this.#leaveAt ?? Infinity) : Infinity,
+      this.#lease.until > this.#expiredAt && this.#held.size > 0 ? this.#lease.until : Infinity,
+      this.#giveUpAt,
+      this.#restUntil ?? Infinity,
+      this.#large.length > 0 && !this.#isDelivering ? this.#deliverAt : Infinity,
+    );
+  }
+
+  /** The end of the last lease that has run out. */
+  #expiredAt = -Infinity;
+
+  #start(start: Start): void {
+    if (this.#held.has(start.fence)) return;
+    this.#held.set(start.fence, { id: start.id, state: 'running', giveUpAt: Infinity });
+    this.#running += 1;
+    this.#effects.push({ do: 'start', start });
+  }
+
+  #kill(fence: number, giveUpAt: number): void {
+    const held = this.#held.get(fence);
+    if (held === undefined || held.state === 'ended') return;
+    held.giveUpAt = Math.min(held.giveUpAt, giveUpAt);
+    this.#giveUpAt = Math.min(this.#giveUpAt, giveUpAt);
+    if (held.state === 'killing') return;
+    held.state = 'killing';
+    this.#running -= 1;
+    this.#effects.push({ do: 'kill', fence });
+  }
+
+  /** The time for abandoning counts from the end of the lease, however late this process has noticed that. */
+  #expire(now: number): void {
+    const { until } = this.#lease;
+    if (now >= until && until > this.#expiredAt) {
+      this.#expiredAt = until;
+      for (const fence of this.#held.keys()) this.#kill(fence, until + this.#options.confirmMs);
+    }
+    if (this.#running > 0 && now >= Math.min(until, this.#leaveAt ?? Infinity))
+      for (const fence of this.#held.keys()) this.#kill(fence, now + this.#options.confirmMs);
+    if (now < this.#giveUpAt) return;
+    this.#giveUpAt = Infinity;
+    for (const [fence, held] of this.#held) {
+      if (held.state !== 'killing') continue;
+      if (held.giveUpAt <= now) {
+        held.giveUpAt = Infinity;
+        this.#effects.push({ do: 'abandon', fence });
+      }
+      this.#giveUpAt = Math.min(this.#giveUpAt, held.giveUpAt);
+    }
+  }
+
+  #sendAt(): number {
+    if (this.hasLeft) return Infinity;
+    for (const { wait } of this.#sent.values()) if (!wait) return Infinity;
+    if (this.#sent.size === 0 || this.#hasNews || this.#ended.length > 0) return this.#retryAt;
+    return this.#progress.size > 0 ? Math.max(this.#retryAt, this.#progressAt) : Infinity;
+  }
+
+  #send(now: number): void {
+    const { runner, node } = this.#options;
+    const settled = Math.min(this.#serial, ...Array.from(this.#sent.keys(), (serial) => serial - 1));
+    const serial = (this.#serial += 1);
+    const ended = this.#takeEnds();
+    const progress = now >= this.#progressAt ? this.#takeProgress(now) : [];
+    const reported = new Set(ended.map(({ fence }) => fence));
+    const [holds, killing]: [number[], number[]] = [[], []];
+    for (const [fence, { state }] of this.#held) {
+      if (reported.has(fence)) continue;
+      holds.push(fence);
+      if (state !== 'running') killing.push(fence);
+    }
+    const isLeaving = this.#leaveAt !== undefined;
+    const jobs = isLeaving || this.#restUntil !== undefined ? [] : this.#jobs;
+    const isEmpty = holds.length === 0;
+    // Without jobs that could end, nothing gathers behind a parked message.
+    const wait = this.#failures === 0 && (isLeaving ? !isEmpty && ended.length === 0 : isEmpty || ended.length === 0);
+    const [dead, isLast] = [this.#dead, isLeaving && isEmpty && settled === serial - 1];
+    this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
+    this.#hasNews = this.#hasLeft = false;
+    const { dying } = this;
+    const message = { runner, node, serial, settled, dying, jobs, holds, killing, ended, progress, dead, wait };
+    const { ms } = this.#lease;
+    this.#effects.push({ do: 'send', message, timeout: (wait ? ms / 10 : 0) + Math.max(ms / 4, minPatience) });
+  }
+
+  #takeEnds(): Ended[] {
+    let [count, bytes] = [0, 0];
+    for (const { outcome } of this.#ended) {
+      if (bytes >= messageBytes || count >= maxEnds) break;
+      bytes += endBytes + sizeOf(outcome);
+      count += 1;
+    }
+    return this.#ended.splice(0, count);
+  }
+
+  #takeProgress(now: number): WorkMessage['progress'] {
+    const taken: WorkMessage['progress'][number][] = [];
+    let bytes = 0;
+    for (const [fence, value] of this.#progress) {
+      if (bytes >= messageBytes) break;
+      this.#progress.delete(fence);
+      this.#progressAt = now + progressMs;
+      bytes += value.length;
+      taken.push([this.#held.get(fence)?.id ?? '', fence, value]);
+    }
+    return taken;
+  }
+}
+
+/** At most, in bytes. */
+function sizeOf(outcome: Outcome): number {
+  if (outcome.is === 'completed') return outcome.result.length;
+  return 'error' in outcome ? 3 * (outcome.error.message.length + (outcome.error.stack?.length ?? 0)) : 0;
+}

@@ -1,0 +1,50 @@
+/*
+ * The part of a job that runs from a queue. All other parts are objects. This one is a list that begins with `alone`, so that a node can tell
+ * both from its first bytes, without decoding what a peer has sent.
+ */
+
+/** What `ctx.queued` says to a job that runs from a queue. */
+export interface Queued {
+  readonly queue: string;
+  readonly id: string;
+  readonly key: string | undefined;
+  /** 1, and one more after each failure. The job has failed if this attempt does and has the number `attempts`. */
+  readonly attempt: number;
+  readonly attempts: number;
+  /** Greater than that of any earlier attempt in this queue. A database that keeps it can refuse what an earlier one has sent. */
+  readonly fence: number;
+  /** Milliseconds since the epoch. For a scheduled job: the time for which it is meant. */
+  readonly addedAt: number;
+}
+
+/** `alone`: the job gets a process of its own, whatever it declares. */
+export type QueuedPart = readonly [
+  alone: boolean,
+  queue: string,
+  id: string,
+  key: string | null,
+  attempt: number,
+  attempts: number,
+  fence: number,
+  addedAt: number,
+];
+
+/** How MessagePack writes the beginning of a list of eight, and `true`. They follow the byte of the version. */
+const [listOfEight, yes] = [0x98, 0xc3];
+
+export function queuedPart(queue: string, job: Omit<Queued, 'queue'> & { readonly alone: boolean }): QueuedPart {
+  return [job.alone, queue, job.id, job.key ?? null, job.attempt, job.attempts, job.fence, job.addedAt];
+}
+
+export function queuedOf([, queue, id, key, attempt, attempts, fence, addedAt]: QueuedPart): Queued {
+  return { queue, id, key: key ?? undefined, attempt, attempts, fence, addedAt };
+}
+
+export function isQueuedPart(packed: Uint8Array): boolean {
+  return packed.length > 2 && packed[1] === listOfEight;
+}
+
+/** For the packed part of a queued job. */
+export function runsAlone(packed: Uint8Array): boolean {
+  return packed[2] === yes;
+}

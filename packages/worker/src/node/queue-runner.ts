@@ -1,0 +1,279 @@
+import { backoffDelay, holdProcess, pause } from '@muster/base';
+import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
+import { checkTls, ClusterError, ownFile, shownJobs, workHandler } from '@muster/rexi';
+import type { ChildProcess } from 'node:child_process';
+import { fork } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { JobEntry } from '../executor/executor.ts';
+import type { Log } from '../log/log.ts';
+import { secretBytes } from './check-options.ts';
+import type { NodeOptions } from './options.ts';
+
+type Table = ReadonlyMap<string, JobEntry>;
+
+interface Around {
+  readonly clock: Clock;
+  readonly constants: Constants;
+  readonly log: Log;
+}
+
+/** One process of the runner. */
+interface Life {
+  readonly child: ChildProcess;
+  readonly since: number;
+  readonly exited: Promise<unknown>;
+  /** It has finished, or exited. */
+  readonly finished: Promise<unknown>;
+  /** Heartbeats since it has said something. */
+  silence: number;
+  watch?: Timer;
+}
+
+const restarts = { first: 100, max: 10_000 };
+/** A runner that has lived so long begins the backoff anew. */
+const soundMs = 60_000;
+/** The share of a drain in which queued jobs may finish. The rest is for moving logs. */
+const drainShare = 2 / 3;
+/** How long a runner has for killing its jobs and reporting that, beyond their grace. */
+const reportMs = 1_500;
+/** Shorter trouble is usual while nodes start. */
+const quietMs = 5_000;
+const maxErrorOutput = 2_000;
+/** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
+const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
+
+/** Keeps the process running that works off the queues of the jobs module, from when there is one. */
+export class QueueRunner {
+  readonly #options: NodeOptions;
+  readonly #around: Around;
+  #address = '';
+  #tls: RunnerSetup['tls'];
+  #queues: readonly string[] = [];
+  #jobs: readonly string[] = [];
+  #life: Life | undefined;
+  #restart: Timer | undefined;
+  #deaths = 0;
+  /** Why no runner works, and since when. */
+  #down: { readonly why: string; readonly since: number } | undefined;
+  #troubles: readonly QueueTrouble[] = [];
+  /** The queues whose trouble is in the log. */
+  readonly #told: Set<string> = new Set();
+  #isLeaving = false;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: NodeOptions, around: Around) {
+    this.#options = options;
+    this.#around = around;
+  }
+
+  /** Seconds, for each queue. */
+  get unreachable(): [queue: string, seconds: number][] {
+    const troubles = this.#currentTroubles();
+    return this.#queues.map((name) => [name, (troubles.find(({ queue }) => queue === name)?.ms ?? 0) / 1_000]);
+  }
+
+  /** For everybody who can reach the node's health, so it names nothing. */
+  get warnings(): string[] {
+    return this.#currentTroubles().some(({ ms }) => ms >= quietMs) ? ['A queue cannot be reached; see the log.'] : [];
+  }
+
+  /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
+  async check(table: Table): Promise<void> {
+    const [queue] = queuesIn(table);
+    if (queue === undefined || this.#options.seams?.executors !== undefined) return;
+    if (this.#options.peers === undefined) {
+      const text = `The jobs module has the queue "${queue}", so this node must know the others: give their addresses, dns:NAME:PORT or file:PATH. For a single node, give "none".`;
+      throw new ClusterError('bad_options', text, { detail: 'peers' });
+    }
+    this.#tls = await certificateOf(this.#options, queue);
+  }
+
+  /** The node listens, and `check` has passed. */
+  start(address: string, table: Table): void {
+    this.#address = address;
+    this.#serve(table);
+  }
+
+  async reloaded(table: Table): Promise<void> {
+    try {
+      if (this.#life === undefined) await this.check(table);
+      this.#serve(table);
+    } catch (error) {
+      const why = error instanceof Error ? error.message : String(error);
+      this.#queues = queuesIn(table);
+      this.#down ??= { why, since: this.#around.clock.now() };
+      this.#around.log.write('error', 'no queue is worked off until the node restarts with --peers', { why });
+    }
+  }
+
+  /** Lets the jobs finish within their share of a drain. The runner stays, to carry logs away. Undefined: there is none. */
+  finish(drainMs: number): Promise<unknown> | undefined {
+    const { clock, constants } = this.#around;
+    const life = this.#life;
+    this.#isLeaving = true;
+    this.#restart?.cancel();
+    if (life === undefined) return undefined;
+    const ms = drainShare * drainMs;
+    send(life.child, { do: 'finish', ms });
+    const release = holdProcess();
+    return Promise.race([life.finished, pause(ms + constants.killGrace + reportMs, { clock })]).finally(release);
+  }
+
+  /** Kills the jobs, gives the runner a moment to report that, and ends it. Undefined: there is none. */
+  close(): Promise<void> | undefined {
+    const [life, finished] = [this.#life, this.#closing ?? this.finish(0)];
+    if (life === undefined) return this.#closing;
+    return (this.#closing ??= this.#end(life, finished));
+  }
+
+  async #end({ child, exited }: Life, finished: Promise<unknown> | undefined): Promise<void> {
+    const { clock, constants } = this.#around;
+    await finished;
+    send(child, { do: 'exit' });
+    const late = clock.after(2 * constants.kill, () => void child.kill('SIGKILL'));
+    await exited;
+    late.cancel();
+  }
+
+  #serve(table: Table): void {
+    if (this.#options.seams?.executors !== undefined) return;
+    this.#queues = queuesIn(table);
+    if (this.#queues.length === 0 && this.#life === undefined) return;
+    this.#jobs = shownJobs([...table.values()].flatMap(({ name, actor }) => (actor === undefined ? name : [])));
+    if (this.#life === undefined) this.#spawn();
+    else send(this.#life.child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
+  }
+
+  #spawn(): void {
+    this.#restart?.cancel();
+    if (this.#isLeaving || this.#queues.length === 0) return;
+    try {
+      this.#life = this.#follow(forkRunner());
+    } catch (error) {
+      return this.#died(error instanceof Error ? error.message : String(error));
+    }
+    const { child } = this.#life;
+    const { id: node, advertise = [], dataDir, secret, peers = [] } = this.#options;
+    const own = { node, address: this.#address, advertise, dataDir: resolve(dataDir), tls: this.#tls };
+    const key = Buffer.from(secretBytes(secret)).toString('base64');
+    send(child, { do: 'begin', setup: { ...own, secret: key, constants: this.#around.constants } });
+    send(child, { do: 'serve', queues: this.#queues, jobs: this.#jobs });
+    Promise.resolve(peers).then(
+      (known) => send(child, { do: 'peers', peers: known === 'none' ? [] : known }),
+      (error: unknown) => this.#around.log.write('error', 'the peers are not known', { why: String(error) }),
+    );
+  }
+
+  #follow(child: ChildProcess): Life {
+    const { clock } = this.#around;
+    let output = '';
+    child.stderr?.setEncoding('utf8').on('data', (text: string) => (output = (output + text).slice(-maxErrorOutput)));
+    const exited = new Promise<string>((ended) => {
+      child.on('error', (error) => child.pid === undefined && ended(error.message));
+      child.once('close', (code, signal) => ended(`it ended with ${signal ?? `code ${code}`}. ${output}`.trim()));
+    }).then((why) => {
+      life.watch?.cancel();
+      this.#life = undefined;
+      if (clock.now() - life.since > soundMs) this.#deaths = 0;
+      if (!this.#isLeaving) this.#died(why);
+    });
+    const finished = new Promise<void>((done) => {
+      child.on('message', (message: FromRunner) => {
+        life.silence = 0;
+        if (message.is === 'finished') done();
+        else this.#heard(message.troubles);
+      });
+    });
+    const life: Life = { child, since: clock.now(), exited, finished: Promise.race([finished, exited]), silence: 0 };
+    this.#watch(life);
+    return life;
+  }
+
+  /** It counts its own looks, so that an agent that was stopped itself blames nobody. */
+  #watch(life: Life): void {
+    const { clock, constants } = this.#around;
+    life.watch = clock.after(constants.heartbeat, () => {
+      life.silence += 1;
+      const ms = life.silence * constants.heartbeat;
+      if (ms > quietMs) this.#down ??= { why: 'Its runner is silent.', since: clock.now() - ms };
+      if (ms > Math.max(constants.vouch, quietMs)) life.child.kill('SIGKILL');
+      else this.#watch(life);
+    });
+  }
+
+  #died(why: string): void {
+    const { clock, log } = this.#around;
+    this.#down ??= { why, since: clock.now() };
+    log.write('warn', 'the runner of the queues has ended, and starts again', { why });
+    this.#restart = clock.after(backoffDelay(restarts, this.#deaths), () => this.#spawn());
+    this.#deaths += 1;
+  }
+
+  #heard(troubles: readonly QueueTrouble[]): void {
+    const { log } = this.#around;
+    this.#down = undefined;
+    this.#troubles = troubles;
+    for (const queue of this.#told) {
+      if (troubles.some((trouble) => trouble.queue === queue)) continue;
+      this.#told.delete(queue);
+      if (!this.#isLeaving) log.write('info', 'a queue is reached again', { queue });
+    }
+    for (const { queue, ms, why } of troubles) {
+      if (ms < quietMs || this.#told.has(queue)) continue;
+      this.#told.add(queue);
+      log.write('warn', 'a queue cannot be reached', { queue, why });
+    }
+  }
+
+  #currentTroubles(): readonly QueueTrouble[] {
+    const down = this.#down;
+    if (down === undefined) return this.#troubles;
+    return this.#queues.map((queue) => ({ queue, why: down.why, ms: this.#around.clock.now() - down.since }));
+  }
+}
+
+function queuesIn(table: Table): string[] {
+  return [...table.values()].flatMap(({ name, actor }) =>
+    name === `${actor?.kind}.${workHandler}` && actor ? actor.kind : [],
+  );
+}
+
+function send(child: ChildProcess, message: ToRunner): void {
+  if (child.connected) child.send(message, () => undefined);
+}
+
+/** The runner is a coordinator, which this package may not import. So its program belongs to the package that users install. */
+function forkRunner(): ChildProcess {
+  const program = join(dirname(createRequire(import.meta.url).resolve('muster')), 'runner', 'main.js');
+  return fork(ownFile(pathToFileURL(program)), [], {
+    detached: true,
+    ...{ windowsHide: true }, // `fork` passes it on, though its types do not say so.
+    execArgv: [],
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !removedVariables.has(name))),
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+}
+
+/** The runner takes the name that its certificate has. @throws ClusterError `bad_options` */
+async function certificateOf({ tls, runnerTls }: NodeOptions, queue: string): Promise<RunnerSetup['tls']> {
+  if (tls === undefined) return undefined;
+  const bad = (text: string, cause?: unknown): ClusterError =>
+    new ClusterError('bad_options', text, { detail: 'runnerTls', cause });
+  if (runnerTls === undefined)
+    throw bad(
+      `The jobs module has the queue "${queue}", which the node reaches as a coordinator. Give it a certificate with OU=coordinator and its key: --runner-cert and --runner-key (muster certs creates them).`,
+    );
+  try {
+    const { cert } = runnerTls;
+    const { X509Certificate } = process.getBuiltinModule('node:crypto');
+    const { subject } = new X509Certificate(cert.includes('-----BEGIN ') ? cert : await readFile(cert));
+    const id = /^CN=(.+)$/m.exec(subject)?.[1] ?? '';
+    await checkTls({ ...tls, ...runnerTls }, { id, role: 'coordinator' });
+    return { ...tls, ...runnerTls, id };
+  } catch (error) {
+    throw bad(`The certificate for queues cannot be used: ${(error as Error).message}`, error);
+  }
+}
