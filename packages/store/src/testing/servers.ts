@@ -1,4 +1,6 @@
+import { os } from '@muster/base/os';
 import { spawn, spawnSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
@@ -24,8 +26,10 @@ const patience = 20_000;
 
 /** Whether a command is missing. Then the tests that need it are skipped, with a warning that the end of the run repeats. */
 export function lacks(command: string, install: string = `apt-get install ${command}`): boolean {
-  if (spawnSync(command, ['--version']).error === undefined) return false;
-  console.warn(`The command ${command} is missing: ${install}. Tests that need it are skipped.`);
+  const isWindows = os.name === 'windows';
+  if (!isWindows && spawnSync(command, ['--version']).error === undefined) return false;
+  const why = isWindows ? 'is run with sh and signals, which Windows lacks' : `is missing: ${install}`;
+  console.warn(`The command ${command} ${why}. Tests that need it are skipped.`);
   return true;
 }
 
@@ -98,6 +102,8 @@ export async function start(given: Command): Promise<TestServer & { pid(): numbe
 
 /** The state of a process, as the kernel reports it: `T` is stopped, and `Z` has ended. Undefined: there is none. */
 export function stateOf(pid: number): string | undefined {
+  if (os.name !== 'linux')
+    return spawnSync('ps', ['-o', 'state=', '-p', `${pid}`], { encoding: 'utf8' }).stdout.trim()[0];
   try {
     return /\) (\w) /.exec(readFileSync(`/proc/${pid}/stat`, 'utf8'))?.[1];
   } catch {
@@ -153,14 +159,21 @@ const ports = { first: 11_000, count: 4_500 };
 export async function freePort(): Promise<number> {
   for (let tried = 0; tried < ports.count; tried += 1) {
     const port = ports.first + 2 * ((process.pid + tried) % ports.count);
-    // Other processes of tests see by this name that the port is taken.
-    const claim = await listening({ path: `\0muster-test-port-${port}` });
-    const probe = claim?.unref() && (await listening({ port, host: '127.0.0.1' }));
+    const probe = (await claim(port)) ? await listening({ port, host: '127.0.0.1' }) : undefined;
     if (probe === undefined) continue;
     await once(probe.close(), 'close');
     return port;
   }
   throw new Error(`None of ${ports.count} ports from ${ports.first} on is free.`);
+}
+
+/** Other processes of tests see that a port is taken by the UDP port with its number. Returns false if one of them was first. */
+function claim(port: number): Promise<boolean> {
+  const socket = createSocket('udp4').bind(port, '127.0.0.1').unref();
+  return once(socket, 'listening').then(
+    () => true,
+    () => (socket.close(), false),
+  );
 }
 
 /** Undefined: somebody else listens there. */
