@@ -29,10 +29,16 @@ describe('a node for which there is no process', () => {
   });
 });
 
-it('What a node cannot do on this system becomes a warning of the process that has started it', async () => {
+it('What a node cannot do on this system, or finds open to others, becomes a warning of the process that has started it', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'muster-'));
   const program = join(dir, 'node.cjs');
-  const lines = [{ msg: 'A session has ended.' }, { msg: 'No limits.', code: 'MUSTER_SYSTEM' }, { event: 'ready' }];
+  const lines = [
+    { msg: 'A session has ended.', code: 1006 },
+    { msg: 'A job has failed.', code: 'limit' },
+    { msg: 'No limits.', code: 'MUSTER_SYSTEM' },
+    { msg: 'Not private.', code: 'MUSTER_PRIVACY' },
+    { event: 'ready' },
+  ];
   const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
   writeFileSync(
     program,
@@ -44,5 +50,8 @@ it('What a node cannot do on this system becomes a warning of the process that h
   await node.line(({ event }) => event === 'ready', 30_000);
   await node.stop();
   rmSync(dir, { recursive: true });
-  expect(warn.mock.calls).toEqual([['No limits.', { code: 'MUSTER_SYSTEM' }]]);
+  expect(warn.mock.calls).toEqual([
+    ['No limits.', { code: 'MUSTER_SYSTEM' }],
+    ['Not private.', { code: 'MUSTER_PRIVACY' }],
+  ]);
 });

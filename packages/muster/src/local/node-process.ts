@@ -39,8 +39,11 @@ const command = new URL('./node-main.js', import.meta.url);
 /** The node's descriptor for its history and log. Jobs, and agents that NODE_OPTIONS loads, print elsewhere. */
 const jsonFd = 4;
 
-/** The code of warnings about what this system cannot do. Nobody reads the log of such a node, so they become warnings of this process. */
-const systemWarning = 'MUSTER_SYSTEM';
+/**
+ * How the codes of warnings begin, such as of what this system cannot do and of files that others can read. Nobody reads the log of such a
+ * node, so they become warnings of this process.
+ */
+const warningPrefix = 'MUSTER_';
 
 /** Lines of its history that are kept: each job that it runs has two. */
 const mostLines = 10_000;
@@ -204,7 +207,7 @@ export class NodeProcess {
     const line = parsed(text);
     if (line === undefined) return;
     if (!('event' in line)) {
-      if (line.code === systemWarning) warnOnce(line.msg, line.msg, line.code);
+      if (typeof line.code === 'string' && line.code.startsWith(warningPrefix)) warnOnce(line.msg, line.msg, line.code);
       return this.#note(`${line.msg}\n`);
     }
     if (line.event === 'ready') this.#address = line.address ?? '';
@@ -219,7 +222,7 @@ export class NodeProcess {
 
 interface LogLine {
   readonly msg: string;
-  readonly code?: string;
+  readonly code?: unknown;
 }
 
 /** The last line of a node that was killed may be incomplete. */
