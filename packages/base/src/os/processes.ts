@@ -106,11 +106,11 @@ export interface Processes {
   readonly variables: Readonly<Record<string, string>>;
   /** Whether `writeSync` may be used on the descriptor of a socket that is also read. */
   readonly writesDirectly: boolean;
-  /** Makes a tree of a child that was just started with `leading`. It must be killed in the end. `scratch`: its own folder. @throws */
+  /** Makes a tree of a child that was just started with `leading`. It must be killed in the end. `scratch`: its own folder, in one of the parent's. @throws */
   adopt(child: ChildProcess & { readonly pid: number }, marker: string, scratch: string): ProcessTree;
   /** The tree of this process, which its parent has adopted with the same arguments. */
   ownTree(marker: string, scratch: string): ProcessTree;
-  /** This process has started a child that leads a group of its own. */
+  /** A child of this process leads a group of its own. Call it when the child starts, and when it ends: the group may stay. */
   detached(own: ProcessTree, pid: number): void;
 
   killer(clock: Clock): TreeKiller;

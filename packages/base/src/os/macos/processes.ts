@@ -1,4 +1,4 @@
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, rm } from 'node:fs';
 import type { Clock } from '../../seams.ts';
 import { descendantsIn, notedForks, renice, send } from '../portable-processes.ts';
 import type { Processes, ProcessTree, ProcessView, TreeKiller, UsageMeter } from '../processes.ts';
@@ -14,7 +14,8 @@ export function macosProcesses(): Processes {
   const ps = new Ps();
   const samples = new Samples(ps);
   const treeOf = (pid: number, marker: string, scratch: string): ProcessTree => {
-    return { pid, start: seconds(), marker, ledger: `${scratch}/.detached` };
+    // Beside the folder, since jobs list and empty that.
+    return { pid, start: seconds(), marker, ledger: `${scratch}.detached` };
   };
   return {
     abilities: () => ({
@@ -150,6 +151,7 @@ class PsKiller implements TreeKiller {
       if (!this.#isSearching) void this.#searchUntilDone();
     });
     late.cancel();
+    if (tree.ledger !== undefined) rm(tree.ledger, () => undefined);
   }
 
   died(): void {

@@ -20,7 +20,7 @@ export interface ProgramsOptions {
   readonly descendants: (view: ProcessView) => number[];
   /** Somebody starts a program. */
   readonly started: () => void;
-  /** A child leads a group of its own. */
+  /** A child leads a group of its own, or has done so until now. */
   readonly detached?: ((pid: number) => void) | undefined;
 }
 
@@ -166,7 +166,11 @@ export class Programs {
       const result = spawn(options);
       const { pid } = child;
       if (pid === undefined) return result;
-      if (options.detached === true) this.#options.detached?.(pid);
+      if (options.detached === true) {
+        const note = (): void => this.#options.detached?.(pid);
+        note();
+        child.once('exit', note);
+      }
       if (mark === undefined) return result;
       this.#children.set(pid, mark.holder);
       child.once('exit', () => this.#children.delete(pid));
