@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { explainMissingFile } from './missing-file.ts';
 
@@ -19,7 +20,7 @@ describe('A file that a job does not find', () => {
   ])('is named with the place where %s has looked for it, and with what to use instead', async (_what, read) => {
     const error = await failureOf(read);
     explainMissingFile(error);
-    expect(error).toMatchObject({ code: 'ENOENT', path: 'cities.csv' });
+    expect(error).toMatchObject({ code: 'ENOENT', path: expect.stringMatching(/cities\.csv$/) });
     for (const said of [error.message, error.stack]) {
       expect(said).toContain(`this is ${resolve('cities.csv')}`);
       expect(said).toContain('new URL("cities.csv", import.meta.url)');
@@ -33,7 +34,7 @@ describe('A file that a job does not find', () => {
   });
 
   it.each<[string, unknown]>([
-    ['an absolute path', Object.assign(new Error('x'), { code: 'ENOENT', path: '/a' })],
+    ['an absolute path', Object.assign(new Error('x'), { code: 'ENOENT', path: join(tmpdir(), 'a') })],
     ['a command', Object.assign(new Error('x'), { code: 'ENOENT', path: 'git', syscall: 'spawn git' })],
     ['another error', new Error('x')],
     ['an error that cannot be changed', Object.freeze(Object.assign(new Error('x'), { code: 'ENOENT', path: 'a' }))],

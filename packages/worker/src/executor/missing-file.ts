@@ -1,4 +1,4 @@
-import { isAbsolute, resolve } from 'node:path';
+import { isAbsolute, relative, resolve, toNamespacedPath } from 'node:path';
 
 /** Causes of causes that are looked at. */
 const mostCauses = 4;
@@ -22,8 +22,12 @@ export function explainMissingFile(error: unknown): void {
 
 /** Of a file or folder that is not there; a command that is not found was looked for elsewhere. */
 function relativePathIn({ code, path, syscall = '' }: NodeJS.ErrnoException): string | undefined {
-  const isMissing = code === 'ENOENT' && typeof path === 'string' && !isAbsolute(path) && !syscall.startsWith('spawn');
-  return isMissing ? path : undefined;
+  if (code !== 'ENOENT' || typeof path !== 'string' || syscall.startsWith('spawn')) return undefined;
+  if (!isAbsolute(path)) return path;
+  // Where Node resolves each path before it uses it, as on Windows, the error has lost the form that the job gave.
+  if (toNamespacedPath('.') === '.') return undefined;
+  const below = relative('.', path);
+  return isAbsolute(below) || below.startsWith('..') ? undefined : below;
 }
 
 function explain(error: Error, path: string): void {
