@@ -11,8 +11,7 @@ export const skips: readonly Skip[] = [
   {
     file: 'test/long/systems.long.ts',
     test: 'from the Git URL',
-    reason:
-      'the compiler needs /proc or a real Mac, and Wine cannot link a workspace; git-url.long.ts tests this on Linux',
+    reason: 'Wine cannot link a workspace, and on macOS it would repeat the long build of git-url.long.ts',
   },
   {
     file: 'test/behaviour/imprint.e2e.ts',

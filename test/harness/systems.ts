@@ -32,9 +32,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 const fixtures = join(root, 'test/fixtures/systems');
 const windowsNode = process.env['WINDOWS_NODE'] ?? '/opt/muster-windows-node/node.exe';
-/** Without MUSTER_BUILT, npm start would build again what other tests are using. */
 const common = {
-  MUSTER_BUILT: '1',
   NO_COLOR: '1',
   NODE_EXTRA_CA_CERTS: undefined,
   npm_config_update_notifier: 'false',
@@ -46,7 +44,8 @@ function runner(dir: string, [command = '', ...first]: readonly string[], variab
   return async (cwd, ...words) => {
     const path = join(dir, `output-${(outputs += 1)}`);
     const file = openSync(path, 'a');
-    const env = { ...process.env, ...variables };
+    // Otherwise npm start would build again what other tests are using. A clone that npm prepares has to be built.
+    const env = { ...process.env, ...variables, MUSTER_BUILT: cwd === root ? '1' : undefined };
     const child = spawn(command, [...first, ...words], { cwd, env, stdio: ['ignore', file, file], timeout: 600_000 });
     closeSync(file);
     const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
@@ -92,12 +91,19 @@ async function imitateMac(dir: string): Promise<System> {
     writeFileSync(join(bin, name), `#!/bin/sh\nset -e\n${text}\n`, { mode: 0o755 });
   await runner(dir, ['gcc'])(bin, '-shared', '-fPIC', '-o', 'darwin.so', join(fixtures, 'darwin.c'));
   cpSync(join(fixtures, 'darwin.cjs'), join(bin, 'darwin.cjs'));
-  script('node', `LD_PRELOAD='${bin}/darwin.so' exec '${process.execPath}' --require '${bin}/darwin.cjs' "$@"`);
-  // The first process of the namespaces still sees /proc and the real ps. That shows environments with e, not with -E.
+  // The first process of the namespaces still sees /proc and the real ps.
+  const onLinux = `exec /usr/bin/nsenter --mount='${proc}/1/ns/mnt'`;
+  // The compiler is a program for Linux here, and finds its own files by /proc.
+  script(
+    'node',
+    `case $1 in */typescript-native/bin/tsc) ${onLinux} env -C "$PWD" '${process.execPath}' "$@" ;; esac
+LD_PRELOAD='${bin}/darwin.so' exec '${process.execPath}' --require '${bin}/darwin.cjs' "$@"`,
+  );
+  // The real ps shows environments with e, not with -E.
   script(
     'ps',
     `for word; do shift; case $word in -E) set -- "$@" e ;; -*E*) set -- "$@" e "\${word%%E*}\${word#*E}" ;; *) set -- "$@" "$word" ;; esac; done
-PS_PERSONALITY=bsd exec /usr/bin/nsenter --mount='${proc}/1/ns/mnt' /bin/ps "$@"`,
+PS_PERSONALITY=bsd ${onLinux} /bin/ps "$@"`,
   );
   script(
     'inside',
@@ -109,7 +115,9 @@ exec "$@"`,
   // When the program ends, the kernel ends all that it has left. The shell stays to bury orphans.
   const outside = ['unshare', '--pid', '--kill-child', '--mount-proc', 'sh', '-c', '"$@"; exit $?', 'sh'];
   const inside = [...outside, 'unshare', '--mount', join(bin, 'inside')];
-  const variables = { ...common, PATH: `${bin}:${process.env['PATH']}`, TMPDIR: home };
+  // npm installs the tools for Linux, and nx loads its addon from where that is installed.
+  const tools = { npm_config_os: 'linux', npm_config_libc: 'glibc', NX_SKIP_NATIVE_FILE_CACHE: 'true' };
+  const variables = { ...common, ...tools, PATH: `${bin}:${process.env['PATH']}`, TMPDIR: home };
   const run = (program: string): Run => runner(dir, [...inside, program], variables);
   return { home, node: run('node'), npm: run('npm'), pathOf: String, close: async () => undefined };
 }

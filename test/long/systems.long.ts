@@ -137,11 +137,20 @@ for (const platform of platforms)
       expect(output).toContain('none of it is left');
     });
 
-    it.runIf(!isImitated)('a project that has installed from the Git URL runs a job', async () => {
+    const triesGit = !isImitated || (platform === 'darwin' && !process.env['CI']);
+    it.runIf(triesGit)('a project that has installed from the Git URL runs a job', async () => {
       const own = join(system.home, 'from-git');
       mkdirSync(own);
       copyPrograms('README.md', own);
-      await system.npm(own, 'install', '--prefix', own, `git+${pathToFileURL(root).href}`);
+      await system.npm(
+        own,
+        'install',
+        '--prefer-offline',
+        '--no-audit',
+        '--prefix',
+        own,
+        `git+${pathToFileURL(root).href}`,
+      );
       expect(await system.node(own, 'main.mjs')).toMatch(/^3$/m);
     });
 
