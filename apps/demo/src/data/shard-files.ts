@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Row } from './row.ts';
 import type { Batch } from './shards.ts';
@@ -17,8 +17,15 @@ export async function keepBatch(dataDir: string, { shard, number, rows }: Batch)
   const dir = shardDir(dataDir, shard);
   await mkdir(dir, { recursive: true });
   const unfinished = join(dir, `${number}.${randomUUID()}.tmp`);
-  await writeFile(unfinished, rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
-  await rename(unfinished, join(dir, `${number}.ndjson`));
+  const [path, text] = [join(dir, `${number}.ndjson`), rows.map((row) => `${JSON.stringify(row)}\n`).join('')];
+  await writeFile(unfinished, text);
+  try {
+    await rename(unfinished, path);
+  } catch (error) {
+    await rm(unfinished, { force: true });
+    // Windows replaces no file that is open, as this one is while the same batch arrives twice.
+    if ((await readFile(path, 'utf8').catch(() => undefined)) !== text) throw error;
+  }
 }
 
 /** All rows of a shard. @throws where the node holds no copy of it. */
