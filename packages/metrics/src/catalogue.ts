@@ -412,8 +412,8 @@ export const catalogue = {
     help: 'Processor time of the process itself, without executors.',
   },
   process_resident_memory_bytes: { of: 'process', type: 'gauge', labels: [], help: 'Resident memory of the process.' },
-  process_open_fds: { of: 'process', type: 'gauge', labels: [], help: 'Open file descriptors.' },
-  process_max_fds: { of: 'process', type: 'gauge', labels: [], help: 'The most that may be open.' },
+  process_open_fds: { of: 'process', type: 'gauge', labels: [], help: 'Open file descriptors. Only on Linux.' },
+  process_max_fds: { of: 'process', type: 'gauge', labels: [], help: 'The most that may be open. Only on Linux.' },
   process_start_time_seconds: {
     of: 'process',
     type: 'gauge',

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { request } from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
 import { MetricsSnapshot, Registry } from '../index.ts';
@@ -68,8 +69,10 @@ it('reads what Prometheus clients show of a process', () => {
   expect(values).toEqual({
     process_cpu_seconds_total: expect.any(Number) as number,
     process_resident_memory_bytes: expect.any(Number) as number,
-    process_open_fds: expect.any(Number) as number,
-    process_max_fds: expect.any(Number) as number,
+    ...(existsSync('/proc/self/fd') && {
+      process_open_fds: expect.any(Number) as number,
+      process_max_fds: expect.any(Number) as number,
+    }),
     process_start_time_seconds: expect.any(Number) as number,
     nodejs_eventloop_lag_p99_seconds: 0,
   });
