@@ -1,17 +1,9 @@
 import { execFile, execFileSync } from 'node:child_process';
-import {
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { chownSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { processes } from '@muster/base/processes';
 import pg from 'pg';
 import { freePort, lacks, newFolder, poll, start, stateOf, type TestServer } from './servers.ts';
 
@@ -88,8 +80,7 @@ export async function startPostgres(settings: readonly string[] = [], replicaOf?
   };
   const freeze = async (): Promise<void> => {
     await server.freeze();
-    const children = readFileSync(`/proc/${server.pid()}/task/${server.pid()}/children`, 'utf8');
-    stopped = children.split(' ').filter(Boolean).map(Number);
+    stopped = processes.view().descendantsOf(server.pid());
     signalAll('SIGSTOP');
     await poll(() => stopped.every((pid) => ['T', 'Z'].includes(stateOf(pid) ?? 'Z')) || undefined);
   };
