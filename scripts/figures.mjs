@@ -29,6 +29,7 @@ const first = {
   'A killed job is dead': 'executors/kill',
   '64 jobs that never rest are gone after their service was killed': 'kill/sigkill-64-spinning',
   'Objects of 10 KB put into an object server': 'store/server/put/10KB',
+  'Background jobs that are added and worked off': 'queue/add-and-work',
   '10 KB events as jobs': 'stream/dispatch/10KB',
   '300 MB into a batch': 'batch/put/300MB',
 };

@@ -25,6 +25,7 @@ const names = [
   'engine',
   'distance',
   'batch',
+  'queue',
   'metrics',
 ];
 
@@ -47,6 +48,7 @@ const usage = `npm run bench -- NAME [--json] [--quick] [--rounds N] [--only TEX
   engine    the engine's document beside a plain actor and one in the same process; 1,000 checkpoints beside calls that append
   distance  a stream and calls over links of 0, 20 and 80 ms, beside plain TCP; needs root
   batch     cells beside values that go through the coordinator or BullMQ; calls to the catalog, and claims among 1,000,000 rows
+  queue     background jobs beside BullMQ and Graphile Worker; a million that wait
   metrics   what it costs to count and measure, and what ten open pages of the dashboard cost a node
   store     each connector beside the bare client of what it stands on, the object server beside ioredis; references
 

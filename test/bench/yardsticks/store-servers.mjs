@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 
 /** @param {string} program */
 export function isThere(program) {
@@ -47,4 +48,20 @@ export async function s3() {
   const access = { accessKeyId: 'bench', secretAccessKey: 'the secret of a benchmark' };
   const server = new S3Server(access);
   return { ready: { ...access, bucket: 'bench', endpoint: await server.start() }, close: () => server.stop() };
+}
+
+/**
+ * PostgreSQL, which flushes each commit.
+ * @param {{ databases: number }} options
+ * @returns {Promise<import('../harness/child.mjs').Role>} `ready`: the addresses of so many empty databases
+ */
+export async function postgres({ databases }) {
+  // The tests' own way to start it, which is in no build.
+  const source = fileURLToPath(new URL('../../../packages/store/src/testing/postgres.ts', import.meta.url));
+  const { runnerImport } = await import('vite');
+  const { newDatabase, startPostgres } = /** @type {any} */ ((await runnerImport(source)).module);
+  const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB']);
+  const ready = [];
+  while (ready.length < databases) ready.push(await newDatabase(server));
+  return { ready, close: () => server.stop() };
 }
