@@ -1,12 +1,12 @@
-import { ClusterError, pause } from '@muster/base';
+import { ClusterError } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { rowsName } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
 import type { CastHandler } from '../session/casts.ts';
-import type { ClusterNode } from '../session/node.ts';
-import { Ancestor, Kin } from './kin.ts';
+import type { CastJob } from './kin.ts';
+import { Ancestor, isInSession, Kin, whenDead } from './kin.ts';
 
 export interface ErrandSpec {
   readonly node: string;
@@ -21,7 +21,7 @@ export interface ErrandSpec {
   readonly maxBytes: number;
 }
 
-/** The value of a generator is the list of its rows. `unsent`: no node has got the job. */
+/** The value of a generator is the list of its rows. Objects that it owns are released afterwards. `unsent`: no node has got the job. */
 export type ErrandEnd =
   | { readonly is: 'value'; readonly value: unknown }
   | { readonly is: 'error' | 'unsent'; readonly error: ClusterError }
@@ -63,15 +63,12 @@ export class Errand extends Ancestor implements CastHandler {
   readonly #incarnation: Incarnation;
   readonly #spec: ErrandSpec;
   readonly #events: ErrandEvents;
-  #node: ClusterNode | undefined;
-  #session = 0;
-  #counter = 0;
+  /** Undefined: the job itself does not run. */
+  #job: CastJob | undefined;
   #kin: Kin | undefined;
   #rows: unknown[] | undefined;
   #bytes = 0;
   #isEnding = false;
-  /** Whether the job itself may still run. */
-  #mayRun = false;
 
   constructor(incarnation: Incarnation, spec: ErrandSpec, events: ErrandEvents) {
     super();
@@ -88,12 +85,12 @@ export class Errand extends Ancestor implements CastHandler {
 
   /** Gives up the sessions in which a kill is not confirmed yet. Nobody renews them then, so their nodes' leases end the jobs. */
   abandon(): void {
-    const own = this.#mayRun && this.#node?.session.number === this.#session ? [this.#node] : [];
-    for (const node of [...own, ...(this.#kin?.nodes ?? [])]) node.giveUp('It has not confirmed a kill in time.');
+    for (const job of [this.#job, ...(this.#kin?.open ?? [])])
+      if (job !== undefined && isInSession(job)) job.node.giveUp('It has not confirmed a kill in time.');
   }
 
   kin(): Kin {
-    return (this.#kin ??= new Kin(this.#incarnation.constants.killGrace));
+    return (this.#kin ??= new Kin(this.#incarnation));
   }
 
   #cast(job: string): void {
@@ -107,10 +104,8 @@ export class Errand extends Ancestor implements CastHandler {
     if (!guardian.has(1)) return void guardian.reserve(1).then(() => this.#cast(job), unsent);
     try {
       const cast = { job, args, priority: 128, deadline: clock.now() + timeout };
-      this.#counter = node.session.cast(cast, [{ shard: codec.pack(part), handler: this }])[0] ?? 0;
-      this.#node = node;
-      this.#session = node.session.number;
-      this.#mayRun = true;
+      const [counter = 0] = node.session.cast(cast, [{ shard: codec.pack(part), handler: this }]);
+      this.#job = { node, session: node.session.number, counter };
     } catch (error) {
       this.#end({ is: 'error', error: asClusterError(error, job) });
     }
@@ -127,7 +122,7 @@ export class Errand extends Ancestor implements CastHandler {
   init(): void {
     const { windowRows: rows, windowBytes: bytes } = this.#incarnation.constants;
     this.#rows = [];
-    this.#node?.session.send({ type: 'stream-start', counter: this.#counter, rows, bytes });
+    this.#job?.node.session.send({ type: 'stream-start', counter: this.#job.counter, rows, bytes });
   }
 
   rows({ count, batch }: Rows): void {
@@ -139,7 +134,7 @@ export class Errand extends Ancestor implements CastHandler {
       return this.#end({ is: 'error', error: new ClusterError('not_serializable', text, { job }) });
     }
     for (const row of this.#incarnation.codec.unpackRows(batch, count)) rows.push(row);
-    this.#node?.session.send({ type: 'ack', counter: this.#counter, rows: rows.length, bytes: this.#bytes });
+    this.#job?.node.session.send({ type: 'ack', counter: this.#job.counter, rows: rows.length, bytes: this.#bytes });
   }
 
   last(): void {
@@ -162,31 +157,29 @@ export class Errand extends Ancestor implements CastHandler {
 
   /** The node holds the value of a queued job back until what that has left behind is dead. */
   #returned(value: unknown): void {
-    this.#mayRun = false;
+    this.#job = undefined;
     if (this.#kin !== undefined) return this.#end({ is: 'value', value });
     this.#isEnding = true;
-    this.#events.ended({ is: 'value', value });
+    this.#report({ is: 'value', value });
   }
 
   #end(end: ErrandEnd): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    void this.#bury().then(() => this.#events.ended(end));
+    void this.#bury().then(() => this.#report(end));
+  }
+
+  #report(end: ErrandEnd): void {
+    this.#events.ended(end);
+    if (end.is === 'value') this.#incarnation.release([end.value]);
   }
 
   async #bury(): Promise<void> {
-    const { clock, constants } = this.#incarnation;
-    const session = this.#mayRun ? this.#node?.session : undefined;
-    if (session !== undefined) {
-      await session.whenSurelyDead(this.#counter, constants.killGrace, true);
-      // The reaper of a frozen agent counts from a later moment than the last heartbeat that was heard here.
-      const isLost = !session.isOpen || session.number !== this.#session;
-      if (isLost) await pause(constants.heartbeat + constants.kill, { clock });
-      this.#mayRun = false;
-    }
+    if (this.#job !== undefined) await whenDead(this.#job, this.#incarnation, true);
+    this.#job = undefined;
     if (this.#kin === undefined) return;
     // Its open requests are cancelled within this turn, and cast nothing afterwards.
-    await new Promise<void>((resolve) => clock.soon(resolve));
+    await new Promise<void>((resolve) => this.#incarnation.clock.soon(resolve));
     await this.#kin.whenDead();
   }
 }

@@ -1,18 +1,42 @@
+import type { Clock } from '@muster/base';
+import { pause } from '@muster/base';
+import type { Constants } from '@muster/rexi';
 import type { ClusterNode } from '../session/node.ts';
+
+interface Around {
+  readonly clock: Clock;
+  readonly constants: Constants;
+}
+
+/** A job, and the session in which it was cast. */
+export interface CastJob {
+  readonly node: ClusterNode;
+  readonly session: number;
+  readonly counter: number;
+}
+
+/** Resolves when nothing of the job runs any more. `kills`: it is not waited for, but gets its signal and the usual grace. */
+export async function whenDead(job: CastJob, { clock, constants }: Around, kills: boolean): Promise<void> {
+  await job.node.session.whenSurelyDead(job.counter, constants.killGrace, kills);
+  // The reaper of a frozen agent counts from a later moment than the last heartbeat that was heard here.
+  if (!isInSession(job)) await pause(constants.heartbeat + constants.kill, { clock });
+}
+
+export function isInSession({ node, session }: CastJob): boolean {
+  return node.session.isOpen && node.session.number === session;
+}
 
 /** The jobs that were cast for one job, however indirectly, until each is surely dead. Messages to actors are none of them. */
 export class Kin {
-  readonly #grace: number;
-  /** How many may still run at each node. */
-  readonly #open: Map<ClusterNode, number> = new Map();
+  /** The kin of jobs that may ask for more, by their node and counter. */
+  static readonly #members: WeakMap<ClusterNode, Map<number, Kin>> = new WeakMap();
+  /** Those that may still run. */
+  readonly open: Set<CastJob> = new Set();
+  readonly #around: Around;
   #emptied: (() => void) | undefined;
 
-  /** The kin of running jobs that may ask for more, by their node and counter. */
-  static readonly #members: WeakMap<ClusterNode, Map<number, Kin>> = new WeakMap();
-
-  /** `grace`: how long a cancelled job has to end by itself. */
-  constructor(grace: number) {
-    this.#grace = grace;
+  constructor(around: Around) {
+    this.#around = around;
   }
 
   /** Undefined: nobody waits for the descendants of this running job. */
@@ -21,33 +45,24 @@ export class Kin {
     return handler instanceof Ancestor ? handler.kin() : Kin.#members.get(node)?.get(counter);
   }
 
-  get nodes(): ClusterNode[] {
-    return [...this.#open.keys()];
-  }
-
   add(node: ClusterNode, counters: readonly number[]): void {
     const members = Kin.#members.get(node) ?? new Map<number, Kin>();
     Kin.#members.set(node, members);
-    this.#count(node, counters.length);
     for (const counter of counters) {
+      const job = { node, session: node.session.number, counter };
       members.set(counter, this);
-      void node.session.whenSurelyDead(counter, this.#grace).then(() => {
+      this.open.add(job);
+      void whenDead(job, this.#around, false).then(() => {
         members.delete(counter);
-        this.#count(node, -1);
+        this.open.delete(job);
+        if (this.open.size === 0) this.#emptied?.();
       });
     }
   }
 
   /** For one caller, after the ancestor has ended. */
   async whenDead(): Promise<void> {
-    if (this.#open.size > 0) await new Promise<void>((resolve) => (this.#emptied = resolve));
-  }
-
-  #count(node: ClusterNode, by: number): void {
-    const open = (this.#open.get(node) ?? 0) + by;
-    if (open > 0) this.#open.set(node, open);
-    else this.#open.delete(node);
-    if (this.#open.size === 0) this.#emptied?.();
+    if (this.open.size > 0) await new Promise<void>((resolve) => (this.#emptied = resolve));
   }
 }
 

@@ -1,3 +1,4 @@
+/* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 // The process beside an agent that works off its node's queues. It is told everything over its pipe.
 import { holdProcess, pause, systemClock as clock } from '@muster/base';
 import type { FromRunner, RunnerSetup, ToRunner } from '@muster/rexi';
@@ -8,7 +9,7 @@ function say(message: FromRunner): void {
 }
 
 function fail(error: unknown): never {
-  console.error(error instanceof Error ? error.message : error);
+  process.stderr.write(error instanceof Error ? error.message : String(error));
   process.exit(1);
 }
 

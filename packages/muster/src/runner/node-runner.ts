@@ -1,5 +1,5 @@
 import { pause, systemClock as clock, systemEntropy } from '@muster/base';
-import type { Cluster, ErrandEnd, PlainActor } from '@muster/coordinator';
+import type { Cluster, ErrandEnd } from '@muster/coordinator';
 import { connect, Errands } from '@muster/coordinator';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
@@ -16,7 +16,6 @@ export class NodeRunner {
   readonly #name: string;
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
-  readonly #began: number = clock.now();
   #connecting: Promise<Cluster> | undefined;
   #link: { readonly cluster: Cluster; readonly errands: Errands } | undefined;
   #queues: readonly string[] = [];
@@ -25,6 +24,8 @@ export class NodeRunner {
   /** Why it has not begun. */
   #doubt: string | undefined = 'The peers are not known yet.';
   #isUp = false;
+  /** Since when it cannot start jobs, if it cannot. */
+  #downSince: number = clock.now();
   #isOrphan = false;
   readonly #served: Set<string> = new Set();
   /** The longest time in which a node kills the jobs of a session that nobody renews. */
@@ -64,9 +65,13 @@ export class NodeRunner {
 
   get troubles(): QueueTrouble[] {
     const now = clock.now();
+    const why =
+      this.#link?.cluster.discovery?.trouble?.message ??
+      this.#doubt ??
+      'This node has left its peers, or does not answer.';
+    const own = this.#isUp || this.#finished !== undefined ? undefined : { since: this.#downSince, why };
     return this.#queues.flatMap((queue) => {
-      const doubt = this.#doubt && (this.#link?.cluster.discovery?.trouble?.message ?? this.#doubt);
-      const trouble = doubt === undefined ? this.#runners.get(queue)?.trouble : { since: this.#began, why: doubt };
+      const trouble = own ?? this.#runners.get(queue)?.trouble;
       return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why };
     });
   }
@@ -103,7 +108,7 @@ export class NodeRunner {
     return new Promise((resolve) => {
       const before = this.#finished;
       this.#finished = () => (before?.(), resolve());
-      for (const runner of this.#runners.values()) runner.leave(ms);
+      for (const runner of this.#runners.values()) runner.leave(ms, this.#isOrphan);
       this.#checkFinished();
     });
   }
@@ -144,7 +149,9 @@ export class NodeRunner {
     this.#allowFor(errands.bound);
     if (this.#doubt !== undefined) this.#doubt = doubtOf(this.#setup.node, nodes);
     this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
-    if (this.#isUp !== wasUp) this.#apply();
+    if (this.#isUp === wasUp) return;
+    this.#downSince = clock.now();
+    this.#apply();
   }
 
   #allowFor(bound: number): void {
@@ -164,7 +171,7 @@ export class NodeRunner {
 
   #add(queue: string, cluster: Cluster, errands: Errands): Runner {
     const { node } = this.#setup;
-    const actor = cluster.actor(queue, actorKey) as PlainActor;
+    const actor = cluster.actor(queue, actorKey);
     const port: RunnerPort = {
       clock,
       dying: () => this.dying,

@@ -70,6 +70,8 @@ export class RunnerCore {
   #dead: readonly string[] | undefined;
   #serial = 0;
   #lease = { ms: usualLease, until: -Infinity, serial: 0 };
+  /** The end of the last lease that has run out. */
+  #expiredAt = -Infinity;
   #running = 0;
   /** The queue must hear something that is no end. */
   #hasNews = true;
@@ -107,8 +109,9 @@ export class RunnerCore {
     this.#hasNews = true;
   }
 
-  /** Takes no more jobs, and kills those that still run at that time. */
-  leave(at: number): void {
+  /** Takes no more jobs, and kills those that still run at that time. `isOrphan`: a successor counts on their death, as the queue does after a lease. */
+  leave(at: number, isOrphan = false): void {
+    if (isOrphan) for (const fence of this.#held.keys()) this.#kill(fence, at + this.#options.confirmMs);
     this.#hasNews ||= this.#leaveAt === undefined;
     this.#leaveAt = Math.min(at, this.#leaveAt ?? Infinity);
   }
@@ -144,6 +147,7 @@ export class RunnerCore {
     this.#expire(now);
     if (lease !== undefined && serial > this.#lease.serial) this.#lease = { ms: lease, until: sent.at + lease, serial };
     for (const { fence } of sent.ended) this.#held.delete(fence);
+    this.#hasNews ||= this.#leaveAt !== undefined && sent.ended.length > 0 && this.#held.size === 0;
     if (sent.hasDead) this.#dead = undefined;
     if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
     const mayStart = this.#leaveAt === undefined && now < Math.min(this.#lease.until, sent.at + (lease ?? 0));
@@ -199,9 +203,6 @@ export class RunnerCore {
     );
   }
 
-  /** The end of the last lease that has run out. */
-  #expiredAt = -Infinity;
-
   #start(start: Start): void {
     if (this.#held.has(start.fence)) return;
     this.#held.set(start.fence, { id: start.id, state: 'running', giveUpAt: Infinity });
@@ -228,7 +229,7 @@ export class RunnerCore {
       for (const fence of this.#held.keys()) this.#kill(fence, until + this.#options.confirmMs);
     }
     if (this.#running > 0 && now >= Math.min(until, this.#leaveAt ?? Infinity))
-      for (const fence of this.#held.keys()) this.#kill(fence, now + this.#options.confirmMs);
+      for (const fence of this.#held.keys()) this.#kill(fence, Infinity);
     if (now < this.#giveUpAt) return;
     this.#giveUpAt = Infinity;
     for (const [fence, held] of this.#held) {

@@ -70,9 +70,9 @@ export class Runner {
     this.#stepSoon();
   }
 
-  /** Takes no more jobs, and kills those that still run after `ms`. */
-  leave(ms: number): void {
-    this.#core.leave(this.#port.clock.now() + ms);
+  /** Takes no more jobs, and kills those that still run after `ms`. See `RunnerCore.leave`. */
+  leave(ms: number, isOrphan = false): void {
+    this.#core.leave(this.#port.clock.now() + ms, isOrphan);
     this.#stepSoon();
   }
 

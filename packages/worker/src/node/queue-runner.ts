@@ -1,3 +1,4 @@
+/* oxlint-disable no-restricted-globals -- this is the shell that owns the runner's process */
 import { backoffDelay, holdProcess, pause } from '@muster/base';
 import type { Clock, Constants, FromRunner, QueueTrouble, RunnerSetup, Timer, ToRunner } from '@muster/rexi';
 import { checkTls, ClusterError, ownFile, shownJobs, workHandler } from '@muster/rexi';

@@ -1,0 +1,168 @@
+import type { Cluster } from '@muster/coordinator';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { childrenOf, isAlive } from '../harness/machine.ts';
+import { until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/queued.mjs', import.meta.url));
+const set = { lease: 3_000, heartbeat: 500 };
+const lab = new Lab({ spares: 0 });
+/** The queues live on `a`, since it was there first. */
+let a: Worker;
+let cluster: Cluster;
+let files = 0;
+
+interface Adder {
+  add(args: unknown, options?: object): Promise<{ readonly id: string }>;
+}
+
+const newFile = (): string => join(lab.dir, `noted-${(files += 1)}`);
+const notedIn = (file: string): number[] =>
+  existsSync(file) ? readFileSync(file, 'utf8').split('\n').filter(Boolean).map(Number) : [];
+const runnerOf = ({ pid }: Worker): number | undefined =>
+  childrenOf(pid).find(({ command }) => command.includes('runner/main.js'))?.pid;
+const startPeer = (id: string): Promise<Worker> => lab.node(id, { jobs, set, args: ['--peers', a.address] });
+
+async function add(queue: string, job: string, args?: unknown, options?: object): Promise<string> {
+  const adders = cluster.queue(queue).jobs as Readonly<Record<string, Adder>>;
+  return (await (adders[job] as Adder).add(args, options)).id;
+}
+
+async function resultOf(job: string, args?: unknown, options?: object): Promise<unknown> {
+  return cluster.queue('work').result(await add('work', job, args, options));
+}
+
+async function outcomesOf(queue: string, id: string): Promise<unknown[]> {
+  const { attempts = [] } = (await cluster.queue(queue).get(id)) ?? {};
+  return attempts.flatMap(({ outcome }) => (outcome === 'later' ? [] : outcome));
+}
+
+/** Starts a deaf job on the node, with a program, and a child on `a` with another. The next attempt says which of the four still live. */
+async function hang(queue: string, { id: on }: Worker): Promise<string> {
+  const file = newFile();
+  const id = await add(queue, 'hangsWithChild', { file, on, childOn: 'a' });
+  await until('the job and its child run', () => notedIn(file).length === 4);
+  return id;
+}
+
+beforeAll(async () => {
+  a = await lab.node('a', { jobs, set, args: ['--peers', 'none'] });
+  cluster = await lab.cluster([a.address]);
+  await Promise.all(['work', 'brief', 'patient'].map((queue) => cluster.queue(queue).stats()));
+}, 120_000);
+
+afterAll(() => lab.close(), 120_000);
+
+describe('a runner', { timeout: 120_000 }, () => {
+  it('tells a job about itself, and keeps its value or its rows', async () => {
+    const id = await add('work', 'about', undefined, { key: 'k' });
+    expect(await cluster.queue('work').result(id)).toMatchObject({ queue: 'work', id, key: 'k', attempt: 1 });
+    expect(await cluster.call('about')).toBeUndefined();
+    expect(await resultOf('count', 10_000)).toHaveLength(10_000);
+    expect(await resultOf('hiddenCount', 3)).toEqual([0, 1, 2]);
+    expect(await resultOf('echo', 'x'.repeat(200_000))).toHaveLength(200_000);
+    await expect(resultOf('keeps')).rejects.toThrow(/ends with its node/);
+  });
+
+  it('reports failures, final ones and "later" as the job meant them', async () => {
+    expect(await resultOf('fails', { until: 3 })).toBe(3);
+    await expect(resultOf('fails', { until: 3, final: true })).rejects.toThrow(/attempt 1/);
+    expect(await resultOf('postpones', { file: newFile() })).toBe(1);
+  });
+
+  it('passes progress on, and cancels a job by its signal', async () => {
+    const [queue, file] = [cluster.queue('work'), newFile()];
+    const id = await add('work', 'waits', { file });
+    await until('the job has reported progress', async () => (await queue.get(id))?.progress === 'begun');
+    expect(await queue.cancel(id)).toBe(true);
+    expect(await outcomesOf('work', id)).toEqual(['cancelled']);
+  });
+
+  it('gives a shared job a process of its own after a crash', async () => {
+    const { own, neighbour } = (await resultOf('crashesOnce', { file: newFile() })) as Record<string, number>;
+    expect(own).not.toBe(neighbour);
+  });
+
+  it.each([
+    ['has timed out', 'hangs', { timeout: 2_000, attempts: 20 }],
+    ['has thrown and left a program', 'leaves', {}],
+    ['has done so in a shared process', 'leavesShared', {}],
+    ['has thrown before its grandchild has ended', 'throwsBeforeChild', {}],
+  ])('retries a job that %s only when all of that is dead', async (_, job, options) => {
+    expect(await resultOf(job, { file: newFile(), throws: true }, options)).toMatchObject({ living: [] });
+  });
+
+  it.each(['leaves', 'leavesShared'])('completes the job "%s" only when its program is dead', async (job) => {
+    const file = newFile();
+    await resultOf(job, { file });
+    expect(notedIn(file).map((pid) => isAlive(pid))).toEqual([false]);
+  });
+});
+
+describe('the next attempt meets nothing of the one before', { timeout: 120_000 }, () => {
+  let b: Worker;
+  beforeAll(async () => void (b = await startPeer('b')), 120_000);
+
+  it('if the runner is killed, and its successor does not wait for the lease', async () => {
+    const id = await hang('patient', b);
+    process.kill(runnerOf(b) as number, 'SIGKILL');
+    expect(await cluster.queue('patient').result(id)).toMatchObject({ living: [] });
+    expect(await outcomesOf('patient', id)).toContain('crashed');
+  });
+
+  it('if the runner is stopped, which works again afterwards', async () => {
+    const id = await hang('brief', b);
+    const runner = runnerOf(b) as number;
+    process.kill(runner, 'SIGSTOP');
+    try {
+      expect(await cluster.queue('brief').result(id)).toMatchObject({ living: [] });
+    } finally {
+      if (isAlive(runner)) process.kill(runner, 'SIGCONT');
+    }
+    expect(await resultOf('waits', { file: newFile(), until: jobs, on: 'b' })).toBe('b');
+  });
+
+  it('if the agent is stopped', async () => {
+    const id = await hang('patient', b);
+    b.signal('SIGSTOP');
+    try {
+      expect(await cluster.queue('patient').result(id)).toEqual({ living: [], node: 'a' });
+    } finally {
+      b.signal('SIGCONT');
+    }
+  });
+
+  it('if the agent is killed, whose runner reports that and ends', async () => {
+    const id = await hang('patient', b);
+    const runner = runnerOf(b) as number;
+    b.signal('SIGKILL');
+    expect(await cluster.queue('patient').result(id)).toEqual({ living: [], node: 'a' });
+    expect(await outcomesOf('patient', id)).toContain('crashed');
+    await until('the runner has ended', () => !isAlive(runner));
+  });
+});
+
+describe('a node with a queue', { timeout: 120_000 }, () => {
+  it('does not start without peers, and says what to give', async () => {
+    const node = lab.launch('lonely', { jobs });
+    await until('the node has ended', () => node.ending !== undefined);
+    expect(node.errors).toMatch(/--peers: The jobs module has the queue "brief".*"none"/);
+  });
+
+  it('lets its jobs finish in a drain, and hands its queues to a peer', async () => {
+    const c = await startPeer('c');
+    const both = await lab.cluster([a.address, c.address]);
+    const [file, go] = [newFile(), newFile()];
+    const id = await add('patient', 'waits', { file, until: go, on: 'a' });
+    await until('the job runs', () => notedIn(file).length > 0);
+    a.signal('SIGTERM');
+    await until('the node drains', () => a.errors.includes('the node drains'));
+    writeFileSync(go, '');
+    await until('the node has ended', () => a.ending !== undefined, 60_000);
+    expect(await both.queue('patient').result(id)).toBe('a');
+  });
+});
