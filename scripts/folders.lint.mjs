@@ -88,8 +88,9 @@ const mayImport = {
   },
   queue: {
     state: [],
-    client: [],
-    actor: ['state'],
+    inbox: ['state'],
+    client: ['inbox'],
+    actor: ['inbox', 'state'],
     runner: [],
   },
   rexi: {

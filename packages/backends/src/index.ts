@@ -4,4 +4,6 @@ export { flush, flushPath, replaceFile, whenFree } from './flush.ts';
 export { importPeer } from './import-peer.ts';
 export type { JetStreamOptions, NatsOptions } from './nats/options.ts';
 export { Outage } from './outage.ts';
+export { postgresRules } from './postgres/options.ts';
+export type { PostgresOptions } from './postgres/options.ts';
 export { innermost, isBrokenConnection, isFullDisk, reasonOf } from './reason.ts';

@@ -4,5 +4,6 @@ export type { QueueDeclaration } from './actor/queue.ts';
 export type { Added, AddOptions, JobInfo, Queue } from './client/queue.ts';
 export { QueueError } from './errors.ts';
 export type { QueueErrorCode } from './errors.ts';
+export { prepareInbox } from './inbox/prepare.ts';
 export { later } from './later.ts';
 export type { Attempt, JobState, JobSummary, QueueStats } from './protocol.ts';

@@ -241,7 +241,7 @@ export interface WorkAnswer {
 export interface Handlers {
   add(message: AddMessage): AddAnswer;
   ask(question: Question): unknown;
-  watch(message: WatchMessage): PackedInfo | undefined;
+  watch(message: WatchMessage): PackedInfo | Refusal | undefined;
   value(message: { readonly id: string; readonly of: 'args' | 'result' }): Uint8Array | Refusal;
   end(ended: Ended): void;
   [workHandler](message: WorkMessage): WorkAnswer;

@@ -45,11 +45,12 @@ const warned = new Set<string>();
  * Not on the pool of `pg`: that has no way out of its line, and keeps idle connections to a server that is silent or no longer the primary.
  */
 export class PostgresConnection {
+  /** In quotes. */
+  readonly schema: string;
   /** With its schema, for statements. */
   readonly table: string;
   /** Grows with each answer. */
   readonly answers: { count: number } = { count: 0 };
-  readonly #schema: string;
   readonly #user: PostgresUser;
   readonly #outage: Outage | undefined;
   readonly #newSocket: () => PostgresSocket;
@@ -63,8 +64,8 @@ export class PostgresConnection {
   private constructor(options: PostgresOptions, user: PostgresUser, library: { readonly Client: never }) {
     const { url, tls, schema = 'muster', connections = 4 } = options;
     const { kind, table, clock = systemClock, report = warn } = user;
-    this.#schema = `"${schema}"`;
-    this.table = `${this.#schema}.${table.name}`;
+    this.schema = `"${schema}"`;
+    this.table = `${this.schema}.${table.name}`;
     this.#user = user;
     this.#free = connections;
     this.#outage = user.reportsOutages ? undefined : new Outage({ subject: `The ${kind}`, clock, report });
@@ -126,14 +127,15 @@ export class PostgresConnection {
   /** It looks first, because `if not exists` needs the right to create even if there is nothing to do. */
   async #prepare(): Promise<void> {
     const { table } = this.#user;
-    const look = `select to_regnamespace('${this.#schema}'), to_regclass('${this.table}')`;
+    const look = `select to_regnamespace('${this.schema}'), to_regclass('${this.table}')`;
     for (let attempt = 0; ; attempt += 1) {
       const [[hasSchema, hasTable] = []] = await this.#run({ text: reading + look });
       if (hasTable) return;
       const statements = [
-        ...(hasSchema ? [] : [`create schema ${this.#schema}`]),
+        ...(hasSchema ? [] : [`create schema ${this.schema}`]),
         `create table ${this.table} (${table.columns})`,
         ...(table.bulky ? [`alter table ${this.table} alter ${table.bulky} set storage external`] : []),
+        ...(table.beside?.(this.schema) ?? []),
       ].join('; ');
       try {
         return void (await this.#run({ text: writing + statements }));

@@ -7,6 +7,8 @@ export interface Table {
   readonly columns: string;
   /** A column that PostgreSQL should not try to compress. */
   readonly bulky?: string;
+  /** Statements for what is created together with it. */
+  readonly beside?: (schema: string) => readonly string[];
 }
 
 // Several statements in one text are one message and one transaction. So they need one round trip, keep no state in a session, and a

@@ -9,9 +9,11 @@ import {
   retryingRules,
 } from '../job-options.ts';
 import type { JobOptions } from '../job-options.ts';
+import type { PostgresOptions } from '@muster/backends';
 import { anInteger, anObject, anything, aText, checkOptions, ClusterError, isObject, oneOf, shown } from '@muster/base';
 import type { Rules } from '@muster/base';
 import { Cron } from 'croner';
+import { checkInbox } from '../inbox/prepare.ts';
 import type { Retrying } from '../protocol.ts';
 import type { Keeping, Rate, Schedule, Settings } from '../state/settings.ts';
 import { packValue } from '../values.ts';
@@ -65,6 +67,12 @@ export interface QueueOptions extends Retrying {
    */
   readonly store?: { readonly kind: string; readonly [option: string]: unknown } | undefined;
   /**
+   * The PostgreSQL database in which services add jobs with the option `transaction`. Needs the package `pg`. Default: none.
+   * @example
+   * inbox: { url: process.env.DATABASE_URL }
+   */
+  readonly inbox?: PostgresOptions | undefined;
+  /**
    * Jobs that the queue adds by itself, by the name of their schedule.
    * @example
    * schedules: { nightly: { job: 'report', cron: '0 3 * * *', zone: 'Europe/Berlin' } }
@@ -92,6 +100,7 @@ const rules: Rules<QueueOptions> = {
     is: "the kind of a connector with its options, like { kind: 'redis', url }",
     isSecret: true,
   },
+  inbox: { ...anObject, is: 'an object like { url }', isSecret: true },
   schedules: anObject,
 };
 
@@ -112,6 +121,7 @@ export function settingsOf(options: QueueOptions): Settings {
   const { perKey, keep, schedules = {} } = options;
   checkWithin(perKey, { concurrency: aLimit, rate: aRate }, { of, within: 'perKey.' });
   checkWithin(keep, { completed: anObject, failed: anObject }, { of, within: 'keep.' });
+  checkInbox(options.inbox, of);
   const { attempts = 3, crashes = 3, backoff = { first: 1_000 }, timeout = Infinity } = retryingOf(options, of) ?? {};
   return {
     perNode: options.perNode ?? 8,

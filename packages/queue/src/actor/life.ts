@@ -1,6 +1,8 @@
 import { systemClock, systemEntropy, wallClock, type Timer } from '@muster/base';
+import { openRows } from '../inbox/prepare.ts';
+import { InboxReader } from '../inbox/reader.ts';
 import type { AddAnswer, AddMessage, Ended, Handlers, Refusal } from '../protocol.ts';
-import { Desk } from '../state/desk.ts';
+import { Desk, type InboxJob } from '../state/desk.ts';
 import type { Fact } from '../state/facts.ts';
 import { valueOf } from '../state/job.ts';
 import type { Settings } from '../state/settings.ts';
@@ -35,6 +37,7 @@ export class Life {
   readonly #table: Table;
   readonly #ctx: ActorContext;
   readonly #values: LargeValues;
+  readonly #inbox: InboxReader | undefined;
   readonly #name: string;
   #warnedAt = -Infinity;
 
@@ -52,6 +55,38 @@ export class Life {
     const warn = (text: string): void => this.#warn(text);
     this.#values = new LargeValues({ store: options.store, table, desk, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
+    const { inbox } = options;
+    this.#inbox =
+      inbox &&
+      new InboxReader({
+        open: () => openRows(name, inbox),
+        desk,
+        take: (rows) => this.#take(rows, settings.maxBytes),
+        saved: () => ctx.saved(),
+        crash: (error) => ctx.after(0, () => Promise.reject(error)),
+        warn,
+        clock: systemClock,
+        signal: ctx.signal,
+      });
+  }
+
+  /** Answers a question about a job, which may still be in the inbox. */
+  about<T>(id: string | undefined, answer: () => T): T | Promise<T | Refusal> {
+    const isKnown = (): boolean => id === undefined || this.#table.find(id) !== undefined;
+    if (this.#inbox === undefined || id === undefined || isKnown()) return answer();
+    return this.#inbox.catchUp(id, isKnown).then((refusal) => refusal ?? answer());
+  }
+
+  /** A job that would not even fit into the empty queue must not hold up the rows behind it. */
+  #take(jobs: readonly InboxJob[], maxBytes: number): Promise<readonly string[]> {
+    const fitted = (job: InboxJob): InboxJob =>
+      job.args.length <= maxBytes
+        ? job
+        : { ...job, problem: `Its arguments have ${job.args.length} bytes; the queue's maxBytes is ${maxBytes}.` };
+    return this.#values.storing(
+      jobs.map(({ args }) => args),
+      (values) => this.desk.fromInbox(jobs.map((job, at) => fitted({ ...job, args: values[at] ?? job.args }))),
+    );
   }
 
   add(message: AddMessage): AddAnswer | Promise<AddAnswer> {
@@ -80,6 +115,7 @@ export class Life {
   }
 
   async close(): Promise<void> {
+    this.#inbox?.close();
     await this.#values.close();
   }
 

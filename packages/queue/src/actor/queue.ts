@@ -58,8 +58,9 @@ const handlers: {
   ) => Promise<ReturnType<Handlers[Name]>>;
 } = {
   add: async ({ life }, message) => life.add(message),
-  ask: async ({ life }, question) => life.desk.ask(question),
-  watch: async ({ life }, message, { signal }) => life.desk.watch(message, signal),
+  ask: async ({ life }, question) =>
+    life.about('id' in question ? question.id : undefined, () => life.desk.ask(question)),
+  watch: async ({ life }, message, { signal }) => life.about(message.id, () => life.desk.watch(message, signal)),
   value: async ({ life }, message) => life.value(message),
   end: async ({ life }, ended) => life.end(ended),
   [workHandler]: async ({ life }, message, { signal }) => life.desk.work(message, signal),

@@ -40,6 +40,8 @@ const passing: ReadonlySet<ErrorCode> = new Set([
 ]);
 /** A message without an answer is then sent again, perhaps to another node. */
 const silentMs = 15_000;
+/** A queue that cannot answer yet says so within about this time. With less left, the caller would get a timeout in place of the reason. */
+const lastAskMs = 3_000;
 const backoff = { first: 20, max: 500 };
 
 /** The way to a queue. All messages can be repeated without harm, which is what happens when an answer is lost. */
@@ -75,8 +77,9 @@ export class Link {
         await pause(delay, { clock, signal, holdsProcess: true });
         continue;
       }
-      if (isRefusal(answer)) throw refused(answer, id);
-      return answer as Exclude<ReturnType<Handlers[Name]>, Refusal>;
+      if (!isRefusal(answer)) return answer as Exclude<ReturnType<Handlers[Name]>, Refusal>;
+      if (answer.refused !== 'unavailable' || clock.now() + lastAskMs >= until) throw refused(answer, id);
+      await pause(backoff.first, { clock, signal, holdsProcess: true });
     }
   }
 

@@ -12,6 +12,7 @@ import {
 import { isReservedName } from '@muster/rexi';
 import { types } from 'node:util';
 import { QueueError } from '../errors.ts';
+import { aTransaction, insertJob, type Transaction } from '../inbox/insert.ts';
 import { aName, fieldsOf, jobRules, milliseconds, orInfinity, type JobOptions } from '../job-options.ts';
 import type {
   Attempt,
@@ -31,6 +32,8 @@ import { Sender } from './sender.ts';
 export interface QueueHandleOptions {
   /** Milliseconds for which a call tries to reach the queue, before it fails with `unavailable`. Default 30,000. */
   readonly timeout?: number | undefined;
+  /** For `transaction`: the `schema` of the queue's `inbox`. Default `muster`. */
+  readonly schema?: string | undefined;
 }
 
 /** Options of `add`. */
@@ -39,6 +42,11 @@ export interface AddOptions extends JobOptions {
   readonly delay?: number | undefined;
   /** The same as a time. */
   readonly at?: Date | undefined;
+  /**
+   * A client of PostgreSQL in a transaction. The job exists if and only if that commits, also while no node runs. The queue needs the option
+   * `inbox`. `isNew` is always true: a job that `unique` drops is found cancelled.
+   */
+  readonly transaction?: Transaction | undefined;
 }
 
 export interface WaitOptions {
@@ -92,6 +100,7 @@ const addRules: Rules<AddOptions> = {
   ...jobRules,
   delay: milliseconds(0),
   at: { holds: (value) => types.isDate(value) && !Number.isNaN(value.getTime()), is: 'a valid Date' },
+  transaction: aTransaction,
 };
 const waitRules: Rules<WaitOptions> = { signal: aSignal, timeout: orInfinity(milliseconds(0)) };
 const listRules: Rules<ListOptions> = {
@@ -109,9 +118,11 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   readonly jobs: Jobs;
   readonly #link: Link;
   readonly #sender: Sender;
+  readonly #schema: string | undefined;
 
   /** @internal */
-  constructor(link: Link) {
+  constructor(link: Link, schema?: string) {
+    this.#schema = schema;
     this.name = link.name;
     this.#link = link;
     this.#sender = new Sender(link);
@@ -127,7 +138,8 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   /** Adds a job by its name. `queue.jobs.thumbnail.add(…)` does the same, with types. */
   async add(job: string, args?: unknown, options: AddOptions = {}): Promise<Added> {
     const made = this.#newJob(job, args, options);
-    const id = await this.#sender.add(made);
+    const { transaction } = options;
+    const id = await (transaction ? insertJob(transaction, this.name, made, this.#schema) : this.#sender.add(made));
     const result = (wait?: WaitOptions): Promise<unknown> => this.result(id, wait);
     // The rest is plain data, which a job or a request handler can return.
     return Object.defineProperty({ id, isNew: id === made.id }, 'result', { value: result }) as Added;

@@ -1,9 +1,10 @@
 import { checkOptions, ClusterError, shown } from '@muster/base';
+import { aSchema } from '../inbox/insert.ts';
 import { milliseconds, orInfinity } from '../job-options.ts';
 import { Link, type QueueHost } from './link.ts';
 import { Queue, type QueueHandleOptions } from './queue.ts';
 
-const rules = { timeout: orInfinity(milliseconds(1)) };
+const rules = { timeout: orInfinity(milliseconds(1)), schema: aSchema };
 
 /** The queue handles of one service or job. Those of one name share their messages, so nobody has to keep a handle. */
 export class Queues {
@@ -19,9 +20,9 @@ export class Queues {
     if (typeof name !== 'string' || !/^[^./]+$/.test(name))
       throw new ClusterError('bad_options', `A queue has the name of its export, like 'uploads'; got ${shown(name)}.`);
     checkOptions(options, rules, { of: 'cluster.queue' });
-    const { timeout = 30_000 } = options;
-    const known = `${name}/${timeout}`;
-    if (!this.#handles.has(known)) this.#handles.set(known, new Queue(new Link(this.#host, name, timeout)));
+    const { timeout = 30_000, schema } = options;
+    const known = `${name}/${timeout}/${schema ?? ''}`;
+    if (!this.#handles.has(known)) this.#handles.set(known, new Queue(new Link(this.#host, name, timeout), schema));
     return this.#handles.get(known) as Queue;
   }
 }

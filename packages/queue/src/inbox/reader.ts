@@ -1,0 +1,140 @@
+import { backoffDelay, pause, type Clock } from '@muster/base';
+import type { Refusal } from '../protocol.ts';
+import type { Desk, InboxJob } from '../state/desk.ts';
+import type { InboxRows } from './rows.ts';
+
+type Rows = Pick<InboxRows, 'oldest' | 'has' | 'remove' | 'close'>;
+
+export interface InboxReaderOptions {
+  readonly open: () => Promise<Rows>;
+  readonly desk: Pick<Desk, 'inboxTaken' | 'inboxCleared'>;
+  /** Like `fromInbox` of the desk. */
+  readonly take: (jobs: readonly InboxJob[]) => Promise<readonly string[]>;
+  /** Resolves when the log has all facts, and this life of the queue is still the newest. */
+  readonly saved: () => Promise<void>;
+  /** Ends this life, whose table may be ahead of its log. */
+  readonly crash: (error: unknown) => void;
+  readonly warn: (text: string) => void;
+  readonly clock: Clock;
+  /** This life is ending. */
+  readonly signal: AbortSignal;
+}
+
+const maxRows = 1_000;
+/** Milliseconds between two looks: short after a job has come, then longer. */
+const looks = { first: 10, max: 250 };
+/** The same while the queue is full or the database fails. */
+const restMs = 1_000;
+/** How long a question about a job waits for its row to be taken. The client then asks again. */
+const catchUpMs = 2_000;
+
+/**
+ * Turns the rows of the inbox into jobs. A row is deleted only when the log has its job. Until that is done, the log also has its id, so a
+ * later life deletes it instead of taking it again.
+ */
+export class InboxReader {
+  readonly #options: InboxReaderOptions;
+  #rows: Promise<Rows> | undefined;
+  #isClosed = false;
+  #isFull = false;
+  #most = maxRows;
+  /** Ends the pause behind the present pass. */
+  #hurry = new AbortController();
+
+  constructor(options: InboxReaderOptions) {
+    this.#options = options;
+    void this.#read();
+  }
+
+  /** Waits until the queue has the job, if that is in the inbox. So nobody hears that a committed job does not exist. */
+  async catchUp(id: string, isKnown: () => boolean): Promise<Refusal | undefined> {
+    const { clock } = this.#options;
+    try {
+      if (!(await (await this.#open()).has(id))) return undefined;
+    } catch (error) {
+      // A life that ends cannot tell, but the next one can.
+      const refused = this.#isOver ? 'unavailable' : 'storage';
+      return isKnown() ? undefined : { refused, detail: (error as Error).message };
+    }
+    if (!this.#isFull) this.#hurry.abort();
+    const end = clock.now() + catchUpMs;
+    for (let look = 0; !isKnown(); look += 1) {
+      const why = this.#isFull ? 'the queue is full' : 'others are before it';
+      if (clock.now() >= end) return { refused: 'unavailable', detail: `the job waits in the inbox, because ${why}` };
+      await pause(backoffDelay({ first: 2, max: 100 }, look), { clock });
+    }
+    return undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#hurry.abort();
+    // Not awaited: the server may be silent.
+    void this.#rows?.then(
+      (rows) => rows.close(),
+      () => undefined,
+    );
+  }
+
+  get #isOver(): boolean {
+    return this.#isClosed || this.#options.signal.aborted;
+  }
+
+  async #read(): Promise<void> {
+    const { clock, warn } = this.#options;
+    for (let quiet = 0; !this.#isOver;) {
+      const { signal } = (this.#hurry = new AbortController());
+      let ms = restMs;
+      try {
+        quiet = (await this.#pass()) ? 0 : quiet + 1;
+        ms = quiet === 0 ? 0 : this.#isFull ? restMs : backoffDelay(looks, quiet - 1);
+      } catch (error) {
+        if (!this.#isOver) warn(`Jobs wait in its inbox, which cannot be read: ${(error as Error).message}`);
+      }
+      await pause(ms, { clock, signal });
+    }
+    this.close();
+  }
+
+  /** Returns whether it has taken jobs. */
+  async #pass(): Promise<boolean> {
+    const rows = await this.#open();
+    await this.#clear(rows);
+    const jobs = await rows.oldest(this.#most);
+    if (this.#isOver) return false;
+    const taken = jobs.length === 0 ? [] : await this.#recording(() => this.#options.take(jobs));
+    this.#isFull = taken.length < jobs.length;
+    // What a full queue leaves would be fetched again and again.
+    this.#most = Math.min(maxRows, this.#isFull ? taken.length + 1 : 2 * this.#most);
+    return taken.length > 0;
+  }
+
+  async #clear(rows: Rows): Promise<void> {
+    const { desk, saved } = this.#options;
+    const ids = desk.inboxTaken;
+    if (ids.length === 0) return;
+    await saved();
+    if (this.#isOver) return;
+    await rows.remove(ids);
+    if (!this.#isOver) await this.#recording(() => desk.inboxCleared());
+  }
+
+  /** After a failure, `saved` would say nothing about the ids in the table. */
+  async #recording<T>(record: () => Promise<T> | T): Promise<T> {
+    try {
+      return await record();
+    } catch (error) {
+      if (!this.#isOver) this.#options.crash(error);
+      this.#isClosed = true;
+      throw error;
+    }
+  }
+
+  async #open(): Promise<Rows> {
+    if (this.#isOver) throw new Error('the queue is ending on this node');
+    return (this.#rows ??= this.#options.open().catch((error: unknown) => {
+      this.#rows = undefined;
+      throw error;
+    }));
+  }
+}

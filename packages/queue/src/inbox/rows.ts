@@ -1,0 +1,103 @@
+import { bytesOf, PostgresConnection, reading, sqlOf, writing } from '@muster/backends/postgres';
+import type { PostgresOptions, Row, Table } from '@muster/backends/postgres';
+import { checkOptions } from '@muster/base';
+import { ValueCodec } from '@muster/rexi';
+import { aName, fieldsOf, jobRules, milliseconds } from '../job-options.ts';
+import { maxValueBytes, messageBytes, type NewJob } from '../protocol.ts';
+import type { InboxJob } from '../state/desk.ts';
+import { isStored, kept } from '../state/job.ts';
+import { packValue } from '../values.ts';
+
+const table: Table = {
+  name: 'inbox',
+  columns: `id text collate "C" primary key, queue text not null, serial bigint generated always as identity,
+    inserted timestamptz not null default clock_timestamp(), job text not null, options bytea not null, args bytea not null`.replace(
+    /\s+/g,
+    ' ',
+  ),
+  bulky: 'args',
+  beside: (schema) => [
+    `create index on ${schema}.inbox (queue, serial)`,
+    `create table ${schema}.queues (name text primary key)`,
+  ],
+};
+
+/** The rows of one queue in the inbox. All calls throw `BackendError`. */
+export class InboxRows {
+  readonly #connection: PostgresConnection;
+  readonly #name: string;
+
+  private constructor(connection: PostgresConnection, queue: string) {
+    this.#connection = connection;
+    this.#name = textOf(queue);
+  }
+
+  /** Creates the tables if they are missing. @throws also ClusterError `bad_options` if `pg` is not installed */
+  static async open(queue: string, options: PostgresOptions): Promise<InboxRows> {
+    const user = { kind: `inbox of the queue "${queue}"`, table, reportsOutages: true };
+    return new InboxRows(await PostgresConnection.open(options, user), queue);
+  }
+
+  /** From now on, services can insert jobs. */
+  async register(): Promise<void> {
+    const text = `${writing} insert into ${this.#connection.schema}.queues values (${this.#name}) on conflict do nothing`;
+    await this.#connection.query({ text });
+  }
+
+  /** The oldest rows that are there now. It keeps no position, because transactions commit in another order than they insert. */
+  async oldest(most: number): Promise<InboxJob[]> {
+    const { schema } = this.#connection;
+    const text = `${reading}
+      select id, job, encode(options, 'base64'), encode(args, 'base64'), 1000 * extract(epoch from clock_timestamp() - inserted)
+      from ${schema}.queues left join (
+        select *, sum(length(args)) over (order by serial) - length(args) as bytes
+        from (select * from ${schema}.inbox where queue = ${this.#name} order by serial limit ${most}) as near
+      ) as counted on bytes < ${messageBytes} where name = ${this.#name} order by serial`;
+    const rows = await this.#connection.query({ text });
+    // Without jobs, a queue that is registered has one empty row.
+    if (rows.length === 0) await this.register();
+    return rows.filter(([id]) => id !== null).map(jobOf);
+  }
+
+  async has(id: string): Promise<boolean> {
+    if (!aName.holds(id) || id.includes('\0')) return false;
+    const text = `${reading} select from ${this.#connection.table} where id = ${textOf(id)} and queue = ${this.#name}`;
+    return (await this.#connection.query({ text })).length > 0;
+  }
+
+  /** Flushed, since the queue forgets these ids afterwards. */
+  async remove(ids: readonly string[]): Promise<void> {
+    const text = `delete from ${this.#connection.table} where id = any($1) and set_config('synchronous_commit', 'on', true) is not null`;
+    await this.#connection.query({ text, values: [ids] });
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+}
+
+function textOf(text: string): string {
+  return `convert_from(${sqlOf(Buffer.from(text))}, 'UTF8')`;
+}
+
+const codec = new ValueCodec();
+const rules = { ...jobRules, delay: milliseconds(0), at: milliseconds(-Number.MAX_SAFE_INTEGER) };
+
+/** Whoever may insert can write anything, and what reaches the log is there for good. */
+function jobOf([given, name, options, packed, age]: Row): InboxJob {
+  const [id, job, args] = [given ?? '', name ?? '', bytesOf(packed)];
+  const isPacked = args.length > 0 && args.length <= maxValueBytes && !isStored(kept(args.subarray(0, 1)));
+  try {
+    if (!isPacked) throw new Error('its arguments are no packed value');
+    const { key, priority, unique, retrying, delay, at } = codec.unpack(bytesOf(options)) as NewJob;
+    const { attempts, crashes, backoff, timeout } = retrying ?? {};
+    const known = { key, priority, unique, delay, at, attempts, crashes, backoff, timeout };
+    checkOptions(known, rules, { of: 'add' });
+    // The delay has begun with the insert.
+    const left = delay && Math.max(0, Math.ceil(delay - Math.max(0, Number(age))));
+    return { id, job, args, delay: left, at, ...fieldsOf(known, 'add') };
+  } catch (error) {
+    const problem = `Its row in the inbox cannot be read: ${(error as Error).message}`;
+    return { id, job, args: isPacked ? args : packValue(undefined, 'args'), problem };
+  }
+}
