@@ -284,6 +284,37 @@ const panels = {
       unit: 's',
     },
   ],
+  Queues: [
+    {
+      title: 'Jobs of queues',
+      queries: [[max('queue, state', of('muster_queue_jobs', 'state!~"completed|cancelled"')), '{{queue}}: {{state}}']],
+    },
+    {
+      title: 'Added jobs and ended attempts',
+      queries: [
+        [sum('queue', rate(of('muster_queue_jobs_added_total'))), '{{queue}}: added'],
+        [sum('queue, outcome', rate(of('muster_queue_attempts_ended_total'))), '{{queue}}: {{outcome}}'],
+        [sum('queue', rate(of('muster_queue_jobs_failed_total'))), '{{queue}}: failed for good'],
+      ],
+      unit: 'ops',
+    },
+    {
+      title: 'Wait of jobs that are due',
+      queries: [
+        [quantile(0.95, ['queue'], of(bucket('muster_queue_wait_seconds'))), '{{queue}}: 95 % are faster'],
+        [max('queue', of('muster_queue_oldest_job_seconds')), '{{queue}}: the oldest'],
+      ],
+      unit: 's',
+    },
+    {
+      title: 'Why jobs do not start',
+      queries: [
+        [max('queue', of('muster_queue_paused')), '{{queue}}: paused'],
+        [max('queue', of('muster_queue_held_back')), '{{queue}}: held back by its limits'],
+        [max('queue', of('muster_queue_unserved')), '{{queue}}: no node takes them'],
+      ],
+    },
+  ],
   Processes: [
     {
       title: 'Processor time of agents',

@@ -221,7 +221,7 @@ function panelsOfJobs(): string[][] {
   let row = '';
   return panels.flatMap(({ type, title, targets = [] }) => {
     if (type === 'row') row = title;
-    return type === 'row' || row === 'State and data' ? [] : [targets.map(({ expr }) => expr)];
+    return type === 'row' || row === 'State and data' || row === 'Queues' ? [] : [targets.map(({ expr }) => expr)];
   });
 }
 

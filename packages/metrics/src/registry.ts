@@ -107,5 +107,5 @@ function named(labels: readonly string[], values: readonly string[]): Record<str
   return Object.fromEntries(labels.map((label, at) => [label, values[at] ?? '']).filter(([, value]) => value !== ''));
 }
 
-/** What stores, logs, streams, batches and runs count in this process. It is a part of what every node, service and object server shows. */
+/** What stores, logs, streams, batches, queues and runs count in this process. It is a part of what every node, service and object server shows. */
 export const shared: Registry = new Registry();

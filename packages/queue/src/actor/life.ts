@@ -8,6 +8,7 @@ import { valueOf } from '../state/job.ts';
 import type { Settings } from '../state/settings.ts';
 import type { Table } from '../state/table.ts';
 import type { QueueOptions } from './declaration.ts';
+import { Figures } from './figures.ts';
 import { LargeValues } from './large-values.ts';
 
 /** What a queue needs of the context of its actor. */
@@ -39,19 +40,27 @@ export class Life {
   readonly #values: LargeValues;
   readonly #inbox: InboxReader | undefined;
   readonly #name: string;
+  readonly #figures: Figures;
   #warnedAt = -Infinity;
 
   constructor(table: Table, { name, options, settings, jobs }: Declared, ctx: ActorContext) {
     this.#table = table;
     this.#ctx = ctx;
     this.#name = name;
+    const figures = (this.#figures = new Figures(name, table));
     const desk = (this.desk = new Desk(table, settings, {
       entropy: systemEntropy,
       names: jobs,
       now: () => ({ monotonic: systemClock.now(), wall: wallClock() }),
       after: (ms, run) => ctx.after(ms, run),
-      record: (facts) => ctx.record(facts),
+      record(facts) {
+        ctx.record(facts);
+        figures.count(facts);
+      },
     }));
+    figures.show(desk);
+    // A life that crashes is not closed.
+    ctx.signal.addEventListener('abort', () => figures.hide());
     const warn = (text: string): void => this.#warn(text);
     this.#values = new LargeValues({ store: options.store, table, desk, saved: () => ctx.saved(), warn });
     if (options.store !== undefined) this.#sweep();
@@ -116,6 +125,7 @@ export class Life {
 
   async close(): Promise<void> {
     this.#inbox?.close();
+    this.#figures.hide();
     await this.#values.close();
   }
 

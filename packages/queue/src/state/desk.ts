@@ -170,6 +170,13 @@ export class Desk {
     };
   }
 
+  /** Whether the limits of the queue or of its keys let no job start now, however many nodes ask. */
+  get isHeldBack(): boolean {
+    const { table, lineup, settings } = this.#core;
+    const isResting = table.starts.freeAt('') > this.#port.now().wall;
+    return isResting || table.running >= settings.concurrency || lineup.names.length === 0;
+  }
+
   /** `signal`: the runner no longer waits. */
   work(message: WorkMessage, signal?: AbortSignal): Promise<WorkAnswer> {
     const now = this.#port.now();

@@ -1,0 +1,84 @@
+import { shared, type Counter, type Histogram } from '@muster/metrics';
+import type { QueueStats } from '../protocol.ts';
+import type { Desk } from '../state/desk.ts';
+import type { Fact } from '../state/facts.ts';
+import type { Table } from '../state/table.ts';
+
+/** The queues of this process, with their names. Undefined: there was none yet. */
+let desks: Map<Figures, readonly [string, Desk]> | undefined;
+
+/** The metrics of one life of a queue. Counters follow its facts; gauges are read when somebody looks. */
+export class Figures {
+  readonly #name: string;
+  readonly #table: Table;
+  readonly #added: Counter;
+  readonly #failed: Counter;
+  readonly #waited: Histogram;
+  readonly #ended: Partial<Record<string, Counter>> = {};
+
+  constructor(name: string, table: Table) {
+    this.#name = name;
+    this.#table = table;
+    this.#added = shared.counter('muster_queue_jobs_added_total').of(name);
+    this.#failed = shared.counter('muster_queue_jobs_failed_total').of(name);
+    this.#waited = shared.histogram('muster_queue_wait_seconds').of(name);
+  }
+
+  /** The table has these facts already. */
+  count(facts: readonly Fact[]): void {
+    for (const fact of facts) {
+      if (fact[0] === 'add') this.#added.add();
+      else if (fact[0] === 'start') for (const id of fact[4]) this.#started(id, fact[3]);
+      else if (fact[0] === 'end') this.#end(fact[3], fact[4] === 'failed');
+      else if (fact[0] === 'finish' && fact[3] === 'failed') this.#failed.add();
+    }
+  }
+
+  #started(id: string, at: number): void {
+    this.#waited.observe(Math.max(0, at - (this.#table.open.get(id)?.runAt ?? at)));
+  }
+
+  #end(outcome: string, hasFailed: boolean): void {
+    (this.#ended[outcome] ??= shared.counter('muster_queue_attempts_ended_total').of(this.#name, outcome)).add();
+    if (hasFailed) this.#failed.add();
+  }
+
+  /** Adds the gauges of the queue to the metrics of this process, until `hide`. */
+  show(desk: Desk): void {
+    if (desks === undefined) observe();
+    (desks ??= new Map()).set(this, [this.#name, desk]);
+  }
+
+  hide(): void {
+    desks?.delete(this);
+  }
+}
+
+type Look = QueueStats & { readonly name: string; readonly isHeldBack: boolean };
+let looks: readonly Look[] | undefined;
+
+/** `stats` visits every key, so all gauges of one scrape share a look. */
+function look(): readonly Look[] {
+  if (looks === undefined) queueMicrotask(() => (looks = undefined));
+  looks ??= Array.from(desks?.values() ?? [], ([name, desk]) => ({
+    ...desk.stats(),
+    name,
+    isHeldBack: desk.isHeldBack,
+  }));
+  return looks;
+}
+
+function observe(): void {
+  const states = ['waiting', 'delayed', 'running', 'completed', 'failed', 'cancelled'] as const;
+  shared.observed('muster_queue_jobs', () =>
+    look().flatMap((one) => states.map((state) => [one.name, state, one[state]] as const)),
+  );
+  const each = (of: (one: Look) => number) => () => look().map((one) => [one.name, of(one)] as const);
+  const gauges = [
+    ['muster_queue_oldest_job_seconds', each(({ oldest }) => oldest / 1_000)],
+    ['muster_queue_paused', each(({ isPaused }) => Number(isPaused))],
+    ['muster_queue_held_back', each(({ waiting, isHeldBack }) => Number(waiting > 0 && isHeldBack))],
+    ['muster_queue_unserved', each(({ unserved }) => unserved.length)],
+  ] as const;
+  for (const [name, read] of gauges) shared.observed(name, read);
+}
