@@ -96,3 +96,89 @@ tests:
             exp_annotations:
               summary: The lane "images" is down at a
               description: Its jobs keep killing their executors. The log of the node has the last cause.
+
+  - name: a queue whose jobs do not start, are refused or have no node is told after 5 minutes, as is one out of reach
+    interval: 1m
+    input_series:
+      - { series: 'muster_queue_jobs{queue="stuck",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_jobs{queue="stuck",state="running"}', values: '0x20' }
+      - { series: 'muster_queue_attempts_ended_total{queue="stuck",outcome="completed"}', values: '7x20' }
+      - { series: 'muster_queue_paused{queue="stuck"}', values: '0x20' }
+      - { series: 'muster_queue_held_back{queue="stuck"}', values: '0x20' }
+      - { series: 'muster_queue_attempts_ended_total{queue="refused",outcome="refused"}', values: '0+9x20' }
+      - { series: 'muster_queue_jobs{queue="refused",state="running"}', values: '0 1 0 1 0 1 0 1 0 1 0' }
+      - { series: 'muster_queue_unserved{queue="refused"}', values: '1 0 1 0 1 0 1 0 1 0 1' }
+      - { series: 'muster_queue_jobs{queue="orphan",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_unserved{queue="orphan"}', values: '1x20' }
+      - { series: 'muster_queue_unserved{queue="partly"}', values: '1x20' }
+      - { series: 'muster_queue_attempts_ended_total{queue="partly",outcome="completed"}', values: '0+9x20' }
+      - { series: 'muster_queue_unreachable_seconds{queue="away"}', values: '1+60x20' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: MusterQueueStandsStill, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: MusterQueueStandsStill
+        exp_alerts:
+          - exp_labels: { severity: page, queue: stuck, why: its jobs are due and do not start }
+            exp_annotations:
+              summary: 'The queue "stuck" stands still: its jobs are due and do not start'
+              description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+          - exp_labels: { severity: page, queue: refused, why: its jobs are due and do not start }
+            exp_annotations:
+              summary: 'The queue "refused" stands still: its jobs are due and do not start'
+              description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+          - exp_labels: { severity: page, queue: orphan, why: no node takes some of its jobs }
+            exp_annotations:
+              summary: 'The queue "orphan" stands still: no node takes some of its jobs'
+              description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+          - exp_labels: { severity: page, queue: partly, why: no node takes some of its jobs }
+            exp_annotations:
+              summary: 'The queue "partly" stands still: no node takes some of its jobs'
+              description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+          - exp_labels: { severity: page, queue: away, why: a node cannot reach it }
+            exp_annotations:
+              summary: 'The queue "away" stands still: a node cannot reach it'
+              description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+
+  - name: a queue is not told that is paused, busy, limited by its rate, runs long jobs, or was away for a moment
+    interval: 1m
+    input_series:
+      - { series: 'muster_queue_jobs{queue="paused",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_unserved{queue="paused"}', values: '1x20' }
+      - { series: 'muster_queue_paused{queue="paused"}', values: '1x20' }
+      - { series: 'muster_queue_jobs{queue="busy",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_attempts_ended_total{queue="busy",outcome="completed"}', values: '0+9x20' }
+      - { series: 'muster_queue_attempts_ended_total{queue="busy",outcome="refused"}', values: '0+9x20' }
+      - { series: 'muster_queue_jobs{queue="limited",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_held_back{queue="limited"}', values: '1x20' }
+      - { series: 'muster_queue_jobs{queue="long",state="waiting"}', values: '5x20' }
+      - { series: 'muster_queue_jobs{queue="long",state="running"}', values: '0 0 0 1x17' }
+      - { series: 'muster_queue_jobs{queue="empty",state="waiting"}', values: '0x20' }
+      - { series: 'muster_queue_unserved{queue="empty"}', values: '0x20' }
+      - { series: 'muster_queue_unreachable_seconds{queue="empty"}', values: '0 0 0 0 30 90 0x14' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: MusterQueueStandsStill, exp_alerts: [] }
+      - { eval_time: 9m, alertname: MusterQueueStandsStill, exp_alerts: [] }
+      - { eval_time: 18m, alertname: MusterQueueStandsStill, exp_alerts: [] }
+
+  - name: jobs that fail for good are told, also the first one, but not attempts that are retried, and not old failures
+    interval: 1m
+    input_series:
+      - { series: 'muster_queue_jobs{queue="first",state="failed"}', values: '0x19 1x10' }
+      - { series: 'muster_queue_jobs_failed_total{queue="first"}', values: '_x20 1x10' }
+      - { series: 'muster_queue_jobs{queue="many",state="failed"}', values: '10000x30' }
+      - { series: 'muster_queue_jobs_failed_total{queue="many"}', values: '10000+1x30' }
+      - { series: 'muster_queue_jobs{queue="old",state="failed"}', values: '3x30' }
+      - { series: 'muster_queue_jobs_failed_total{queue="old"}', values: '3x30' }
+      - { series: 'muster_queue_attempts_ended_total{queue="old",outcome="failed"}', values: '0+9x30' }
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: MusterQueueJobsFail
+        exp_alerts:
+          - exp_labels: { severity: ticket, queue: first }
+            exp_annotations:
+              summary: 'Jobs of the queue "first" have failed for good'
+              description: '"muster queue NAME list --state failed" lists them with their errors.'
+          - exp_labels: { severity: ticket, queue: many }
+            exp_annotations:
+              summary: 'Jobs of the queue "many" have failed for good'
+              description: '"muster queue NAME list --state failed" lists them with their errors.'

@@ -53,3 +53,38 @@ groups:
         annotations:
           summary: 'The lane "{{ $labels.muster_lane }}" is down at {{ $labels.instance }}'
           description: Its jobs keep killing their executors. The log of the node has the last cause.
+
+      - alert: MusterQueueStandsStill
+        # A queue is at work while it ends attempts, runs long jobs, or waits as its limits say. A refused attempt is no progress.
+        # A node that refuses takes no jobs for a moment, so the first reason comes and goes, and must not hide the second.
+        expr: |
+          (
+            label_replace(max by (cluster, queue) (muster_queue_unserved) > 0, "why", "no node takes some of its jobs", "", "")
+            or label_replace(
+              (
+                max by (cluster, queue) (muster_queue_jobs{state="waiting"}) > 0 unless on (cluster, queue) muster_queue_unserved > 0
+                  or sum by (cluster, queue) (rate(muster_queue_attempts_ended_total{outcome="refused"}[2m])) > 0
+              )
+                unless on (cluster, queue) rate(muster_queue_attempts_ended_total{outcome!="refused"}[2m]) > 0
+                unless on (cluster, queue) min_over_time(muster_queue_jobs{state="running"}[2m]) > 0
+                unless on (cluster, queue) muster_queue_held_back == 1,
+              "why", "its jobs are due and do not start", "", ""
+            )
+          )
+            unless on (cluster, queue) muster_queue_paused == 1
+          or label_replace(max by (cluster, queue) (muster_queue_unreachable_seconds) > 0, "why", "a node cannot reach it", "", "")
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: 'The queue "{{ $labels.queue }}" stands still: {{ $labels.why }}'
+          description: '"muster queue" shows its jobs and nodes. The logs of the nodes have the cause.'
+
+      - alert: MusterQueueJobsFail
+        # The counter appears with its first failure, which increase() misses. The gauge stops growing when old jobs are removed.
+        expr: |
+          sum by (cluster, queue) (increase(muster_queue_jobs_failed_total[15m])) > 0
+            or max by (cluster, queue) (muster_queue_jobs{state="failed"} - min_over_time(muster_queue_jobs{state="failed"}[15m])) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Jobs of the queue "{{ $labels.queue }}" have failed for good'
+          description: '"muster queue NAME list --state failed" lists them with their errors.'
