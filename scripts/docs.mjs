@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { codes, defaults } from '../packages/rexi/dist/index.js';
 import { catalogue, durationBounds, sources } from '../packages/metrics/dist/index.js';
+import { queueCodes } from '../packages/queue/dist/errors.js';
 import { storeCodes } from '../packages/store/dist/index.js';
 import { commands, usage as musterUsage } from '../packages/muster/dist/commands/main.js';
 import { usage } from '../packages/worker/dist/bin/options.js';
@@ -67,7 +68,11 @@ function errors() {
     advice[code] ?? fail(`scripts/docs.mjs has no advice for the code ${code}.`),
     retryable ? 'yes' : '',
   ]);
-  const store = Object.entries(storeCodes).map(([code, { says, todo }]) => [`\`${code}\``, says, todo]);
+  const explained = (all) =>
+    table(
+      ['code', 'meaning', 'what to do'],
+      Object.entries(all).map(([code, { says, todo }]) => [`\`${code}\``, says, todo]),
+    );
   return `# Errors
 
 Generated from the code by \`node scripts/docs.mjs\`.
@@ -89,7 +94,13 @@ ${table(['code', 'meaning', 'what to do', 'retryable'], cluster)}
 
 ## StoreError
 
-${table(['code', 'meaning', 'what to do'], store)}
+${explained(storeCodes)}
+
+## QueueError
+
+\`id\` is the job that it is about. Wrong options and values are a \`ClusterError\`, as in a call.
+
+${explained(queueCodes)}
 `;
 }
 
