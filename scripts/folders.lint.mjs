@@ -74,7 +74,7 @@ const mayImport = {
   },
   muster: {
     certs: ['type commands'], // upward: commands
-    commands: ['actors', 'batches', 'certs', 'dev', 'runs', 'topics'], // upward: actors, batches, dev, runs, topics
+    commands: ['actors', 'batches', 'certs', 'dev', 'queue', 'runs', 'topics'], // upward: actors, batches, dev, queue, runs, topics
     http: [],
     reduce: [],
     runner: [],
@@ -83,6 +83,7 @@ const mayImport = {
     actors: ['commands'],
     batches: ['commands'],
     dev: ['commands'],
+    queue: ['commands'],
     runs: ['commands'],
     topics: ['commands'],
   },

@@ -1,8 +1,15 @@
 /** What all commands share that look into a cluster: their options, the handle, and how they say what is missing. */
 import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { NodeFailure, OperateOptions, Operator, OperatingRole } from '@muster/coordinator';
-import { nodesFrom, operate } from '@muster/coordinator';
+import type {
+  Cluster,
+  ConnectOptions,
+  NodeFailure,
+  OperateOptions,
+  Operator,
+  OperatingRole,
+} from '@muster/coordinator';
+import { connect, nodesFrom, operate } from '@muster/coordinator';
 import type { TlsOptions } from '@muster/rexi';
 import { isId, looksLikeRoleKey } from '@muster/rexi';
 import { readSecret } from '@muster/worker';
@@ -75,6 +82,16 @@ export function operatorOf(args: Arguments, proof: Proof, tls: TlsOptions | unde
     ...(tls && { tls }),
     ...(timeout !== undefined && { timeout }),
   });
+}
+
+/** Connects as a service does, for commands that call jobs or actors. @throws ClusterError */
+export async function clusterOf(args: Arguments, more: Pick<ConnectOptions, 'reminders'> = {}): Promise<Cluster> {
+  const list = args.need('nodes');
+  const secret = clusterSecret(args.need('secret'));
+  const tls = certificates(args, '--coordinator');
+  const id = tls && nameIn(tls.cert);
+  const nodes = nodesFrom(list, { secure: tls !== undefined });
+  return connect({ nodes, secret, ...(tls && { tls }), ...(id !== undefined && { id }), ...more });
 }
 
 /** `roles`: options of `muster certs` that make them. @throws ClusterError `bad_options` for some of them without the others. */

@@ -11,6 +11,7 @@ import { kill } from './kill.ts';
 import { config, errors, nodes, sessions } from './lists.ts';
 import { logLevel } from './log-level.ts';
 import { ps } from './ps.ts';
+import { queue } from '../queue/queue.ts';
 import { run } from '../runs/run.ts';
 import { runs } from '../runs/runs.ts';
 import { reload } from './reload.ts';
@@ -35,6 +36,7 @@ export const commands: Readonly<Record<string, Command>> = {
   run,
   runs,
   batches,
+  queue,
   actors,
   topics,
   shards,

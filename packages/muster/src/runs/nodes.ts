@@ -2,7 +2,7 @@
 import { badUsage } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
-import { connect, nodesFrom } from '@muster/coordinator';
+import { connect } from '@muster/coordinator';
 import { ClusterError, isObject, systemClock } from '@muster/base';
 import { logLevels } from '@muster/rexi';
 import type { Log } from '@muster/worker';
@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
-import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
+import { clusterOf } from '../commands/looking.ts';
 import { startNode } from '../start-node.ts';
 
 export const nodesOptions: Options = {
@@ -98,13 +98,8 @@ async function onNodes<T>(
   terminal: Terminal,
   work: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  const nodes = args.text('nodes');
-  if (nodes !== undefined) {
-    const secret = clusterSecret(args.need('secret'));
-    const tls = certificates(args, '--coordinator');
-    const id = tls && nameIn(tls.cert);
-    const list = nodesFrom(nodes, { secure: tls !== undefined });
-    await using cluster = await connect({ nodes: list, secret, ...(tls && { tls }), ...(id !== undefined && { id }) });
+  if (args.text('nodes') !== undefined) {
+    await using cluster = await clusterOf(args);
     return await work(cluster);
   }
   const dir = resolve(args.text('data') ?? '.muster');

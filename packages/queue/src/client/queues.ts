@@ -1,6 +1,7 @@
 import { checkOptions, ClusterError, shown } from '@muster/base';
 import { aSchema } from '../inbox/insert.ts';
 import { milliseconds, orInfinity } from '../job-options.ts';
+import { workHandler } from '../protocol.ts';
 import { Link, type QueueHost } from './link.ts';
 import { Queue, type QueueHandleOptions } from './queue.ts';
 
@@ -25,4 +26,10 @@ export class Queues {
     if (!this.#handles.has(known)) this.#handles.set(known, new Queue(new Link(this.#host, name, timeout), schema));
     return this.#handles.get(known) as Queue;
   }
+}
+
+/** The names of the queues that these nodes have, sorted. */
+export function queuesAt(nodes: readonly { readonly jobs: readonly string[] }[]): string[] {
+  const handlers = nodes.flatMap(({ jobs }) => jobs.filter((job) => job.endsWith(`.${workHandler}`)));
+  return [...new Set(handlers.map((job) => job.slice(0, -workHandler.length - 1)))].sort();
 }
