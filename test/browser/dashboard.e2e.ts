@@ -252,7 +252,7 @@ describe('The pipelines and runs of a service', () => {
   it('are empty where no node has any', async () => {
     const page = dashboard({ observer, cluster });
     servers.push(page);
-    for (const name of ['pipelines', 'runs', 'requests', 'topics', 'object-servers']) {
+    for (const name of ['queues', 'pipelines', 'runs', 'requests', 'topics', 'object-servers']) {
       const response = await page.fetch(new Request(`http://here.test/ops/api/${name}`));
       expect([response.status, await response.json()]).toMatchObject([200, { list: [] }]);
     }

@@ -7,7 +7,7 @@ import { until } from './wait.ts';
 const ofNodes = ['tasks', 'jobs', 'errors', 'clean-up', 'streams', 'actors', 'objects', 'tree', 'node/a'];
 
 /** Every view of a dashboard that belongs to a service, which has more than others. The node `a` has one too. */
-export const views: readonly string[] = ['', ...ofNodes, 'requests', 'events', 'pipelines', 'runs'];
+export const views: readonly string[] = ['', ...ofNodes, 'requests', 'events', 'queues', 'pipelines', 'runs'];
 
 /** Serves the dashboard as the only page of a service. */
 export async function serviceWithPage(

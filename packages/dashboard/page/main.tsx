@@ -15,6 +15,7 @@ import { NodeView } from './views/node.tsx';
 import { Objects } from './views/objects.tsx';
 import { Overview } from './views/overview.tsx';
 import { Pipelines } from './views/pipelines.tsx';
+import { Queues } from './views/queues.tsx';
 import { Requests } from './views/requests.tsx';
 import { Runs } from './views/runs.tsx';
 import { Streams } from './views/streams.tsx';
@@ -32,6 +33,7 @@ const views: Readonly<Record<string, MenuItem>> = {
   requests: ['Requests', Requests],
   streams: ['Streams', Streams],
   events: ['Events', Events],
+  queues: ['Queues', Queues],
   pipelines: ['Pipelines', Pipelines],
   runs: ['Runs', Runs],
   actors: ['Actors', Actors],
@@ -40,7 +42,7 @@ const views: Readonly<Record<string, MenuItem>> = {
 } satisfies Record<Exclude<ViewName, 'node'>, MenuItem>;
 
 /** Only a service that shows the page among its own knows them. */
-const ofService = new Set(['requests', 'events', 'pipelines', 'runs']);
+const ofService = new Set(['requests', 'events', 'queues', 'pipelines', 'runs']);
 
 function Page(): JSX.Element {
   const { view, name } = place.value;

@@ -19,6 +19,7 @@ import { foreignHost, hostnameOf, isOwnHost } from './http/same-origin.ts';
 import { askOfFetch, responseOf } from './http/serve-fetch.ts';
 import { askOf, send, sendFailure } from './http/serve-node.ts';
 import type { DashboardOptions } from './options.ts';
+import { QueueLooks } from './service/queues.ts';
 import { Requests } from './service/requests.ts';
 import { Watcher } from './watch/watcher.ts';
 
@@ -85,7 +86,7 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
   const requests = new Requests(cluster, now);
   const seen = (isSeen: boolean): void => (isSeen ? requests.start() : requests.stop());
   const watcher = new Watcher({ source, clock, always, format, seen });
-  const answers = new PageAnswers({ source, watcher, requests, cluster, now, format });
+  const answers = new PageAnswers({ source, watcher, requests, queues: new QueueLooks(), cluster, now, format });
   const about = {
     server: Buffer.from(systemEntropy.bytes(6)).toString('hex'),
     isInService: cluster !== undefined,
@@ -93,7 +94,7 @@ export function openDashboard(options: DashboardOptions, warning: string | undef
     grafana: grafana?.replace(/\/*$/, '/'),
     warning,
   };
-  const router = new Router({ watcher, answers, operator, publicUrl, clock, about });
+  const router = new Router({ watcher, answers, operator, cluster, publicUrl, clock, about });
   const over = new AbortController();
 
   const answer = async (ask: Ask, request: IncomingMessage | Request): Promise<Reply> => {

@@ -3,7 +3,7 @@ import type { Clock } from '@muster/base';
 import type { ServiceCluster } from './service/cluster.ts';
 import type { Actions, Source } from './source.ts';
 
-/** `operator` may also kill, drain, reload and set log levels. */
+/** `operator` may also kill, drain, reload, set log levels, pause queues and retry their jobs. */
 export type Role = 'observer' | 'operator';
 
 /** Who asks, as `may` has found out. */
@@ -20,7 +20,7 @@ export interface DashboardOptions {
   readonly observer: Source;
   /** Changes them: `operate` with the key of an operator. Needs `may`. Default: the page is read-only. */
   readonly operator?: Actions;
-  /** The cluster of this service: the page then also shows its requests, and the pipelines and runs that it can reach. Default: none. */
+  /** The cluster of this service: the page then also shows its requests, and the queues, pipelines and runs that it can reach. Default: none. */
   readonly cluster?: ServiceCluster;
   /**
    * The role of the visitor, by your own login. Any other answer, and an error, give a 404. For an open page it is asked again every 2 s.

@@ -6,7 +6,7 @@ import { act, hello } from '../state/server.ts';
 
 /** Something that an operator is about to do. */
 export interface Order {
-  readonly action: 'kill' | 'drain' | 'reload' | 'log-level';
+  readonly action: 'kill' | 'drain' | 'reload' | 'log-level' | 'queue';
   readonly fields: object;
   readonly title: string;
   /** What it will hit. */

@@ -52,7 +52,7 @@ interface ChartProps {
 }
 
 /** The last hour as a line. It begins with what is known. */
-function Chart({ name, at, values, isBad }: ChartProps): JSX.Element | null {
+export function Chart({ name, at, values, isBad }: ChartProps): JSX.Element | null {
   const pointed = useSignal<number | undefined>(undefined);
   if (at.length < 2) return <svg viewBox={`0 0 ${width} ${height}`} aria-hidden="true" />;
   const now = serverNow();

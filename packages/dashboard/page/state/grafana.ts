@@ -15,6 +15,7 @@ export const panels = {
   events: { id: 40, title: 'Events of streams' },
   pipelines: { id: 41, title: 'Rows of pipelines' },
   runs: { id: 42, title: 'Checkpoints of runs, 95 % are faster' },
+  queues: { id: 48, title: 'Jobs of queues' },
 } as const;
 
 export type Panel = keyof typeof panels;

@@ -1,13 +1,15 @@
 import { many } from '@muster/base/text';
 import type { NodeFailure } from '@muster/coordinator';
+import { queuesAt } from '@muster/queue/client';
 import type { LogLevel } from '@muster/rexi';
 import { logLevels } from '@muster/rexi';
+import type { ServiceCluster } from '../service/cluster.ts';
 import type { Actions } from '../source.ts';
 import type { Done } from '../wire/answers.ts';
 import type { Visitor } from './exchange.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
-type Action = (operator: Actions, fields: Fields, by: string) => Promise<string>;
+type Action = (operator: Actions, fields: Fields, by: string, cluster?: ServiceCluster) => Promise<string>;
 
 /** What an operator can do in the page. Each says afterwards what has happened. */
 const actions: Readonly<Record<string, Action>> = {
@@ -35,6 +37,19 @@ const actions: Readonly<Record<string, Action>> = {
     const { answers, failures } = await operator.logLevel(level as LogLevel, { only: texts('nodes', nodes) });
     return sentence([`${many(answers.length, 'node')} log from ${String(level)}`], failures);
   },
+  async queue(_, { queue: name, op, id }, __, cluster) {
+    if (typeof name !== 'string' || cluster === undefined || !queuesAt(cluster.nodes()).includes(name))
+      throw new WrongAction(
+        `queue must be the name of a queue that this service reaches; got ${JSON.stringify(name)}.`,
+      );
+    const queue = cluster.queue(name, { timeout: 10_000 });
+    if (op === 'pause') return queue.pause().then(() => `No job of ${name} starts until you resume it.`);
+    if (op === 'resume') return queue.resume().then(() => `Jobs of ${name} start again.`);
+    if (op === 'retry-all') return `${jobs(await queue.retryAll())} retried.`;
+    if (op !== 'retry' || typeof id !== 'string')
+      throw new WrongAction('op must be pause, resume, retry-all, or retry with an id.');
+    return (await queue.retry(id)) ? '1 job retried.' : 'The job was retried or removed before.';
+  },
 };
 
 /** The fields of an action are wrong. */
@@ -46,11 +61,12 @@ export function act(
   operator: Actions,
   body: string,
   { name: person }: Visitor,
+  cluster: ServiceCluster | undefined,
 ): Promise<Done> | undefined {
   const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
   if (action === undefined) return undefined;
   const by = person === undefined ? '' : `(${person}, in the dashboard)`;
-  return action(operator, fieldsOf(body), by).then((text) => ({ text }));
+  return action(operator, fieldsOf(body), by, cluster).then((text) => ({ text }));
 }
 
 function fieldsOf(body: string): Fields {

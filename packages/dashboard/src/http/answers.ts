@@ -1,6 +1,7 @@
 /** What the page asks for besides the events. One answer serves all pages within a second. */
 import { objectServers } from '../service/object-servers.ts';
 import { pipelinesOf } from '../service/pipelines.ts';
+import type { QueueLooks } from '../service/queues.ts';
 import { runsOf } from '../service/runs.ts';
 import { topicsOf } from '../service/topics.ts';
 import type { ServiceCluster } from '../service/cluster.ts';
@@ -15,6 +16,7 @@ export interface AnswersOptions {
   readonly source: Source;
   readonly watcher: Watcher;
   readonly requests: Requests;
+  readonly queues: QueueLooks;
   readonly cluster: ServiceCluster | undefined;
   readonly now: () => number;
   /** What may be shown of the message of a failure. */
@@ -49,6 +51,10 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   pipelines: async ({ source, cluster, now, format }) => ({
     ...complete(now, []),
     ...(cluster !== undefined && (await pipelinesOf(source, cluster, format))),
+  }),
+  queues: async ({ queues, cluster, now, format }) => ({
+    ...complete(now, []),
+    ...(cluster !== undefined && (await queues.read(cluster, now, format))),
   }),
   runs: ofService((cluster, { format }) => runsOf(cluster, format)),
 };

@@ -1,4 +1,5 @@
 import { ClusterError, type Clock } from '@muster/base';
+import type { ServiceCluster } from '../service/cluster.ts';
 import type { Actions } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Hello } from '../wire/events.ts';
@@ -15,6 +16,7 @@ export interface RouterOptions {
   readonly watcher: Watcher;
   readonly answers: PageAnswers;
   readonly operator: Actions | undefined;
+  readonly cluster: ServiceCluster | undefined;
   readonly publicUrl: string | undefined;
   readonly clock: Clock;
   /** What each page is told at first. */
@@ -70,12 +72,12 @@ export class Router {
   }
 
   async #act(ask: Ask, name: string, visitor: Visitor): Promise<Reply> {
-    const { operator, publicUrl } = this.#options;
+    const { operator, cluster, publicUrl } = this.#options;
     const foreign = foreignReason(ask, publicUrl);
     if (foreign !== undefined) return text(403, foreign);
     if (visitor.role !== 'operator' || operator === undefined) return text(403, 'This page is read-only for you.');
     try {
-      const done = act(name, operator, await ask.body(), visitor);
+      const done = act(name, operator, await ask.body(), visitor, cluster);
       return done === undefined ? text(404, `There is no action "${name}".`) : json(await done);
     } catch (error) {
       return failure(error);

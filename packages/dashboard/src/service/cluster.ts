@@ -1,4 +1,5 @@
-import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
+import type { ClusterLoad, NodeInfo, RequestPlan } from '@muster/coordinator';
+import type { Queue } from '@muster/queue/client';
 
 /** What the dashboard hears of a cluster: the plan of each request when it is over. A `Cluster` is one. */
 export interface RequestEvents {
@@ -19,12 +20,16 @@ export interface ServiceMetrics {
   }[];
 }
 
+export type ServiceQueue = Pick<Queue, 'stats' | 'list' | 'pause' | 'resume' | 'retry' | 'retryAll'>;
+
 /** What the dashboard uses of the cluster of a service. A `Cluster` is one. */
 export interface ServiceCluster extends RequestEvents {
   readonly load: ClusterLoad;
   requests(options?: { readonly limit?: number }): readonly RequestPlan[];
   metrics(): ServiceMetrics;
   actor(kind: string, key: string): Actor;
+  nodes(): readonly NodeInfo[];
+  queue(name: string, options?: { readonly timeout?: number }): ServiceQueue;
 }
 
 /** How long the page waits for an actor, in ms. */

@@ -3,12 +3,14 @@ import type { NodeEvent } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import type { Look, NodeLook, Totals } from '../wire/events.ts';
 import { problemsOf, worst } from './health.ts';
-import { LastHour } from './last-hour.ts';
+import { LastHour } from '../last-hour.ts';
 import { lookAt } from './look-at.ts';
 import { NodeWatch } from './node-watch.ts';
 import { RecentFailures } from './recent-failures.ts';
 import { TaskStream } from './task-stream.ts';
 import type { CleanUp } from '../wire/answers.ts';
+
+const drawn = ['running', 'waiting', 'done', 'failed', 'busy'] as const;
 
 /** How often nodes are asked, in ms: a few, many, and while nobody looks. */
 const [often, seldom, unseen] = [1_000, 5_000, 10_000];
@@ -68,7 +70,7 @@ class CleanUps {
 /** Asks all nodes as long as somebody looks: once for all pages. */
 export class Watcher {
   readonly tasks: TaskStream = new TaskStream();
-  readonly hour: LastHour = new LastHour();
+  readonly hour: LastHour<(typeof drawn)[number]> = new LastHour(drawn);
   readonly cleanUps: CleanUps = new CleanUps();
   readonly #failures: RecentFailures = new RecentFailures();
   readonly #options: WatcherOptions;

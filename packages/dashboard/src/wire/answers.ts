@@ -1,5 +1,6 @@
 /** What the server answers to the page's questions. Moments are milliseconds on the server's clock, as in the events. */
 import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
+import type { QueueStats } from '@muster/queue';
 import type { ActorFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { KeeperStats } from '@muster/store';
 
@@ -99,6 +100,21 @@ export interface PartitionLook {
   /** Rows that all stages have done and nobody has removed. */
   readonly left: number;
   readonly stages: readonly StageLook[];
+}
+
+/** A queue of background jobs. The times of its jobs and schedules are milliseconds since 1970. */
+export interface QueueLook extends QueueStats {
+  readonly name: string;
+  /** The latest first. */
+  readonly failures: readonly FailedJob[];
+  readonly history: Readonly<Record<'at' | 'waiting' | 'delayed' | 'running' | 'failed', readonly number[]>>;
+}
+
+export interface FailedJob {
+  readonly id: string;
+  readonly job: string;
+  readonly endedAt: number;
+  readonly error: string;
 }
 
 /** A step of a run. */

@@ -15,6 +15,7 @@ export type View =
   | 'clean-up'
   | 'requests'
   | 'pipelines'
+  | 'queues'
   | 'runs'
   | 'events'
   | 'streams'

@@ -1,0 +1,29 @@
+/** Time between two points, in ms. */
+const stepMs = 5_000;
+const points = 720;
+
+/** Some numbers in the last hour: a point each 5 s, so that five of them need 40 KB however large the cluster is. */
+export class LastHour<Name extends string> {
+  readonly #at: number[] = [];
+  readonly #columns: ReadonlyMap<Name, number[]>;
+
+  constructor(names: readonly Name[]) {
+    this.#columns = new Map(names.map((name) => [name, []]));
+  }
+
+  add(now: number, values: Readonly<Record<Name, number>>): void {
+    const last = this.#at.at(-1);
+    if (last !== undefined && now - last < stepMs) return;
+    this.#at.push(Math.round(now));
+    for (const [name, column] of this.#columns) column.push(values[name]);
+    if (this.#at.length <= points) return;
+    this.#at.shift();
+    for (const column of this.#columns.values()) column.shift();
+  }
+
+  /** The points. Where nobody has looked, there are none. */
+  read(now: number): { readonly now: number } & Readonly<Record<Name | 'at', readonly number[]>> {
+    const columns = Object.fromEntries(this.#columns) as Record<Name, number[]>;
+    return { now: Math.round(now), at: this.#at, ...columns };
+  }
+}
