@@ -24,7 +24,7 @@ async function command(...words: readonly string[]): Promise<string> {
   let said = '';
   const print = (text: string): void => void (said += text);
   const terminal = { out: print, err: print, isScreen: false, pause: sleep, end: new AbortController().signal };
-  const code = await main(['queue', ...words, '--nodes', node.address, '--secret', lab.secretFile], terminal, String);
+  const code = await main(['queue', '--nodes', node.address, '--secret', lab.secretFile, ...words], terminal, String);
   return `${code} ${said}`;
 }
 
@@ -146,4 +146,11 @@ describe('The dashboard', () => {
       }
     },
   );
+});
+
+it('`muster queue` begins no second queue on a node that is named without the one that keeps it', async () => {
+  await until('the queue has begun', async () => (await cluster.queue('uploads').stats()).nodes.length > 0);
+  const other = await lab.node('b', { jobs, args: ['--peers', node.address] });
+  const said = await command('uploads', 'add', 'echo', '--nodes', other.address);
+  expect(said).toMatch(/^1 .*name all nodes in --nodes/);
 });
