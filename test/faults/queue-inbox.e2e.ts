@@ -44,7 +44,7 @@ it.skipIf(lacksPgBouncer())(
       const node = await lab.node(`n${round}`, {
         jobs,
         args: ['--logs', logs, '--peers', 'none'],
-        env: { INBOX_URL: url },
+        env: { ...lab.env, INBOX_URL: url },
       });
       const orders = (await lab.cluster([node.address])).queue('orders');
       // Nobody asks for the job: the node finds it by itself.

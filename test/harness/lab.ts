@@ -29,6 +29,8 @@ export interface NodeOptions {
   readonly set?: Readonly<Record<string, number>>;
   readonly jobs?: string;
   readonly dataDir?: string;
+  /** In place of the lab's `env`. */
+  readonly env?: NodeJS.ProcessEnv;
   /** The `muster-worker` of another build. */
   readonly command?: string;
   /** In which namespace. Default: in that of this process. */

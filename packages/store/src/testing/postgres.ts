@@ -57,12 +57,12 @@ export async function holding({ url }: { readonly url: string }, text: string): 
 export async function startPostgres(settings: readonly string[] = [], replicaOf?: TestServer): Promise<TestServer> {
   const [port, { dir, user }] = [await freePort(), ownFolder('postgres')];
   const data = join(dir, 'data');
-  if (replicaOf === undefined) await initialize(data, user);
-  else
-    await run(find('pg_basebackup'), ['-d', replicaOf.url, '-D', data, '-R', '-N', '-c', 'fast'], {
-      ...user,
-      cwd: dir,
-    });
+  const copy = ({ url }: TestServer): Promise<unknown> =>
+    run(find('pg_basebackup'), ['-d', url, '-D', data, '-R', '-N', '-c', 'fast'], { ...user, cwd: dir });
+  await (replicaOf ? copy(replicaOf) : initialize(data, user)).catch((error: unknown) => {
+    rmSync(dir, { recursive: true, force: true });
+    throw error;
+  });
   const rules = ['all postgres 127.0.0.1/32 trust', 'replication postgres 127.0.0.1/32 trust'];
   writeFileSync(
     join(data, 'pg_hba.conf'),
