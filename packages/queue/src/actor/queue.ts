@@ -100,9 +100,15 @@ export function queue(options: QueueOptions = {}): QueueDeclaration {
         return state;
       },
       terminate: (state: State) => state.close(),
-      handlers,
+      handlers: Object.fromEntries(Object.entries(handlers).map(([name, handle]) => [name, confirmed(handle)])),
     },
   }) as QueueDeclaration;
+}
+
+type Handler = (state: State, message: never, ctx: { readonly signal: AbortSignal }) => Promise<unknown>;
+
+function confirmed(handle: Handler): Handler {
+  return async (state, message, ctx) => state.life.confirmed(() => handle(state, message, ctx));
 }
 
 /** The node has loaded the module. @throws ClusterError `bad_options` */

@@ -231,6 +231,25 @@ describe('The lease of a runner', () => {
     expect((await bench.runner('after').say({ dead: ['before'] })).start).toHaveLength(1);
   });
 
+  it('leaves a margin for a runner whose clock is slower', async () => {
+    const bench = new Bench();
+    await bench.add('a');
+    await bench.runner('slow').take();
+    bench.clock.advance(1.04 * holdMs);
+    expect(await bench.runner('other').take()).toEqual([]);
+  });
+
+  it('is not given for a late message of a runner that is known to be dead', async () => {
+    const bench = new Bench();
+    const late = bench.runner('before').say({ wait: true });
+    const after = bench.runner('after');
+    await after.say({ dead: ['before'] });
+    await bench.add('a');
+    expect(await after.take()).toHaveLength(1);
+    bench.clock.advance(3_000);
+    expect(await late).toEqual({ lease: undefined, start: [], kill: [] });
+  });
+
   it('does not hold a job whose answer was lost, but one whose answer is on its way', async () => {
     const bench = new Bench();
     const [id, runner] = [await bench.add('a'), bench.runner()];
@@ -248,6 +267,15 @@ describe('The lease of a runner', () => {
     await runner.say({ jobs: [] });
     await bench.add('a');
     expect((await bench.desk.work(early)).start).toEqual([]);
+  });
+});
+
+describe('A life that another one has replaced', () => {
+  it('gives no answer for which it has written nothing, and asks the log only then', async () => {
+    const { desk } = new Bench();
+    const replaced = (): Promise<void> => Promise.reject(new Error('replaced'));
+    await expect(desk.confirmed(() => desk.ask({ op: 'get', id: 'new' }), replaced)).rejects.toThrow('replaced');
+    await expect(desk.confirmed(() => desk.ask({ op: 'pause', isPaused: true }), replaced)).resolves.toBeUndefined();
   });
 });
 

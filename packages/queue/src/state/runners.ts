@@ -115,10 +115,12 @@ export class Runners {
     const { table, lineup, settings } = this.#core;
     if (table.isPaused || table.running >= settings.concurrency || table.starts.freeAt('') > wall) return;
     lineup.advance(wall);
-    // After the queue has stood still, a message may be older than any lease that it could get.
+    // After the queue has stood still, a message may be older than any lease that it could get. Nothing would end the lease of a runner that
+    // was given up while its message was parked.
     const takers = [...all].filter(
       ({ runner, names, at }) =>
         monotonic - at <= 2 * this.parkMs &&
+        this.#heard.has(runner) &&
         (table.leases.get(runner)?.jobs.size ?? 0) < settings.perNode &&
         lineup.next(names) !== undefined,
     );
