@@ -162,3 +162,25 @@ describe.skipIf(skipped)('In the model of sessions that rest', () => {
     expect(holds('resting', claim, switches.split(' '))).toBe(false);
   });
 });
+
+describe.skipIf(skipped)('In the model of the lease of a queue', () => {
+  const claims = ['alone', 'freed'];
+  const without: readonly Trial[] = [
+    ['alone', 'NO_DYING'],
+    ['alone', 'FROM_ANSWER'],
+    ['alone', 'UNWRITTEN'],
+    ['alone', 'IMPATIENT'],
+    ['alone', 'UNSETTLED'],
+    ['alone', 'ANY_FENCE'],
+    ['freed', 'NO_EXPIRY'],
+    ['freed', 'KEEPS'],
+  ];
+
+  it.each(claims)('%s holds, whatever is lost or late, and whenever a runner stops or a life begins', (claim) => {
+    expect(holds('queue-lease', claim, [])).toBe(true);
+  });
+
+  it.each(titled(without))('%s fails with %s', (claim, switches) => {
+    expect(holds('queue-lease', claim, switches.split(' '))).toBe(false);
+  });
+});
