@@ -92,6 +92,8 @@ const mayImport = {
     inbox: ['state'],
     client: ['inbox'],
     actor: ['inbox', 'state'],
+    client: [],
+    model: ['actor', 'client', 'runner', 'state'],
     runner: [],
   },
   rexi: {

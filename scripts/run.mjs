@@ -1,4 +1,4 @@
-// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches and runs on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -110,7 +110,7 @@ if (task !== 'prepare' && !isBuilt) await install();
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
 // The tests of released builds run only on Linux.
 const isTest = (task === 'test' || task === 'test:long') && process.platform === 'linux';
-if (!['check', 'pack', 'streams', 'batches', 'runs'].includes(task) && !isBuilt)
+if (!['check', 'pack', 'streams', 'batches', 'queues', 'runs'].includes(task) && !isBuilt)
   await nx(['run-many', '-t', isTest ? 'build,released' : 'build']);
 // Files that the user names are named from where npm was called.
 if (task === 'start')
@@ -136,10 +136,11 @@ else if (task === 'differ') await run(process.execPath, ['packages/testkit/dist/
 else if (task === 'fuzz') await run(process.execPath, ['test/fuzz/main.mjs', ...args]);
 else if (task === 'streams') await model('stream', 'MUSTER_STREAMS');
 else if (task === 'batches') await model('batch', 'MUSTER_BATCHES');
+else if (task === 'queues') await model('queue', 'MUSTER_QUEUES');
 else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches and runs.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
   );
   process.exit(2);
 }
