@@ -231,6 +231,17 @@ describe('The lease of a runner', () => {
     expect((await bench.runner('after').say({ dead: ['before'] })).start).toHaveLength(1);
   });
 
+  it('however long, parks a message for at most 2 s, since the queue cannot move to another node meanwhile', async () => {
+    const bench = new Bench({ lease: 600_000 });
+    let isAnswered = false;
+    void bench
+      .runner()
+      .say({ wait: true })
+      .then(() => (isAnswered = true));
+    await bench.clock.pass(2_100);
+    expect(isAnswered).toBe(true);
+  });
+
   it('leaves a margin for a runner whose clock is slower', async () => {
     const bench = new Bench();
     await bench.add('a');

@@ -30,6 +30,8 @@ export interface Asking extends Taker {
 
 /** Clocks of different machines may differ in speed by so much. */
 const drift = 1.05;
+/** A queue that moves to another node takes no messages until the parked ones are answered. */
+const maxParkMs = 2_000;
 
 /**
  * The leases of runners. A runner counts its lease from when it sent a message. The queue counts from when that arrived, and adds the time for a
@@ -49,7 +51,7 @@ export class Runners {
 
   /** How long a message may stay unanswered. */
   get parkMs(): number {
-    return this.#core.settings.lease / 10;
+    return Math.min(this.#core.settings.lease / 10, maxParkMs);
   }
 
   /** The runners that have asked lately. */
