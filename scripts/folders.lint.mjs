@@ -92,9 +92,8 @@ const mayImport = {
     inbox: ['state'],
     client: ['inbox'],
     actor: ['inbox', 'state'],
-    client: [],
-    model: ['actor', 'client', 'runner', 'state'],
     runner: [],
+    model: ['actor', 'client', 'runner', 'state'],
   },
   rexi: {
     deprecated: [],
