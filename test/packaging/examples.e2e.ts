@@ -43,8 +43,8 @@ async function service(project: string, env: NodeJS.ProcessEnv = {}) {
   const port = String(await freePort());
   const program = start(project, { PORT: port, ...env });
   await until(`${project} listens`, () => program.output.includes(port), 30_000);
-  const ask = async (path: string, method = 'GET', body: string | null = null): Promise<string> =>
-    (await fetch(`http://127.0.0.1:${port}${path}`, { method, body })).text();
+  const ask = async (path: string, method = 'GET', body?: string): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${port}${path}`, { method, ...(body !== undefined && { body }) })).text();
   return { ask, program };
 }
 

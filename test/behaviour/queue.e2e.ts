@@ -1,0 +1,150 @@
+import type { Cluster } from '@muster/coordinator';
+import type { Queue } from '@muster/queue';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { moduleWith, peerArgs } from '../harness/queues.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab({ spares: 0 });
+const [values, ticks] = [join(lab.dir, 'values'), join(lab.dir, 'ticks')];
+const lease = 4_000;
+const backoff = { first: 1 };
+const queues = {
+  work: { backoff, lease: 120_000, schedules: { tick: { job: 'note', args: { file: ticks }, every: 1_000 } } },
+  stored: { backoff, lease, store: { kind: 'file', directory: values } },
+};
+let cluster: Cluster;
+let work: Queue<unknown>;
+let stored: Queue<unknown>;
+
+const resultOf = async (queue: Queue<unknown>, job: string, args?: unknown): Promise<unknown> =>
+  (await queue.add(job, args)).result();
+
+/** The sizes of the large files in the store. */
+const inStore = (): number[] =>
+  readdirSync(values, { recursive: true, encoding: 'utf8' })
+    .map((name) => statSync(join(values, name), { throwIfNoEntry: false })?.size ?? 0)
+    .filter((size) => size > 65_536);
+
+beforeAll(async () => {
+  const [a = [], b = []] = await peerArgs(2);
+  const newer = moduleWith(lab, queues, 'export const novelty = async (_, { node }) => node;');
+  const nodes = await Promise.all([
+    lab.node('a', { jobs: moduleWith(lab, queues), args: a }),
+    lab.node('b', { jobs: newer, args: b }),
+  ]);
+  cluster = await lab.cluster(nodes.map(({ address }) => address));
+  [work, stored] = [cluster.queue('work'), cluster.queue('stored')];
+  await until('both nodes work the queue off', async () => (await work.stats()).nodes.length === 2, 90_000);
+}, 180_000);
+
+afterAll(() => lab.close(), 120_000);
+
+describe('A queued job', { timeout: 120_000 }, () => {
+  it('keeps its lease while it computes for longer than that', async () => {
+    const { id } = await stored.add('computes', { ms: lease + 1_500 });
+    expect(await stored.result(id)).toBe('done');
+    // A machine that stalls a whole node for a lease interrupts an attempt, which is no failure.
+    const { attempts = [] } = (await stored.get(id)) ?? {};
+    expect(attempts.filter(({ outcome }) => outcome !== 'interrupted')).toMatchObject([{ outcome: 'completed' }]);
+  });
+
+  it('that is a generator has the rows of its last attempt as its result', async () => {
+    expect(await resultOf(work, 'letters', { word: 'muster', breaksAt: 3 })).toEqual(Array.from('muster'));
+    expect(await resultOf(work, 'letters', { word: '' })).toEqual([]);
+  });
+
+  it('adds jobs that outlive it, as does one that was called', async () => {
+    const fromCall = (await cluster.call('addsAnother', 'called')) as { id: string };
+    expect(await work.result(fromCall.id)).toBe('called');
+    const { id } = await work.add('addsAndFails', 'queued');
+    await expect(work.result(id)).rejects.toMatchObject({ code: 'failed' });
+    expect(await work.result((await work.get(id))?.error?.message ?? '')).toBe('queued');
+  });
+
+  it('learns the outcome of each of its children, although one fails', async () => {
+    expect(await resultOf(work, 'group')).toEqual({ a: 'a', b: expect.stringContaining('not on b') as string });
+  });
+
+  it('runs only on a node that has it', async () => {
+    const ids = await Promise.all([1, 2, 3].map(async () => (await work.add('novelty')).id));
+    for (const id of ids) {
+      expect(await work.result(id)).toBe('b');
+      expect((await work.get(id))?.attempts).toMatchObject([{ node: 'b' }]);
+    }
+  });
+});
+
+describe('Large arguments and results', { timeout: 120_000 }, () => {
+  it('are in the memory of a queue without a store, until their job is removed', async () => {
+    const text = 'ab'.repeat(2_000_000);
+    const { id } = await work.add('twice', text);
+    expect((await work.result(id)) === text + text).toBe(true);
+    expect((await work.get(id))?.args === text).toBe(true);
+    expect((await work.stats()).bytes).toBeGreaterThan(2 * text.length);
+    expect(await work.remove(id)).toBe(true);
+    expect((await work.stats()).bytes).toBeLessThan(65_536);
+  });
+
+  it('are in the store of a queue that has one, until their job is removed', async () => {
+    const text = 'cd'.repeat(100_000);
+    const { id } = await stored.add('twice', text);
+    expect((await stored.result(id)) === text + text).toBe(true);
+    expect((await stored.get(id))?.args === text).toBe(true);
+    expect(inStore()).toHaveLength(2);
+    expect((await stored.stats()).bytes).toBeLessThan(65_536);
+    await stored.remove(id);
+    await until('the store is empty', () => inStore().length === 0);
+  });
+
+  it('of a duplicate, and of a job that was replaced, do not stay in the store', async () => {
+    const add = (size: number, second: 'drop' | 'replace') =>
+      stored.add('echo', 'x'.repeat(size), { unique: { name: 'one', second }, delay: 3_600_000 });
+    const { id } = await add(100_000, 'drop');
+    expect([await add(200_000, 'drop'), await add(300_000, 'replace')]).toEqual(
+      [0, 1].map(() => ({ id, isNew: false })),
+    );
+    await until('only the newest is left', () => inStore().length === 1 && inStore().every((size) => size >= 300_000));
+    expect((await stored.get(id))?.args).toHaveLength(300_000);
+    await stored.cancel(id);
+    await stored.remove(id);
+    await until('the store is empty', () => inStore().length === 0);
+  });
+
+  it('are refused above 16 MB, and such a result fails its job without a retry', async () => {
+    await expect(work.add('echo', 'x'.repeat(16_000_001))).rejects.toMatchObject({ code: 'not_serializable' });
+    const { id } = await work.add('twice', 'x'.repeat(8_100_000));
+    await expect(work.result(id)).rejects.toMatchObject({ code: 'failed' });
+    expect((await work.get(id))?.attempts).toMatchObject([{ error: { code: 'not_serializable' } }]);
+  });
+});
+
+describe('A schedule', { timeout: 120_000 }, () => {
+  it('runs once for each time, although two nodes declare it', async () => {
+    const read = (): string[] => (existsSync(ticks) ? readFileSync(ticks, 'utf8').trim().split('\n') : []);
+    const ids = await until('it has run three times', () => read().length >= 3 && read());
+    expect(ids.filter((id) => !/^tick@\d+000$/.test(id))).toEqual([]);
+    expect(new Set(ids).size).toBe(ids.length);
+  });
+
+  it('that names no job keeps its node from starting', async () => {
+    const jobs = moduleWith(lab, { work: { schedules: { nightly: { job: 'reprot', cron: '0 3 * * *' } } } });
+    const node = lab.launch('typo', { jobs, args: ['--peers', 'none'] });
+    await until('the node has ended', () => node.ending !== undefined, 90_000);
+    expect(node.errors).toContain('The schedule "nightly" of the queue "work" names the job "reprot"');
+  });
+});
+
+describe('A wrong name', { timeout: 120_000 }, () => {
+  it.each(['wrok', 'echo'])('of a queue, such as "%s", is refused', async (name) => {
+    const queue = cluster.queue(name, { timeout: 600_000 });
+    await expect(queue.add('echo')).rejects.toMatchObject({ code: 'unknown_queue' });
+    await expect(queue.stats()).rejects.toMatchObject({ code: 'unknown_queue' });
+  });
+
+  it.each(['ehco', 'stored'])('of a job, such as "%s", is refused', async (name) => {
+    await expect(work.add(name)).rejects.toMatchObject({ code: 'unknown_job' });
+  });
+});

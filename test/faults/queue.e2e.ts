@@ -1,0 +1,196 @@
+import type { Queue, QueueOptions } from '@muster/queue';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { command } from '../../packages/backends/src/testing/redis-servers.ts';
+import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { Lab } from '../harness/lab.ts';
+import { childrenOf, isAlive } from '../harness/machine.ts';
+import { moduleWith, peerArgs } from '../harness/queues.ts';
+import { root } from '../harness/root.ts';
+import { until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+const set = { lease: 3_000, heartbeat: 500 };
+const backoff = { first: 1 };
+/** Milliseconds for which a call waits for the queue. */
+const timeout = 120_000;
+let lab: Lab;
+
+const linesOf = (file: string): string[] => (existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : []);
+
+/** Starts nodes with one queue. `start` starts one of them again. */
+async function startQueue(ids: readonly string[], options: QueueOptions, logs?: object) {
+  const jobs = moduleWith(lab, { work: { backoff, ...options } });
+  const peers = await peerArgs(ids.length);
+  const file = join(lab.dir, 'logs.json');
+  if (logs !== undefined) writeFileSync(file, JSON.stringify(logs), { mode: 0o600 });
+  const more = logs === undefined ? [] : ['--logs', file];
+  const start = (id: string) => lab.node(id, { jobs, set, args: [...(peers[ids.indexOf(id)] ?? []), ...more] });
+  const nodes = await Promise.all(ids.map(start));
+  const cluster = await lab.cluster(nodes.map(({ address }) => address));
+  const queue: Queue<unknown> = cluster.queue('work', { timeout });
+  return { nodes, cluster, queue, start };
+}
+
+/** As in a power cut, no process of the node can tell anybody. */
+async function cutPower(node: Worker): Promise<void> {
+  const runners = childrenOf(node.pid).filter((child) => child.command.includes('runner/main.js'));
+  for (const { pid } of runners) process.kill(pid, 'SIGSTOP');
+  node.signal('SIGKILL');
+  for (const { pid } of runners) process.kill(pid, 'SIGKILL');
+  await node.ended;
+}
+
+async function hasSnapshot({ address }: Worker): Promise<boolean> {
+  const show = ['actors', 'show', 'work/queue', '--nodes', address, '--secret', lab.secretFile];
+  const muster = join(root, 'packages/muster/dist/bin/muster.js');
+  const { stdout } = await promisify(execFile)(process.execPath, [muster, ...show], { maxBuffer: 2 ** 28 });
+  return /^snapshot/m.test(stdout);
+}
+
+/** Adds a job that blocks beside a program of its own, and waits until it does. */
+async function addStuck(queue: Queue<unknown>, options = {}) {
+  const file = join(lab.dir, 'stuck');
+  const { id } = await queue.add('stuck', { file }, options);
+  const [said = ''] = await until(
+    'the job runs',
+    () => linesOf(file)[0]?.endsWith('}') === true && linesOf(file),
+    timeout,
+  );
+  return { id, file, ...(JSON.parse(said) as { readonly pids: number[]; readonly node: string }) };
+}
+
+describe('A job that misbehaves', { timeout: 180_000 }, () => {
+  let queue: Queue<unknown>;
+  beforeAll(async () => {
+    lab = new Lab({ spares: 0 });
+    ({ queue } = await startQueue(['a'], { lease: 120_000 }));
+  }, 180_000);
+  afterAll(() => lab.close(), 120_000);
+
+  const outcomesOf = async (id: string) => (await queue.get(id))?.attempts.map(({ outcome }) => outcome);
+
+  it('is dead with its program when cancel resolves, although it never looks at its signal', async () => {
+    const { id, pids } = await addStuck(queue);
+    expect(await queue.cancel(id)).toBe(true);
+    expect(pids.filter((pid) => isAlive(pid))).toEqual([]);
+    await expect(queue.result(id)).rejects.toMatchObject({ code: 'cancelled' });
+  });
+
+  it('runs again after it has killed its process, and has failed when its crashes are used up', async () => {
+    const { id } = await queue.add('dies', undefined, { attempts: 1, crashes: 2 });
+    await expect(queue.result(id)).rejects.toMatchObject({ code: 'failed', cause: { code: 'executor_lost' } });
+    expect(await outcomesOf(id)).toEqual(['crashed', 'crashed']);
+  });
+
+  it('fails alone at its limit when it loops', async () => {
+    const [looping, other] = await Promise.all([
+      queue.add('loops', undefined, { attempts: 1 }),
+      queue.add('computes', { ms: 500 }),
+    ]);
+    await expect(looping.result()).rejects.toMatchObject({ code: 'failed', cause: { code: 'limit' } });
+    expect(await other.result()).toBe('done');
+    expect(await outcomesOf(other.id)).toEqual(['completed']);
+  });
+});
+
+describe('A queue', { timeout: 300_000 }, () => {
+  beforeEach(() => void (lab = new Lab({ spares: 0 })));
+  afterEach(() => lab.close(), 120_000);
+
+  it('has thousands of jobs as they were after a power cut, and runs each one that had not finished', async () => {
+    const file = join(lab.dir, 'done');
+    const { nodes, queue, start } = await startQueue(['a'], { lease: 4_000, perNode: 64, perKey: { concurrency: 1 } });
+    const addMany = (from: number, length: number) =>
+      Promise.all(Array.from({ length }, (_, at) => queue.add('note', { file, line: from + at })));
+    const isIdle = async (): Promise<boolean> => {
+      const { waiting, running } = await queue.stats();
+      return waiting + running === 0;
+    };
+    const [first] = await addMany(0, 1_500);
+    await until('the first jobs have finished', isIdle, timeout);
+    const stuck = await addStuck(queue, { key: 'ada' });
+    const behind = await queue.add('stuck', { file: stuck.file }, { key: 'ada' });
+    const tomorrow = await queue.add('echo', 'x'.repeat(100_000), { delay: 86_400_000, unique: 'tomorrow' });
+    await queue.pause();
+    await until('the log has a snapshot', () => hasSnapshot(nodes[0] as Worker), timeout);
+    await addMany(1_500, 1_500);
+    const before = linesOf(file).length;
+
+    await cutPower(nodes[0] as Worker);
+    await start('a');
+    expect(await queue.stats()).toMatchObject({ isPaused: true, delayed: 1 });
+    expect(await queue.get(first?.id ?? '')).toMatchObject({ state: 'completed', args: { line: 0 } });
+    expect(await queue.add('echo', '', { unique: 'tomorrow' })).toEqual({ id: tomorrow.id, isNew: false });
+    expect((await queue.get(tomorrow.id))?.args).toHaveLength(100_000);
+    await queue.resume();
+    await until('all jobs have finished', isIdle, timeout);
+    expect([await queue.result(stuck.id), await behind.result()]).toMatchObject([{ living: [] }, { living: [] }]);
+    expect(new Set(linesOf(file)).size).toBe(3_000);
+    expect(
+      linesOf(file)
+        .slice(before)
+        .filter((line) => Number(line) < 1_500),
+    ).toEqual([]);
+  });
+
+  it.skipIf(lacks('redis-server'))(
+    'keeps large values itself while its store is away, and cleans up afterwards',
+    async () => {
+      const redis = await startBroker['redis-server']();
+      onTestFinished(() => redis.stop());
+      const { nodes, queue } = await startQueue(['a'], { lease: 120_000, store: { kind: 'redis', url: redis.url } });
+      const text = 'x'.repeat(100_000);
+      const [done, removed] = await Promise.all([queue.add('twice', text), queue.add('twice', text)]);
+      await Promise.all([done.result(), removed.result()]);
+      await queue.pause();
+      const waiting = await queue.add('twice', text, { attempts: 1, crashes: 1 });
+
+      await redis.kill();
+      await queue.resume();
+      await queue.remove(removed.id);
+      const meanwhile = await queue.add('twice', text);
+      await expect(done.result()).rejects.toMatchObject({ code: 'storage' });
+      expect(await meanwhile.result()).toHaveLength(200_000);
+      await until('the node has warned', () => nodes[0]?.errors.includes('its store fails'));
+
+      await redis.revive();
+      expect(await waiting.result()).toHaveLength(200_000);
+      expect(await done.result()).toHaveLength(200_000);
+      for (const { id } of [done, waiting, meanwhile]) await queue.remove(id);
+      await until('the store is empty', async () => (await command<number>(redis, 'DBSIZE')) === 0);
+    },
+  );
+
+  for (const [name, server] of [
+    ['Redis', 'redis-server'],
+    ['JetStream', 'nats-server'],
+  ] as const)
+    it.skipIf(lacks(server))(
+      `in ${name} goes on by itself after a restart of that, and after the loss of its node`,
+      async () => {
+        const broker = await startBroker[server]();
+        onTestFinished(() => broker.stop());
+        const logs = name === 'Redis' ? { kind: 'redis', url: broker.url } : { kind: 'nats', servers: [broker.url] };
+        const { nodes, queue } = await startQueue(['a', 'b'], { lease: 4_000 }, logs);
+        const file = join(lab.dir, 'done');
+        await queue.add('note', { file, line: 'before' }, { delay: 2_000 });
+        await broker.kill();
+        const during = queue.add('note', { file, line: 'during' });
+        await broker.revive();
+        await during;
+        await until('both jobs have run', () => new Set(linesOf(file)).size === 2, timeout);
+
+        await queue.pause();
+        const waiting = await queue.add('echo', 'kept');
+        const owner = nodes.find(({ running }) => running.some(({ job }) => String(job).startsWith('work'))) as Worker;
+        await cutPower(owner);
+        await queue.resume();
+        expect(await waiting.result()).toBe('kept');
+        expect((await queue.stats()).failed).toBe(0);
+      },
+    );
+});
