@@ -69,6 +69,7 @@ export class LargeValues {
       const bytes = await (await this.#open()).get(value, { timeout });
       return bytes ?? { refused: 'lost', detail: value };
     } catch (error) {
+      this.#options.warn(`A large value cannot be read, because its store fails: ${(error as Error).message}`);
       return { refused: 'storage', detail: (error as Error).message };
     }
   }

@@ -36,6 +36,8 @@ export interface RunnerPort {
 
 /** For large arguments and results. */
 const transferMs = 30_000;
+/** How long a job waits whose arguments the queue's store could not give. */
+const storeAwayMs = 2_000;
 
 /** Works off one queue: carries out what its `RunnerCore` decides. */
 export class Runner {
@@ -162,6 +164,8 @@ export class Runner {
     if (this.#attempts.get(fence) !== waiting || this.#isStopped) return;
     if (args instanceof Uint8Array) return this.#run(start, args);
     if (args === undefined) return this.#ended(fence, { is: 'refused', ms: refusedMs });
+    // A store that is away is no fault of the job, and no reason for the node to take no others.
+    if (args.refused === 'storage') return this.#ended(fence, { is: 'later', ms: storeAwayMs });
     this.#ended(fence, { is: 'failed', error: { name: 'QueueError', code: args.refused, message: args.detail } });
   }
 
