@@ -54,7 +54,8 @@ const forRequire = (file) => file.replace('./lib/', './lib/types/');
  * of its main entry.
  */
 function entryOf(name, path) {
-  if (name === 'muster') return path;
+  // The package `queue` has this entry.
+  if (name === 'muster') return path === './queue' ? undefined : path;
   if (name === 'base' || name === 'backends') return undefined;
   if ('./public' in descriptions.get(name).exports && ['.', './public'].includes(path))
     return path === '.' ? undefined : `./${name}`;

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
-import { leavesNothing, nodesOf, runDemo, saysWhatItKilled } from '../harness/demo.ts';
+import { leavesNothing, nodesOf, runDemo, saysWhatItKilled, saysWhatItQueued } from '../harness/demo.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { until, within } from '../harness/wait.ts';
@@ -33,13 +33,14 @@ describe('The demo', () => {
       expect(help).toContain(option);
   });
 
-  it('kills a coordinator in three ways, and leaves nothing', { timeout: 120_000 }, async () => {
+  it('kills a coordinator in three ways, has queued work done, and leaves nothing', { timeout: 180_000 }, async () => {
     const demo = run('main.js', ...oneRow, '--lease', '4000', '--jobs', '4');
-    const { code } = await within('the demo has ended', 110_000, demo.ended);
+    const { code } = await within('the demo has ended', 170_000, demo.ended);
     expect([demo.errors, code]).toEqual(['', 0]);
     expect(nodesOf(lab, demo)).toHaveLength(2);
-    const [, kill = '', end = ''] = demo.output.split(/\n(?=6  |Clean-up)/);
+    const [, kill = '', queue = '', end = ''] = demo.output.split(/\n(?=[67]  |Clean-up)/);
     saysWhatItKilled(kill, ['n1', 'n2'], 4);
+    saysWhatItQueued(queue, 1);
     expect(end).toContain('none of it is left.');
     await leavesNothing(lab);
   });

@@ -35,6 +35,14 @@ export function saysWhatItKilled(said: string, nodes: readonly string[], jobs: n
   }
 }
 
+/** So many jobs were accepted and done, and every eighth has failed once. */
+export function saysWhatItQueued(said: string, jobs: number): void {
+  const rows = Array.from(said.matchAll(/^ +q\d +[▁-█·]+ +(\d+) +(\d+)$/gm));
+  const total = (column: number): number => rows.reduce((sum, row) => sum + Number(row[column]), 0);
+  expect([rows.length, total(1), total(2)], said).toEqual([2, jobs, Math.ceil(jobs / 8)]);
+  expect(said).toMatch(new RegExp(`All were done, \\d+ of ${jobs} after the kill`));
+}
+
 /** The nodes that a demo says it has started: their ports are looked after from now on. */
 export function nodesOf(lab: Lab, { output }: Child): { id: string; pid: number }[] {
   return Array.from(output.matchAll(/(n\d+) listens on ws:\/\/127\.0\.0\.1:(\d+), process (\d+)/g), (said) => {

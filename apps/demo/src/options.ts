@@ -3,7 +3,7 @@ import type { DecimalMark } from './data/table-numbers.ts';
 import { UsageError } from './usage-error.ts';
 
 export const usage = `Starts a Muster cluster on this machine, runs five queries on real data,
-and kills the process that asked for them.
+and kills services: the jobs that one has called end, and those that it has queued get done.
 
   npm start
   npm start -- [options]
@@ -23,7 +23,7 @@ and kills the process that asked for them.
   --group FIELD      count rows by FIELD (default for FILE: a text that repeats)
   --prefix TEXT      find rows that start with TEXT; for FILE in its key, or FIELD=TEXT
 
-  --no-kill          leave out part 6, which takes the longest
+  --no-kill          leave out parts 6 and 7, which take the longest
   --keep             keep the cluster running until Ctrl-C
   --dashboard        show the cluster in a browser, and go on asking until Ctrl-C
   --help             show this text`;

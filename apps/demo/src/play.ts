@@ -12,6 +12,7 @@ import { nearest } from './queries/nearest.ts';
 import { largeObject } from './queries/object.ts';
 import { prefixed } from './queries/prefixed.ts';
 import type { DemoCluster, Scene } from './queries/scene.ts';
+import { queued } from './queue/queued.ts';
 import { many, say, title } from './screen/screen.ts';
 import { time } from './screen/words.ts';
 import type { OpenDashboard } from './show.ts';
@@ -35,7 +36,10 @@ export async function play(options: Options, data: DataSet, stage: Stage, cast: 
   await largeObject(scene, largest);
   await documents(scene);
   await feed(scene);
-  if (options.kill) await kill(stage, scene, options.jobs);
+  if (options.kill) {
+    await kill(stage, scene, options.jobs);
+    await queued(stage, data);
+  }
   return scene;
 }
 

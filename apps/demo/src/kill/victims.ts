@@ -3,6 +3,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import type { ServiceOrder } from '../queue/service.ts';
 import { hearOf } from '../stage/known-processes.ts';
 import type { ProcessName } from '../stage/processes.ts';
 import { areGone, descendantsOf } from '../stage/processes.ts';
@@ -13,17 +14,17 @@ const file = fileURLToPath(new URL('./second-coordinator.js', import.meta.url));
 /** Milliseconds that a guardian has to notice, to tell every node, and to go. */
 const patience = 2_000;
 
-/** The second coordinator and its guardian, to be killed. */
+/** Another coordinator and its guardian, to be killed. */
 export class Victims {
-  /** Names its jobs; known when it is connected. */
+  /** Names its jobs; known when it is ready to be killed. */
   readonly incarnation: Promise<string>;
   /** Rows that it has read from its streams. */
   rows = 0;
   readonly #child: ChildProcess;
   #guardian: ProcessName | undefined;
 
-  constructor(order: Order) {
-    this.#child = fork(file, [JSON.stringify(order)], {
+  constructor(order: Order | ServiceOrder, program: string = file) {
+    this.#child = fork(program, [JSON.stringify(order)], {
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
@@ -57,7 +58,7 @@ export class Victims {
 
   async #connected(): Promise<string> {
     const failed = once(this.#child, 'exit').then(() => {
-      throw new Error('The second coordinator ended before it was connected.');
+      throw new Error('The second coordinator ended before it was ready.');
     });
     const told = new Promise<string>((resolve) =>
       this.#child.on('message', (report: Report) => {

@@ -1,11 +1,12 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Attempt } from '@muster/queue';
+import type { Attempt } from 'muster/queue';
 import { connect } from 'muster';
 import type { DataSet } from '../data/data-set.ts';
 import type { Group } from '../data/groups.ts';
 import { addGroup } from '../data/groups.ts';
+import { textIn } from '../data/row.ts';
 import { timeline } from '../kill/timeline.ts';
 import { aside, many, say, show, title } from '../screen/screen.ts';
 import type { Column } from '../screen/table.ts';
@@ -14,7 +15,7 @@ import { count, time } from '../screen/words.ts';
 import type { Stage } from '../stage/stage.ts';
 import type * as jobs from './jobs.ts';
 
-const names = ['q1', 'q2'];
+const peers = ['q1', 'q2'];
 const mostJobs = 48;
 /** As the queue declares it. */
 const perNode = 4;
@@ -28,10 +29,10 @@ const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta
 export async function queued(stage: Stage, data: DataSet): Promise<void> {
   const work = workOf(data);
   title(`7  The queue: ${many(work.length, 'job')} that must be done, whatever becomes of the service`);
-  say(`Two more nodes have a queue. A service adds the ${data.what} to it, to be grouped …`);
+  say(`Two more nodes have a queue. A service adds jobs that count the ${data.what} by ${data.group.field} …`);
   const workFile = join(stage.dir, 'work.json');
   const [nodes] = await Promise.all([
-    stage.startPeers(names, fileOf('jobs.js')),
+    stage.startPeers(peers, fileOf('jobs.js')),
     writeFile(workFile, JSON.stringify(work)),
   ]);
   const addresses = nodes.map(({ address }) => address);
@@ -57,15 +58,10 @@ export async function queued(stage: Stage, data: DataSet): Promise<void> {
   await Promise.all(nodes.map((node) => node.stop()));
 }
 
-/** All rows, with the fields that a grouping needs. */
-function workOf({ rows, group: grouping }: DataSet): jobs.Tally[] {
-  const fields = [grouping.field, grouping.sum];
+function workOf({ rows, group: { field } }: DataSet): jobs.Tally[] {
   const size = Math.ceil(rows.length / mostJobs);
   return Array.from({ length: Math.ceil(rows.length / size) }, (_, i) => ({
-    rows: rows
-      .slice(i * size, (i + 1) * size)
-      .map((row) => Object.fromEntries(Object.entries(row).filter(([field]) => fields.includes(field)))),
-    grouping,
+    names: rows.slice(i * size, (i + 1) * size).map((row) => textIn(row, field)),
     stumbles: i % 8 === 0,
   }));
 }
@@ -101,7 +97,7 @@ function draw(attempts: readonly Attempt[], killedAt: number): void {
     counted('done', 'completed'),
     counted('failed, and tried again', 'failed'),
   ];
-  show(table(columns, names));
+  show(table(columns, peers));
   const after = done.filter((ms) => ms > 0).length;
   say(`All were done, ${count(after)} of ${count(done.length)} after the kill; the last after ${time(last)}.`);
 }

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { NodeProcess } from 'muster/local';
 import type { Order } from '../kill/second-coordinator.ts';
 import { Victims } from '../kill/victims.ts';
+import type { ServiceOrder } from '../queue/service.ts';
 import { Proxy } from './proxy.ts';
 
 /** A node that is up, and the proxy before it. */
@@ -72,10 +73,24 @@ export class Stage {
     this.nodes.push(...started);
   }
 
-  /** Starts another coordinator, in a process of its own. @throws when everything is being ended. */
-  addCoordinator(order: Order): Victims {
+  /** Starts nodes with other jobs, which know each other and none of `nodes`. */
+  async startPeers(ids: readonly string[], module: string): Promise<NodeProcess[]> {
     this.#open();
-    const victims = new Victims(order);
+    const { dir, secretFile } = this;
+    const args = ['--peers', 'parent', '--spares', '0', '--log-level', 'warn'];
+    const peers = ids.map((id) => new NodeProcess({ id, dataDir: join(dir, id), secretFile, jobs: module, args }));
+    this.#ends.unshift(...peers.map((peer) => () => peer.stop()));
+    await Promise.all(peers.map((peer) => peer.line(({ event }) => event === 'ready', startTime)));
+    const failed = peers.find(({ address }) => address === '');
+    if (failed !== undefined) throw new Error(`The node ${failed.id} did not start. ${failed.errors.trim()}`);
+    for (const peer of peers) peer.meet(peers.map(({ address }) => address));
+    return peers;
+  }
+
+  /** Starts another coordinator, in a process of its own. @throws when everything is being ended. */
+  addCoordinator(order: Order | ServiceOrder, program?: string): Victims {
+    this.#open();
+    const victims = new Victims(order, program);
     this.coordinators.push(victims);
     return victims;
   }
