@@ -1,4 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +10,7 @@ import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/queued.mjs', import.meta.url));
+const muster = fileURLToPath(import.meta.resolve('muster/muster'));
 const set = { lease: 3_000, heartbeat: 500 };
 const lab = new Lab({ spares: 0 });
 /** The queues live on `a`, since it was there first. */
@@ -27,13 +29,22 @@ const runnerOf = ({ pid }: Worker): number | undefined =>
   childrenOf(pid).find(({ command }) => command.includes('runner/main.js'))?.pid;
 const startPeer = (id: string): Promise<Worker> => lab.node(id, { jobs, set, args: ['--peers', a.address] });
 
-async function add(queue: string, job: string, args?: unknown, options?: object): Promise<string> {
-  const adders = cluster.queue(queue).jobs as Readonly<Record<string, Adder>>;
+async function add(queue: string, job: string, args?: unknown, options?: object, to = cluster): Promise<string> {
+  const adders = to.queue(queue).jobs as Readonly<Record<string, Adder>>;
   return (await (adders[job] as Adder).add(args, options)).id;
 }
 
 async function resultOf(job: string, args?: unknown, options?: object): Promise<unknown> {
   return cluster.queue('work').result(await add('work', job, args, options));
+}
+
+/** Runs a job from the queue of another cluster, and closes the handle. */
+async function echoAt(other: Cluster): Promise<unknown> {
+  try {
+    return await other.queue('work').result(await add('work', 'echo', 'echo', {}, other));
+  } finally {
+    await other.close();
+  }
 }
 
 async function outcomesOf(queue: string, id: string): Promise<unknown[]> {
@@ -151,6 +162,28 @@ describe('a node with a queue', { timeout: 120_000 }, () => {
     const node = lab.launch('lonely', { jobs });
     await until('the node has ended', () => node.ending !== undefined);
     expect(node.errors).toMatch(/--peers: The jobs module has the queue "brief".*"none"/);
+  });
+
+  it('has no runner before a reload brings the queue, and finds itself in a file of peers', async () => {
+    const [module, peers] = [`${newFile()}.mjs`, newFile()];
+    writeFileSync(module, 'export async function nothing() {}');
+    const node = await lab.node('late', { jobs: module, args: ['--peers', `file:${peers}`] });
+    writeFileSync(peers, node.address);
+    expect(runnerOf(node)).toBeUndefined();
+    writeFileSync(module, `export { echo, work } from ${JSON.stringify(jobs)};`);
+    node.signal('SIGHUP');
+    await until('the node has reloaded', () => node.lines('jobs-reloaded').length > 0);
+    expect(await echoAt(await lab.cluster([node.address]))).toBe('echo');
+  });
+
+  it('needs the certificate of a coordinator with TLS', async () => {
+    const file = (name: string): string => join(lab.dir, 'certs', name);
+    execFileSync(process.execPath, [muster, 'certs', file(''), '--node', 'safe', '--coordinator', 'coordinator']);
+    const tls = { ca: file('ca.pem'), cert: file('coordinator.pem'), key: file('coordinator.key') };
+    const args = ['--peers', 'none', '--tls-ca', tls.ca, '--tls-cert', file('safe.pem'), '--tls-key', file('safe.key')];
+    await expect(lab.node('safe', { jobs, args })).rejects.toThrow(/--runner-cert: .* OU=coordinator/);
+    const node = await lab.node('safe', { jobs, args: [...args, '--runner-cert', tls.cert, '--runner-key', tls.key] });
+    expect(await echoAt(await lab.cluster([node.address], { tls }))).toBe('echo');
   });
 
   it('lets its jobs finish in a drain, and hands its queues to a peer', async () => {

@@ -55,6 +55,7 @@ export const usage = `muster-worker: runs a worker node of Muster.
   --tls-key FILE       the key of that certificate (protected as --secret)
   --tls-pin PIN        accepts only this key from the other side (sha256/…); may be repeated (default: any key)
   --runner-cert FILE   with TLS and a queue: the certificate with which the node reaches the queue; it has OU=coordinator
+                       (default: --tls-cert, if that has both roles)
   --runner-key FILE    the key of that certificate (protected as --secret)
   --plaintext          allows connections from other machines without encryption
   --json               prints JSON lines: the node's history on standard output, and the log on standard error

@@ -29,7 +29,7 @@ export interface NodeOptions {
    * a node with a queue does not start.
    */
   readonly peers?: string | readonly string[] | Promise<readonly string[]>;
-  /** With `tls` and a queue: a certificate with OU=coordinator and its key, with which the node's runner connects. Default: none. */
+  /** With `tls` and a queue: a certificate with OU=coordinator and its key, with which the node's runner connects. Default: that of `tls`, if it has this role too. */
   readonly runnerTls?: Pick<TlsOptions, 'cert' | 'key'>;
   /** The cluster secret, at least 16 bytes. Strings are encoded as UTF-8 without surrounding white space. */
   readonly secret: string | Uint8Array;

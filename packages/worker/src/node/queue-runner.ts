@@ -106,7 +106,7 @@ export class QueueRunner {
       const why = error instanceof Error ? error.message : String(error);
       this.#queues = queuesIn(table);
       this.#down ??= { why, since: this.#around.clock.now() };
-      this.#around.log.write('error', 'no queue is worked off until the node restarts with --peers', { why });
+      this.#around.log.write('error', 'no queue is worked off until the node restarts with other options', { why });
     }
   }
 
@@ -258,23 +258,21 @@ function forkRunner(): ChildProcess {
   });
 }
 
-/** The runner takes the name that its certificate has. @throws ClusterError `bad_options` */
+/** The runner takes the name that its certificate has. That of the node will do if it has both roles. @throws ClusterError `bad_options` */
 async function certificateOf({ tls, runnerTls }: NodeOptions, queue: string): Promise<RunnerSetup['tls']> {
   if (tls === undefined) return undefined;
-  const bad = (text: string, cause?: unknown): ClusterError =>
-    new ClusterError('bad_options', text, { detail: 'runnerTls', cause });
-  if (runnerTls === undefined)
-    throw bad(
-      `The jobs module has the queue "${queue}", which the node reaches as a coordinator. Give it a certificate with OU=coordinator and its key: --runner-cert and --runner-key (muster certs creates them).`,
-    );
+  const own = { ...tls, ...runnerTls };
   try {
-    const { cert } = runnerTls;
     const { X509Certificate } = process.getBuiltinModule('node:crypto');
-    const { subject } = new X509Certificate(cert.includes('-----BEGIN ') ? cert : await readFile(cert));
+    const { subject } = new X509Certificate(own.cert.includes('-----BEGIN ') ? own.cert : await readFile(own.cert));
     const id = /^CN=(.+)$/m.exec(subject)?.[1] ?? '';
-    await checkTls({ ...tls, ...runnerTls }, { id, role: 'coordinator' });
-    return { ...tls, ...runnerTls, id };
-  } catch (error) {
-    throw bad(`The certificate for queues cannot be used: ${(error as Error).message}`, error);
+    await checkTls(own, { id, role: 'coordinator' });
+    return { ...own, id };
+  } catch (cause) {
+    const text =
+      runnerTls === undefined
+        ? `The jobs module has the queue "${queue}", which the node reaches as a coordinator. Give it a certificate with OU=coordinator and its key: --runner-cert and --runner-key (muster certs DIR --coordinator ID creates them).`
+        : `The certificate for queues cannot be used: ${(cause as Error).message}`;
+    throw new ClusterError('bad_options', text, { detail: 'runnerTls', cause });
   }
 }
