@@ -11,6 +11,11 @@ export const inlineBytes = 65_536;
 export const messageBytes: number = 4 * 2 ** 20;
 export const maxValueBytes = 16_000_000;
 
+/** How long a runner's message may stay unanswered. A queue that moves or reloads waits for it, and everybody else for the queue. */
+export function parkMsOf(lease: number): number {
+  return Math.min(lease / 10, 2_000);
+}
+
 export type JobState = 'waiting' | 'delayed' | 'running' | 'completed' | 'failed' | 'cancelled';
 
 /** How often a job is tried, and for how long. */
@@ -177,7 +182,7 @@ export interface Ended {
 
 /**
  * The one message of a runner: it reports, renews the lease, and takes jobs. The queue answers at once if it has something to say, if
- * the message has ends, or if `wait` is false. Otherwise it does within a tenth of the lease, or when the runner's next message arrives.
+ * the message has ends, or if `wait` is false. Otherwise it does within `parkMsOf` the lease, or when the runner's next message arrives.
  */
 export interface WorkMessage {
   /** Names one life of one runner. */

@@ -5,7 +5,7 @@ import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
 import type { QueueTrouble, RunnerSetup } from '@muster/rexi';
 import { queuedPart, surelyDeadAfter } from '@muster/rexi';
-import { doubtOf, nodesOf } from './peers.ts';
+import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
 const lookMs = 100;
@@ -27,6 +27,8 @@ export class NodeRunner {
   /** Since when it cannot start jobs, if it cannot. */
   #downSince: number = clock.now();
   #isOrphan = false;
+  /** After a fence, until each peer has answered or failed. With only some, the coordinator would take a queue for one that must move. */
+  #isRedialling = false;
   readonly #served: Set<string> = new Set();
   /** The longest time in which a node kills the jobs of a session that nobody renews. */
   #bound = 0;
@@ -95,6 +97,7 @@ export class NodeRunner {
     // Not within an event of the coordinator. After a fence, looking at the nodes begins its next life.
     const look = (): void => clock.soon(() => this.#look());
     cluster.on('node', look).on('trouble', look).on('fenced', look);
+    cluster.on('fenced', () => (this.#isRedialling = true));
     this.#look();
   }
 
@@ -147,6 +150,7 @@ export class NodeRunner {
     const nodes = cluster.nodes();
     const wasUp = this.#isUp;
     this.#allowFor(errands.bound);
+    this.#isRedialling &&= nodes.some(isUnheard);
     if (this.#doubt !== undefined) this.#doubt = doubtOf(this.#setup.node, nodes);
     this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
     if (this.#isUp === wasUp) return;
@@ -175,7 +179,10 @@ export class NodeRunner {
     const port: RunnerPort = {
       clock,
       dying: () => this.dying,
-      call: (handler, message, timeout) => actor.call(handler, message, { timeout }) as Promise<never>,
+      call: (handler, message, timeout) =>
+        this.#isRedialling
+          ? Promise.reject(new Error('The peers have not answered yet.'))
+          : (actor.call(handler, message, { timeout }) as Promise<never>),
       run: (start, args, events) =>
         errands.run(
           {

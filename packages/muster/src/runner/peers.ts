@@ -30,11 +30,16 @@ export function nodesOf(
  * source that does not list the node itself is not up to date.
  */
 export function doubtOf(node: string, nodes: readonly NodeInfo[]): string | undefined {
-  const unheard = nodes.find(({ state, trouble }) => trouble === undefined && /^(?:dialling|opening)$/.test(state));
+  const unheard = nodes.find(isUnheard);
   if (unheard !== undefined) return `The peer ${unheard.address} has not answered yet.`;
   if (nodes.some(({ id, state }) => id === node && state === 'up')) return undefined;
   const troubles = nodes.flatMap(({ trouble }) => trouble?.message ?? []).slice(0, 3);
   return [`This node is not among the peers that answer; list it under a name that it advertises.`, ...troubles].join(
     ' ',
   );
+}
+
+/** It has neither answered nor failed. */
+export function isUnheard({ state, trouble }: NodeInfo): boolean {
+  return trouble === undefined && (state === 'dialling' || state === 'opening');
 }

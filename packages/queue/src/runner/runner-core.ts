@@ -1,6 +1,6 @@
 import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
-import { inlineBytes, messageBytes } from '../protocol.ts';
+import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
 
 export type RunnerEffect =
   /** Followed by `answered` or `failed`, at the latest after `timeout`. */
@@ -44,8 +44,6 @@ const retries = { first: 50, max: 1_000 };
 const progressMs = 200;
 /** Until a queue has said what its lease is. */
 const usualLease = 20_000;
-/** The least time for an answer that is not parked. */
-const minPatience = 1_000;
 /** What an end takes in a message beside its result or error. */
 const endBytes = 64;
 const maxEnds = 10_000;
@@ -273,7 +271,7 @@ export class RunnerCore {
     const { dying } = this;
     const message = { runner, node, serial, settled, dying, jobs, holds, killing, ended, progress, dead, wait };
     const { ms } = this.#lease;
-    this.#effects.push({ do: 'send', message, timeout: (wait ? ms / 10 : 0) + Math.max(ms / 4, minPatience) });
+    this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
   }
 
   #takeEnds(): Ended[] {
@@ -298,6 +296,11 @@ export class RunnerCore {
     }
     return taken;
   }
+}
+
+/** The time for an answer that is not parked. The lease leaves room to find the queue on another node. */
+function patienceOf(lease: number): number {
+  return Math.min(Math.max(lease / 4, 1_000), 15_000);
 }
 
 /** At most, in bytes. */

@@ -1,4 +1,5 @@
 import type { AttemptError, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
+import { parkMsOf } from '../protocol.ts';
 import type { Core, Taker } from './core.ts';
 import { lifeOf, type Job } from './job.ts';
 import { inline } from './views.ts';
@@ -30,8 +31,6 @@ export interface Asking extends Taker {
 
 /** Clocks of different machines may differ in speed by so much. */
 const drift = 1.05;
-/** A queue that moves to another node takes no messages until the parked ones are answered. */
-const maxParkMs = 2_000;
 
 /**
  * The leases of runners. A runner counts its lease from when it sent a message. The queue counts from when that arrived, and adds the time for a
@@ -51,7 +50,7 @@ export class Runners {
 
   /** How long a message may stay unanswered. */
   get parkMs(): number {
-    return Math.min(this.#core.settings.lease / 10, maxParkMs);
+    return parkMsOf(this.#core.settings.lease);
   }
 
   /** The runners that have asked lately. */
