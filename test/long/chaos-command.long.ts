@@ -69,7 +69,7 @@ describe('The command', () => {
     const { code, out } = await chaos('--scenario', 'batch-catalog-killed', '--seed', '7');
     expect(out).toMatch(/^batch-catalog-killed +1 +[01] .*catalog/m);
     expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
-    const planted = await chaos('--planted', '--seed', '7');
+    const planted = await chaos('--planted', '--scenario', 'batch-catalog-killed', '--seed', '7');
     expect(planted.out).toContain('batch-catalog-killed (seed 7): caught: the catalog forgets');
     expect(planted.out).toContain('after it had acknowledged it');
     expect(planted.code).toBe(0);
@@ -82,9 +82,20 @@ describe('The command', () => {
     expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
   });
 
+  it('loses no queued job and lets none overlap, and finds a queue that forgets', { timeout: 900_000 }, async () => {
+    const { code, out } = await chaos('--scenario', 'queue-killed,queue-cut-off', '--count', '300', '--beside', '1');
+    expect(out).toMatch(/2 runs in \d+ s, 0 failed, 0 not run/);
+    expect({ code, out }).toEqual({ code: out.includes(' 0 not judged') ? 0 : 1, out });
+    const planted = await chaos('--planted', '--scenario', 'queue-killed');
+    expect(planted.out).toContain('queue-killed (seed 1): caught: the queue forgets');
+    expect(planted.out).toMatch(/is lost|ran after/);
+  });
+
   it('refuses a scenario that it does not know', async () => {
     expect((await chaos('--scenario', 'earthquake')).code).toBe(2);
     expect((await chaos('--runs', 'some')).code).toBe(2);
+    expect((await chaos('--count', '5')).code).toBe(2);
+    expect((await chaos('--scenario', 'queue-lmdb', '--job', 'thumbnail')).code).toBe(2);
     expect((await chaos('--beside', '0')).code).toBe(2);
     expect((await chaos('--planted', '--scenario', 'coordinator-killed')).code).toBe(2);
   });

@@ -1,14 +1,14 @@
 #!/usr/bin/env node
 /* oxlint-disable no-restricted-globals -- the command's own process: arguments, exit status, real time for its table */
 import { badUsage, parseCommandLine } from '@muster/base/cli';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { reportPage } from '../chaos/report/page.ts';
 import { chaosTable, soakTable } from '../chaos/report/tables.ts';
 import { closeLabs } from '../chaos/lab/chaos-lab.ts';
 import { soak } from '../chaos/soak/soak.ts';
 import { planOf } from '../chaos/runs/plan.ts';
-import type { RunReport } from '../chaos/runs/run.ts';
+import type { QueueOrder, RunReport } from '../chaos/runs/run.ts';
 import { runAll } from '../chaos/runs/run-all.ts';
 import { rulesLookedAt } from '../chaos/runs/history.ts';
 import type { Scenario } from '../chaos/runs/scenario.ts';
@@ -19,6 +19,9 @@ import { orRefuse, wholeNumber } from './wrong-use.ts';
 const usage = `muster-chaos [--runs 30] [--seed 1] [--scenario name,name] [--beside 2] [--report file.html]
     runs random faults against real processes on this machine, and checks what is left. A run that fails prints the
     command that repeats it. --beside says how many run at a time (default: one for each processor)
+muster-chaos --scenario queue-lmdb,queue-postgres [--count 2000] [--postgres URL] [--jobs FILE --job NAME [--args JSON]]
+    passes at least so many jobs through a queue under faults, and checks that none is lost and no attempts overlap.
+    --jobs: your own job in place of Muster's (default count: 100). --postgres: your own server, which is only cut off
 muster-chaos --planted [--scenario name] [--seed 1]
     plants a known bug in each scenario that has one, and checks that the run fails
 muster-chaos --soak [--minutes 10] [--seed 1]
@@ -37,6 +40,11 @@ const { values: given } = await orRefuse('muster-chaos', () =>
       scenario: { type: 'string' },
       report: { type: 'string' },
       beside: { type: 'string' },
+      count: { type: 'string' },
+      postgres: { type: 'string' },
+      jobs: { type: 'string' },
+      job: { type: 'string' },
+      args: { type: 'string' },
       planted: { type: 'boolean', default: false },
       soak: { type: 'boolean', default: false },
       minutes: { type: 'string' },
@@ -62,10 +70,30 @@ function chosen(text: string | undefined): readonly Scenario[] {
   });
 }
 
+/** The options for scenarios with a queue, as they were given. */
+const ofQueues = (['count', 'postgres', 'jobs', 'job', 'args'] as const).filter((name) => given[name] !== undefined);
+
+function queueOrder(from: readonly Scenario[]): QueueOrder {
+  const { count, postgres, jobs: module, job, args } = given;
+  if (ofQueues.length > 0 && from.some(({ queue }) => queue === undefined))
+    throw badUsage(`--${ofQueues[0]} needs --scenario queue-lmdb, queue-postgres or both.`);
+  if (postgres !== undefined && !(URL.canParse(postgres) && /^postgres(?:ql)?:\/\/[^/]/.test(postgres)))
+    throw badUsage('--postgres must be like postgres://user@host:5432/database.');
+  const order = { say, postgres, count: count === undefined ? undefined : wholeNumber('count', count) };
+  if ((module ?? job ?? args) === undefined) return order;
+  if (module === undefined || job === undefined) throw badUsage('Your own job needs both --jobs FILE and --job NAME.');
+  if (!existsSync(module)) throw badUsage(`--jobs names the file "${module}", which does not exist.`);
+  try {
+    return { ...order, own: { module, job, args: JSON.parse(args ?? '{}') } };
+  } catch {
+    throw badUsage(`--args must be JSON; got ${args}.`);
+  }
+}
+
 /** Reports what this machine cannot do, so that nobody believes it was tested. */
 function impossible(from: readonly Scenario[]): { readonly name: string; readonly why: string }[] {
   const not = from.flatMap((scenario) => {
-    const why = lacking(scenario);
+    const why = scenario.needs === 'postgres' && given.postgres !== undefined ? undefined : lacking(scenario);
     return why === undefined ? [] : [{ name: scenario.name, why }];
   });
   return [...not, ...skipped];
@@ -80,11 +108,14 @@ async function many(): Promise<boolean> {
   const from = chosen(given.scenario);
   const seed = wholeNumber('seed', given.seed ?? '1');
   const runs = wholeNumber('runs', given.runs ?? (given.scenario === undefined ? '30' : String(from.length)));
+  const queue = queueOrder(from);
   const not = impossible(from);
   const possible = from.filter(({ name }) => !not.some((one) => one.name === name));
   const beside = wholeNumber('beside', given.beside ?? String(availableParallelism()));
   if (beside === 0) throw badUsage('--beside must be 1 or more.');
   const began = performance.now();
+  // The address of a database may have a password.
+  const same = ofQueues.map((name) => ` --${name} ${name === 'postgres' ? 'URL' : `'${given[name]}'`}`).join('');
   let count = 0;
   const putOff = ({ scenario, seed: own, violations }: RunReport): void =>
     say(`${scenario} (seed ${own}): late beside another run, so it is repeated alone at the end: ${violations[0]}`);
@@ -92,9 +123,10 @@ async function many(): Promise<boolean> {
     say(`${String((count += 1)).padStart(String(runs).length)}/${runs} ${lineOf(report)}`);
     for (const violation of report.violations) say(`    ${violation}`);
     if (report.verdict === 'failed' || report.verdict === 'not judged')
-      say(`    npm run chaos -- --scenario ${report.scenario} --seed ${report.seed}`);
+      say(`    npm run chaos -- --scenario ${report.scenario} --seed ${report.seed}${same}`);
   };
-  const reports = await runAll(planOf(seed, runs, possible), beside, hear, putOff);
+  const orders = planOf(seed, runs, possible).map((order) => ({ ...order, queue }));
+  const reports = await runAll(orders, beside, hear, putOff);
   const failed = reports.filter(({ verdict }) => verdict === 'failed').length;
   const notRun = reports.filter(({ verdict }) => verdict === 'not run').length;
   const unjudged = reports.filter(({ verdict }) => verdict === 'not judged').length;
@@ -118,7 +150,9 @@ async function many(): Promise<boolean> {
 /** Tests the checks: each planted bug must make its scenario fail. */
 async function planted(): Promise<boolean> {
   const seed = wholeNumber('seed', given.seed ?? '1');
-  const from = chosen(given.scenario).filter(({ bug }) => bug !== undefined);
+  const from = chosen(given.scenario).filter(
+    (scenario) => scenario.bug !== undefined && lacking(scenario) === undefined,
+  );
   if (from.length === 0) throw badUsage(`No bug can be planted in "${given.scenario}".`);
   const orders = from.map((scenario) => ({ scenario, seed, isPlanted: true }));
   const reports = await runAll(orders, 1, ({ scenario, verdict, violations }) => {

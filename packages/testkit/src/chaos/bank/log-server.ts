@@ -46,7 +46,7 @@ export async function startLogServer(kind: 'redis' | 'nats'): Promise<{ file: st
   return { file, stop };
 }
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;

@@ -119,6 +119,7 @@ export class ChaosLab {
     const names = typeof asked === 'number' ? Array.from({ length: asked }, (_, i) => `n${i + 1}`) : asked;
     try {
       await Promise.all(names.map((id) => lab.#open(id)));
+      await Promise.all(names.map((id) => lab.#start(id)));
       if (options.coordinator !== false) await lab.startCoordinator();
     } catch (error) {
       await lab.close().catch(() => undefined);
@@ -436,7 +437,6 @@ export class ChaosLab {
     if (disk !== undefined) mountSmall(this.dataDir(id), disk);
     if (this.#namespaces !== undefined) this.#hosts.set(id, this.#namespaces.add(id));
     this.proxies.set(id, await Proxy.open({ seed: `${this.#options.seed ?? 0}/${id}` }));
-    await this.#start(id);
   }
 
   async #start(id: string): Promise<NodeProcess> {
@@ -447,6 +447,7 @@ export class ChaosLab {
     const address = `ws://${host ?? '127.0.0.1'}:${proxy.target}`;
     const listen = proxy.target === 0 && host === undefined ? [] : ['--listen', address];
     const plain = host === undefined ? [] : ['--plaintext'];
+    const peers = host === undefined && !args.includes('--peers') ? ['--peers', this.addresses.join()] : [];
     const { secretFile, env } = this;
     const within = this.#namespaces?.within(id);
     const node = new NodeProcess({
@@ -456,7 +457,7 @@ export class ChaosLab {
       lab: this.dir,
       dataDir: this.dataDir(id),
       jobs: jobs instanceof URL ? fileURLToPath(jobs) : resolve(jobs),
-      args: [...args, ...settings, ...listen, ...plain, '--advertise', proxy.authority],
+      args: [...args, ...settings, ...listen, ...plain, ...peers, '--advertise', proxy.authority],
       ...(within && { within }),
     });
     this.nodes.set(id, node);

@@ -39,6 +39,8 @@ export class Proxy {
   readonly log: ProxyEvent[] = [];
   /** The port that connections are forwarded to. Connections before it is set are refused. */
   target = 0;
+  /** The host of that port. */
+  host = '127.0.0.1';
   /** Called for each new connection before its first byte. */
   greet: (wire: Wire) => void = () => undefined;
   readonly #server: Server;
@@ -127,7 +129,7 @@ export class Proxy {
   }
 
   #accept(near: Socket): void {
-    const wire = new Wire(near, connect(this.target, '127.0.0.1'), this.#random.fork(this.wires.length), {
+    const wire = new Wire(near, connect(this.target, this.host), this.#random.fork(this.wires.length), {
       known: (known) => {
         this.#note('known', known, { role: known.role, from: known.from });
         for (const { fault, concerns } of this.#rules) if (concerns(known)) this.#inflict(fault, known);

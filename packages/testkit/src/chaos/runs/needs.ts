@@ -4,6 +4,7 @@ import { hasLimits } from '../process/limits.ts';
 import { hasCgroup } from '../process/cgroup.ts';
 import { hasNamespaces } from '../process/namespaces.ts';
 import { faketime } from '../process/wall-clock.ts';
+import { hasPostgres } from '../queue/database.ts';
 import type { Need, Scenario } from './scenario.ts';
 
 const has: Readonly<Record<Need, () => boolean>> = {
@@ -16,6 +17,7 @@ const has: Readonly<Record<Need, () => boolean>> = {
   faketime: () => faketime() !== undefined,
   lmdb: hasLmdb,
   redis: () => hasLogServer('redis'),
+  postgres: hasPostgres,
   nats: () => hasLogServer('nats'),
 };
 const reasons: Readonly<Record<Need, string>> = {
@@ -28,6 +30,7 @@ const reasons: Readonly<Record<Need, string>> = {
   faketime: 'libfaketime is not installed; if it is in an unusual place, set MUSTER_FAKETIME to its path',
   lmdb: 'the package "lmdb" is not installed',
   redis: 'the command "redis-server" is missing',
+  postgres: 'the command "postgres" or the package "pg" is missing',
   nats: 'the command "nats-server" is missing',
 };
 const known = new Map<Need, boolean>();

@@ -1,10 +1,12 @@
 import type { RunOrder, RunReport } from './run.ts';
 import { runBank } from '../bank/run-bank.ts';
 import { runBatch } from '../batch/run-batch.ts';
+import { runQueue } from '../queue/run-queue.ts';
 import { runScenario } from './run.ts';
 
 function runOne(order: RunOrder): Promise<RunReport> {
-  const { bank, strikes } = order.scenario;
+  const { bank, queue, strikes } = order.scenario;
+  if (queue !== undefined) return runQueue(order, queue);
   if (bank !== undefined) return runBank(order, bank);
   return strikes === undefined ? runScenario(order) : runBatch(order);
 }

@@ -28,6 +28,19 @@ export interface RunOrder {
   readonly seed: number;
   /** Whether the bug of the scenario is planted. */
   readonly isPlanted?: boolean;
+  readonly queue?: QueueOrder;
+}
+
+/** For scenarios with a queue. */
+export interface QueueOrder {
+  /** At least so many jobs are accepted. */
+  readonly count?: number | undefined;
+  /** The user's job, with the path of its module. */
+  readonly own?: { readonly module: string; readonly job: string; readonly args: unknown } | undefined;
+  /** The address of the user's server, which is only cut off. */
+  readonly postgres?: string | undefined;
+  /** Gets the progress. */
+  readonly say?: (line: string) => void;
 }
 
 /** The result of one run. */

@@ -68,6 +68,19 @@ export type Strike = 'producer' | 'consumer' | 'catalog' | 'unit' | 'node' | 'di
 /** What happens to a node of a bank. `unlist`: a service starts without it. `roll-back`: it returns with jobs that lack the accounts. */
 export type BankStrike = 'kill' | 'drain' | 'unlist' | 'roll-back' | 'partition';
 
+/** `queue`: its process. `node`: all processes of one. */
+export type QueueVictim = 'agent' | 'runner' | 'executors' | 'queue' | 'node' | 'service' | 'database';
+
+/** What happens while jobs go through a queue. `owner`: the node that has the queue. */
+export type QueueStrike = `${'kill' | 'stop'} ${QueueVictim}` | `cut ${'node' | 'owner' | 'database'}` | 'drain node';
+
+export interface QueueRow {
+  readonly log: 'lmdb' | 'postgres';
+  /** Each happens once, in random order. */
+  readonly strikes: readonly QueueStrike[];
+  readonly planted?: 'forgetful' | 'hasty';
+}
+
 /** The expected results. Times are in ms after the step with `blow`, or after the first fault. */
 export interface Expectation {
   /** Whose jobs must be dead: `all`, those of the chosen `node`, or `none`. With `none`, all must be alive. */
@@ -94,7 +107,17 @@ export interface Expectation {
 
 /** Requirements of a scenario that not all machines meet. */
 export type Need =
-  'prlimit' | 'mount' | 'namespaces' | 'freezer' | 'memory' | 'pids' | 'faketime' | 'lmdb' | 'redis' | 'nats';
+  | 'prlimit'
+  | 'mount'
+  | 'namespaces'
+  | 'freezer'
+  | 'memory'
+  | 'pids'
+  | 'faketime'
+  | 'lmdb'
+  | 'redis'
+  | 'nats'
+  | 'postgres';
 
 /** One scenario of the table. */
 export interface Scenario {
@@ -119,6 +142,8 @@ export interface Scenario {
   readonly strikes?: readonly Strike[];
   /** The scenario runs a bank in place of jobs, with its logs in this store. */
   readonly bank?: 'lmdb' | 'redis' | 'nats';
+  /** The scenario runs a queue. */
+  readonly queue?: QueueRow;
   /** A bug that can be planted, so that the run must fail. */
   readonly bug?: string;
 }

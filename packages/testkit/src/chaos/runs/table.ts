@@ -1,6 +1,7 @@
 import { constants } from '@muster/rexi';
 import { bankRows } from './bank-rows.ts';
 import { batchRows } from './batch-rows.ts';
+import { queueRows } from './queue-rows.ts';
 import { nestedRows } from './nested-rows.ts';
 import type { Scenario, Skipped } from './scenario.ts';
 
@@ -202,6 +203,7 @@ export const scenarios: readonly Scenario[] = [
   },
   ...batchRows,
   ...bankRows,
+  ...queueRows,
   ...nestedRows({ guardianFences, reaperKills, surelyDown, lost }),
   {
     name: 'overloaded',

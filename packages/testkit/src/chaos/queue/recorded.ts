@@ -1,0 +1,74 @@
+// What the jobs module of a run is made of.
+import { queue, type QueueDeclaration } from '@muster/queue';
+import type { JobContext } from '@muster/worker/jobs';
+import { note, type Where, type Who } from './notes.ts';
+
+export type Run = (args: never, ctx: JobContext) => unknown;
+
+/** Of the queue, in ms: the jobs of a lost node come back in the course of a run. */
+export const lease = 4_000;
+export const where: Where = process.env['MUSTER_EXECUTOR'] ?? process.pid;
+
+export function whoIs({ queued }: JobContext): Who {
+  return { id: queued?.id ?? '', fence: queued?.fence ?? 0, key: queued?.key };
+}
+
+/** The same job, whose attempts in this queue note their start and their end. */
+export function recorded(job: Run | { readonly run: Run } | undefined, name: string): unknown {
+  if (job === undefined) throw new Error('The module does not export the job that --job names.');
+  if (typeof job !== 'function') return { ...job, run: recorded(job.run, name) };
+  const begin = (ctx: JobContext): ((how: 'return' | 'leave') => void) => {
+    if (ctx.queued?.queue !== name) return () => undefined;
+    note({ do: 'begin', ...whoIs(ctx), where });
+    return (how) => note({ do: how, ...whoIs(ctx), where });
+  };
+  if (job.constructor.name === 'AsyncGeneratorFunction')
+    return async function* (args: never, ctx: JobContext) {
+      const end = begin(ctx);
+      let how: 'return' | 'leave' = 'leave';
+      try {
+        yield* job(args, ctx) as AsyncGenerator;
+        how = 'return';
+      } finally {
+        end(how);
+      }
+    };
+  return async (args: never, ctx: JobContext) => {
+    const end = begin(ctx);
+    let how: 'return' | 'leave' = 'leave';
+    try {
+      const result = await job(args, ctx);
+      how = 'return';
+      return result;
+    } finally {
+      end(how);
+    }
+  };
+}
+
+/** What planted bugs change. */
+interface Options {
+  readonly handlers: Readonly<Record<string, (state: object, message: object, ctx: object) => unknown>>;
+}
+
+/** It keeps all jobs, so that none is missed at the end. `bug`: it forgets its log, or takes jobs back before they are dead. */
+export function queueOf(bug?: 'forgetful' | 'hasty'): QueueDeclaration {
+  const all = { count: Infinity };
+  const real = queue({
+    lease,
+    perNode: 32,
+    perKey: { concurrency: 1 },
+    crashes: 100,
+    backoff: { first: 10, max: 100 },
+    keep: { completed: all, failed: all },
+  });
+  if (bug === undefined) return real;
+  const { options } = real as { readonly options: Options };
+  const { handlers } = options;
+  const hasty: Options['handlers'] = {
+    ...handlers,
+    'work-off': (state, message, ctx) => handlers['work-off']?.(state, { ...message, dying: -0.75 * lease }, ctx),
+  };
+  const planted = { ...options, ...(bug === 'hasty' ? { handlers: hasty } : { apply: () => undefined }) };
+  return { ...real, options: planted } as QueueDeclaration;
+}

@@ -1,0 +1,124 @@
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { Random } from '../../simulation/random.ts';
+import { storyOf } from '../batch/run-batch.ts';
+import { chaosLab } from '../lab/chaos-lab.ts';
+import { now } from '../process/child.ts';
+import { Others } from '../process/foreign.ts';
+import { variableOf } from '../process/machine.ts';
+import { LateError } from '../process/wait.ts';
+import { Proxy } from '../proxy/proxy.ts';
+import { broken, type Broken } from '../runs/judge.ts';
+import { sentence, verdictOf, type RunOrder, type RunReport } from '../runs/run.ts';
+import type { QueueRow, QueueStrike } from '../runs/scenario.ts';
+import { Database } from './database.ts';
+import { strike, type Scene } from './strikes.ts';
+import { Works } from './works.ts';
+
+const constants = { lease: 3_000, heartbeat: 500, drain: 6_000 };
+
+/** Hurts everything around a queue in each way once while jobs pass through it, and checks what they have noted. */
+export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunReport> {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-queue-'));
+  const given = order.queue?.postgres;
+  const database = row.log === 'postgres' && given === undefined ? new Database() : undefined;
+  const proxy = row.log === 'postgres' ? await Proxy.open({ seed: order.seed }) : undefined;
+  try {
+    // A database of the user may have the queues of earlier runs.
+    const queue = `chaos_${randomBytes(4).toString('hex')}`;
+    const [jobs, logs] = [join(dir, 'jobs.mjs'), join(dir, 'logs.json')];
+    writeFileSync(jobs, moduleOf(order, row, queue));
+    if (proxy !== undefined) {
+      const url = new URL(given ?? (await (database as Database).create()));
+      [proxy.host, proxy.target] = [url.hostname.replaceAll(/[[\]]/g, ''), Number(url.port || 5_432)];
+      url.host = proxy.authority;
+      writeFileSync(logs, JSON.stringify({ kind: 'postgres', url }), { mode: 0o600 });
+    }
+    const args = [
+      '--spares',
+      '1',
+      '--executors',
+      '8',
+      '--no-polling',
+      ...(proxy === undefined ? [] : ['--logs', logs]),
+    ];
+    const env = order.queue?.own === undefined ? {} : process.env;
+    const lab = await chaosLab({ nodes: 3, jobs, args, env, constants, coordinator: false, seed: order.seed });
+    const random = new Random(`${order.scenario.name}/${order.seed}`);
+    const works = new Works(lab, random.fork('services'), { queue, own: order.queue?.own });
+    const strikes = row.strikes.filter((what) => given === undefined || !/^(?:kill|stop) database/.test(what));
+    return await run(order, random.shuffled(strikes), { lab, works, random, queue, database, proxy });
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+    await proxy?.close();
+    await database?.close();
+  }
+}
+
+function moduleOf({ queue: { own } = {}, isPlanted }: RunOrder, { planted }: QueueRow, queue: string): string {
+  const jobs = JSON.stringify(own === undefined ? new URL('./jobs.js', import.meta.url) : pathToFileURL(own.module));
+  const names = (own === undefined ? ['shared', 'exclusive'] : [own.job]).map((name) => JSON.stringify(name));
+  return [
+    `import { queueOf, recorded } from ${JSON.stringify(new URL('./recorded.js', import.meta.url))};`,
+    `import * as jobs from ${jobs};`,
+    `export * from ${jobs};`,
+    `export const ${queue} = queueOf(${isPlanted === true ? JSON.stringify(planted) : ''});`,
+    ...names.map((name, at) => `const job${at} = recorded(jobs[${name}], '${queue}'); export { job${at} as ${name} };`),
+  ].join('\n');
+}
+
+async function run(order: RunOrder, strikes: readonly QueueStrike[], scene: Scene): Promise<RunReport> {
+  const { scenario, seed, queue: { own, count = own === undefined ? 2_000 : 100, say } = {} } = order;
+  const { lab, works } = scene;
+  const { ledger } = works;
+  const began = now();
+  const tell = (text: string): void => say?.(`    ${scenario.name}, ${Math.round((now() - began) / 1_000)} s: ${text}`);
+  const others = new Others((pid) => variableOf(pid, 'TMPDIR') === lab.temporary);
+  void others.begin();
+  const violations: Broken[] = [];
+  const fired: QueueStrike[] = [];
+  try {
+    works.startService();
+    works.startService();
+    for (const what of strikes) {
+      // The fault comes in the middle of its share of the jobs, and after the queue has worked again.
+      const [share, { attempts }] = [count / strikes.length, ledger];
+      await works.until('jobs begin', () => ledger.attempts >= attempts + 10);
+      await pause(scene.random.between(1_000, 3_000));
+      const goal = (works.goal = Math.ceil((fired.length + 1) * share));
+      await works.until(`the fault "${what}"`, () => ledger.accepted.size >= goal - share / 2);
+      tell(`${ledger.accepted.size} jobs accepted, ${ledger.attempts} attempts; ${what}`);
+      await strike(what, scene);
+      fired.push(what);
+    }
+    const { attempts } = ledger;
+    await works.until('all jobs are accepted', () => ledger.accepted.size >= count && ledger.attempts > attempts);
+    const states = await works.audit();
+    const counts = [...new Set(states)].map((state) => `${states.filter((one) => one === state).length} ${state}`);
+    tell(`${states.length} jobs accepted, ${ledger.attempts} attempts: ${counts.join(', ')}`);
+    if (!states.includes('completed')) violations.push(broken('No job has completed; check --job and --args.'));
+  } catch (error) {
+    violations.push({ what: sentence(error), late: error instanceof LateError });
+  }
+  violations.unshift(...[...ledger.broken].slice(0, 10).map(broken));
+  await works.close();
+  const story = storyOf(lab, { services: [] }, began);
+  await lab.close().catch((error: unknown) => violations.push(broken(sentence(error))));
+  others.end();
+  return {
+    scenario: scenario.name,
+    says: scenario.says,
+    seed,
+    verdict: verdictOf(violations, [], others.busy),
+    violations: violations.map(({ what }) => what),
+    fired,
+    cleanUp: undefined,
+    bound: 0,
+    took: now() - began,
+    story,
+  };
+}

@@ -1,0 +1,107 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Random } from '../../simulation/random.ts';
+import type { ChaosLab } from '../lab/chaos-lab.ts';
+import type { NodeProcess } from '../lab/node-process.ts';
+import { now } from '../process/child.ts';
+import { childrenOf, isAlive } from '../process/machine.ts';
+import { until } from '../process/wait.ts';
+import type { Proxy } from '../proxy/proxy.ts';
+import type { QueueStrike, QueueVictim } from '../runs/scenario.ts';
+import type { Database } from './database.ts';
+import { lease } from './recorded.ts';
+import { patience, type Works } from './works.ts';
+
+export interface Scene {
+  readonly lab: ChaosLab;
+  readonly works: Works;
+  readonly random: Random;
+  readonly queue: string;
+  /** Undefined: there is none, or it is the user's. */
+  readonly database: Database | undefined;
+  /** In front of the database. */
+  readonly proxy: Proxy | undefined;
+}
+
+/** Time in ms after which the queue has given the jobs of a silent node to others. */
+const givenUp = 18_000;
+const lasting: ReadonlySet<QueueStrike> = new Set(['stop agent', 'stop runner', 'cut node', 'cut owner']);
+
+/** Resolves when the fault is over, and all that was killed has been started again. */
+export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
+  const { lab, works, random, database, proxy } = scene;
+  const [how, whom] = what.split(' ') as [string, QueueVictim | 'owner'];
+  const owner = await until('the queue runs', () => ownerOf(scene), patience);
+  const isOwner = whom === 'owner' || whom === 'queue' || (what !== 'cut node' && random.chance(0.5));
+  const others = [...lab.nodes.values()].filter((node) => node !== owner.node);
+  const busy = others.filter(({ id }) => now() - (works.heard.get(id) ?? 0) < 200);
+  const node = isOwner ? owner.node : random.pick(busy.length > 0 ? busy : others);
+  // Nothing is promised for a machine that is frozen as a whole until its jobs are given up.
+  const ms = lasting.has(what) ? givenUp : random.between(0.25, what === 'stop node' ? 1.25 : 2) * lease;
+  const party = whom === 'service' || whom === 'database' ? 'services' : node.id;
+  lab.timeline.note(party, how === 'kill' || how === 'stop' ? how : 'fault', what);
+
+  if (how === 'cut') {
+    const links = whom === 'database' ? [proxy] : [...lab.proxies.values()];
+    const isAll = (link: Proxy): boolean => link === proxy || link === lab.proxy(node.id);
+    const fault = { kind: random.pick(['hold', 'black-hole'] as const) };
+    for (const link of links) link?.fault(fault, ({ from }) => isAll(link) || from.endsWith(node.id));
+    await pause(ms);
+    for (const link of links) link?.heal();
+  } else if (how === 'drain') lab.drain(node.id);
+  else {
+    const pids = await until(
+      `there is something to ${what}`,
+      () => {
+        const found = whom === 'queue' ? [ownerOf(scene)?.pid ?? 0] : pidsOf(whom, node, owner.pid, scene);
+        return found.some(isAlive) && found;
+      },
+      patience,
+    );
+    // All are stopped first, so that none sees the others die.
+    signal(pids, 'SIGSTOP');
+    if (how === 'stop') await pause(ms);
+    signal(pids, how === 'stop' ? 'SIGCONT' : 'SIGKILL');
+    if (how === 'kill') await until('all are dead', () => !pids.some(isAlive), patience);
+  }
+
+  if (what === 'kill service') works.startService();
+  else if (what === 'kill database') await database?.start();
+  else if (what === 'kill agent' || what === 'kill node' || how === 'drain') {
+    await node.gone(`node ${node.id}`, patience);
+    await pause(random.between(0, lease));
+    await lab.restartAgent(node.id);
+  }
+  lab.timeline.note(party, 'heal', `${what} is over`);
+}
+
+/** The process in which the queue has started last. */
+function ownerOf({ lab, queue }: Scene): { readonly node: NodeProcess; readonly pid: number } | undefined {
+  const lives = [...lab.nodes.values()].flatMap((node) =>
+    node.lines('actor-up').flatMap(({ actor, at, pid }) => {
+      return String(actor).startsWith(`${queue}/`) && isAlive(Number(pid)) ? { node, at, pid: Number(pid) } : [];
+    }),
+  );
+  return lives.toSorted((a, b) => a.at - b.at).at(-1);
+}
+
+function pidsOf(whom: string, node: NodeProcess, queue: number, { works, random, database }: Scene): number[] {
+  if (whom === 'service') return [random.pick(works.services).pid];
+  if (whom === 'database') return database?.pids ?? [];
+  if (whom === 'agent') return [node.pid];
+  if (whom === 'executors') return node.executors.filter((pid) => pid !== queue);
+  if (whom === 'node') return [...new Set([...treeOf(node.pid), ...node.marked])];
+  return childrenOf(node.pid).flatMap(({ pid, command }) => (command.includes('runner/main.js') ? pid : []));
+}
+
+function treeOf(pid: number): number[] {
+  return [pid, ...childrenOf(pid).flatMap((child) => treeOf(child.pid))];
+}
+
+function signal(pids: readonly number[], name: NodeJS.Signals): void {
+  for (const pid of pids)
+    try {
+      if (isAlive(pid)) process.kill(pid, name);
+    } catch {
+      // It has ended meanwhile.
+    }
+}
