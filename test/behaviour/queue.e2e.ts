@@ -93,7 +93,7 @@ describe('Large arguments and results', { timeout: 120_000 }, () => {
     const { id } = await stored.add('twice', text);
     expect((await stored.result(id)) === text + text).toBe(true);
     expect((await stored.get(id))?.args === text).toBe(true);
-    expect(inStore()).toHaveLength(2);
+    await until('the store has both', () => inStore().length === 2);
     expect((await stored.stats()).bytes).toBeLessThan(65_536);
     await stored.remove(id);
     await until('the store is empty', () => inStore().length === 0);

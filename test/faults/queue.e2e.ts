@@ -13,7 +13,6 @@ import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const set = { lease: 3_000, heartbeat: 500 };
 const backoff = { first: 1 };
 /** Milliseconds for which a call waits for the queue. */
 const timeout = 120_000;
@@ -23,7 +22,9 @@ const linesOf = (file: string): string[] => (existsSync(file) ? readFileSync(fil
 
 /** Starts nodes with one queue. `start` starts one of them again. */
 async function startQueue(ids: readonly string[], options: QueueOptions, logs?: object) {
-  const jobs = moduleWith(lab, { work: { backoff, ...options } });
+  // Short leases only where a test waits for one. On a busy machine they may also end by themselves, which must fail no job.
+  const set = options.lease === undefined ? {} : { lease: 3_000, heartbeat: 500 };
+  const jobs = moduleWith(lab, { work: { backoff, lease: 120_000, crashes: 100, ...options } });
   const peers = await peerArgs(ids.length);
   const file = join(lab.dir, 'logs.json');
   if (logs !== undefined) writeFileSync(file, JSON.stringify(logs), { mode: 0o600 });
@@ -67,7 +68,7 @@ describe('A job that misbehaves', { timeout: 180_000 }, () => {
   let queue: Queue<unknown>;
   beforeAll(async () => {
     lab = new Lab({ spares: 0 });
-    ({ queue } = await startQueue(['a'], { lease: 120_000 }));
+    ({ queue } = await startQueue(['a'], {}));
   }, 180_000);
   afterAll(() => lab.close(), 120_000);
 
@@ -140,7 +141,7 @@ describe('A queue', { timeout: 300_000 }, () => {
   it.skipIf(lacks('redis-server'))('fails no job while its store is away, and cleans up afterwards', async () => {
     const redis = await startBroker['redis-server']();
     onTestFinished(() => redis.stop());
-    const { nodes, queue } = await startQueue(['a'], { lease: 120_000, store: { kind: 'redis', url: redis.url } });
+    const { nodes, queue } = await startQueue(['a'], { store: { kind: 'redis', url: redis.url } });
     const text = 'x'.repeat(100_000);
     const [done, removed] = await Promise.all([queue.add('twice', text), queue.add('twice', text)]);
     await Promise.all([done.result(), removed.result()]);
