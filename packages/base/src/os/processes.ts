@@ -111,7 +111,7 @@ export interface Processes {
   /** The tree of this process, which its parent has adopted with the same arguments. */
   ownTree(marker: string, scratch: string): ProcessTree;
   /** A child of this process leads a group of its own. Call it when the child starts, and when it ends: the group may stay. */
-  detached(own: ProcessTree, pid: number): void;
+  detached(own: ProcessTree, pid: number, hasEnded: boolean): void;
 
   killer(clock: Clock): TreeKiller;
   /** For a process that ends itself and cannot wait: kills its descendants, and then itself. */

@@ -59,7 +59,7 @@ const leftovers = new LeftoverCheck({
   surroundings: new Surroundings(),
   tenants: () => runtime,
   descendants: (view) => view.membersOf(tree),
-  detached: (pid) => processes.detached(tree, pid),
+  detached: (pid, hasEnded) => processes.detached(tree, pid, hasEnded),
   found: (why) => runtime?.spoil(why),
   stray: (runs) => (send({ type: 'stray', runs }), outbox.flush()),
 });

@@ -5,7 +5,7 @@ import type { Processes, ProcessTree, ProcessView, TreeKiller, UsageMeter } from
 import type { Row } from './ps.ts';
 import { Ps } from './ps.ts';
 import type { Known } from './trees.ts';
-import { findTree, leadsGroup, wasThere } from './trees.ts';
+import { findTree, knownFrom, leadsGroup, noteOf, wasThere } from './trees.ts';
 
 const sampleMs = 500;
 
@@ -60,27 +60,32 @@ function seconds(): number {
 }
 
 /** macOS hides the environment of its own programs, such as `sh`. Once their parent is dead, only this note tells whose they are. */
-function noteInLedger({ ledger }: ProcessTree, pid: number): void {
+function noteInLedger({ ledger }: ProcessTree, pid: number, hasEnded: boolean): void {
   try {
-    if (ledger !== undefined) appendFileSync(ledger, `${pid} ${seconds()}\n`);
+    if (ledger !== undefined) appendFileSync(ledger, noteOf(pid, seconds(), hasEnded));
   } catch {
     // Its parent and its marker remain.
   }
 }
 
-function readLedger({ ledger }: ProcessTree): Known {
+function readLedger({ ledger }: ProcessTree): string {
   try {
-    const notes = ledger === undefined ? [] : readFileSync(ledger, 'latin1').matchAll(/^(\d+) (\d+)\n/gm);
-    return new Map(Array.from(notes, ([, pid, time]) => [Number(pid), Number(time)]));
+    return ledger === undefined ? '' : readFileSync(ledger, 'latin1');
   } catch {
-    return new Map(); // It has detached nothing.
+    return ''; // It has detached nothing.
   }
+}
+
+/** `findTree`, with what the ledger tells. */
+function findNoted(table: readonly Row[], tree: ProcessTree, known: Known = new Map()): Row[] {
+  for (const [pid, time] of knownFrom(readLedger(tree), table)) if (!known.has(pid)) known.set(pid, time);
+  return findTree(table, tree, known);
 }
 
 function viewOf(table: readonly Row[]): ProcessView {
   const rowOf = (pid: number): Row | undefined => table.find((row) => row.pid === pid);
   return {
-    membersOf: (tree) => findTree(table, tree, readLedger(tree)).flatMap(({ pid }) => (pid === tree.pid ? [] : pid)),
+    membersOf: (tree) => findNoted(table, tree).flatMap(({ pid }) => (pid === tree.pid ? [] : pid)),
     descendantsOf: (pid) => descendantsIn(table, pid),
     childrenOfThreads: () => [],
     numberIn(pid, variable) {
@@ -101,9 +106,9 @@ const maxSearches = 10;
 
 function killOwn(ps: Ps, tree: ProcessTree): void {
   try {
-    const known = readLedger(tree);
+    const known: Known = new Map();
     for (let search = 0; search < maxSearches; search += 1) {
-      const outsiders = findTree(ps.now(), tree, known).filter(({ group }) => group !== tree.pid);
+      const outsiders = findNoted(ps.now(), tree, known).filter(({ group }) => group !== tree.pid);
       if (outsiders.length === 0) return;
       killOutsiders(outsiders, tree);
     }
@@ -188,8 +193,7 @@ class PsKiller implements TreeKiller {
 
 /** Returns whether nothing was left. The group comes last: otherwise its watchdog could not finish the work of a killer that dies. */
 function killListed({ tree, known }: Kill, table: readonly Row[]): boolean {
-  for (const [pid, time] of readLedger(tree)) if (!known.has(pid)) known.set(pid, time);
-  const found = findTree(table, tree, known);
+  const found = findNoted(table, tree, known);
   killOutsiders(found, tree);
   if (found.length > 0 && leadsGroup(table, tree)) send(-tree.pid, 'SIGKILL');
   return found.length === 0;

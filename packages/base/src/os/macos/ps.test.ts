@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Row } from './ps.ts';
 import { parseTable, Ps } from './ps.ts';
-import { findTree } from './trees.ts';
+import { findTree, knownFrom, noteOf } from './trees.ts';
 
 describe('The table of ps', () => {
   it('is read with the padding and the times of macOS, and without zombies', () => {
@@ -68,6 +68,15 @@ describe('A tree in that table', () => {
 
   it('has what a detached shell has left in its group, though the environment of that is hidden', () => {
     expect(pidsIn([row(31, { group: 30 }), row(32, { group: 30, start: 900 })], new Map([[30, 100]]))).toEqual([31]);
+  });
+
+  it('has all that a detached shell has left while the executor was too busy to note its end', () => {
+    const left = [row(31, { group: 30, start: 900 })];
+    const started = noteOf(30, 100, false);
+    expect(pidsIn(left, knownFrom(started, left))).toEqual([31]);
+    expect(pidsIn(left, knownFrom(started + noteOf(30, 101, true), left))).toEqual([]);
+    const successors = [row(30, { start: 900 }), ...left];
+    expect(pidsIn(successors, knownFrom(started, successors))).toEqual([]);
   });
 });
 

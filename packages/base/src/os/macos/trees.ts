@@ -16,6 +16,24 @@ export function wasThere({ start }: Row, time: number): boolean {
 /** PIDs of a tree, each with a time at which it had them. */
 export type Known = Map<number, number>;
 
+/** A line of the ledger, in which an executor notes the start and the end of each child that it has detached. */
+export function noteOf(pid: number, time: number, hasEnded: boolean): string {
+  return `${pid} ${time} ${hasEnded ? 'ended' : 'started'}\n`;
+}
+
+/**
+ * The PIDs in a ledger. An executor whose event loop is blocked notes no end, but does not collect the child either. So that keeps its
+ * PID as long as the executor lives, and all in its group is its own, however late it has started.
+ */
+export function knownFrom(ledger: string, table: readonly Row[]): Known {
+  const known: Known = new Map();
+  for (const [, child, second, event] of ledger.matchAll(/^(\d+) (\d+)(?: (\w+))?\n/gm)) {
+    const [pid, start] = [Number(child), Number(second)];
+    known.set(pid, event === 'started' && leadsGroup(table, { pid, start }) ? Infinity : start);
+  }
+  return known;
+}
+
 /**
  * The running processes of a tree: the known ones and what was in their groups, those with its marker, those in its group, and all
  * children and groups of these. They become known, so that they are found again when their parent has died.
@@ -36,6 +54,6 @@ export function findTree(table: readonly Row[], tree: ProcessTree, known: Known 
 }
 
 /** Whether the group still belongs to this tree. Its number is not reused while the group has members. */
-export function leadsGroup(table: readonly Row[], { pid, start }: ProcessTree): boolean {
+export function leadsGroup(table: readonly Row[], { pid, start }: Pick<ProcessTree, 'pid' | 'start'>): boolean {
   return table.every((row) => row.pid !== pid || wasThere(row, start));
 }

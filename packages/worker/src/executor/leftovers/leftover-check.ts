@@ -61,7 +61,7 @@ export interface LeftoverOptions {
   /** Finds all processes that this one has started. */
   readonly descendants: (view: ProcessView) => number[];
   /** User code has started a child that leads a group of its own. */
-  readonly detached?: (pid: number) => void;
+  readonly detached?: (pid: number, hasEnded: boolean) => void;
   /** A look has found something, so the executor must be replaced. */
   readonly found: (why: string) => void;
   /** Tells the agent at once that code of an ended job begins or stops to run. Default: nobody is told. */

@@ -21,7 +21,7 @@ export interface ProgramsOptions {
   /** Somebody starts a program. */
   readonly started: () => void;
   /** A child leads a group of its own, or has done so until now. */
-  readonly detached?: ((pid: number) => void) | undefined;
+  readonly detached?: ((pid: number, hasEnded: boolean) => void) | undefined;
 }
 
 /** The programs that user code has started. Those of the jobs module and of loaded values may stay. */
@@ -166,15 +166,21 @@ export class Programs {
       const result = spawn(options);
       const { pid } = child;
       if (pid === undefined) return result;
-      if (options.detached === true) {
-        const note = (): void => this.#options.detached?.(pid);
-        note();
-        child.once('exit', note);
-      }
+      if (options.detached === true) this.#followDetached(child, pid);
       if (mark === undefined) return result;
       this.#children.set(pid, mark.holder);
       child.once('exit', () => this.#children.delete(pid));
       return result;
+    };
+  }
+
+  /** Not with a listener, which the job may remove: without the note of its end, the next owner of the PID would count as ours. */
+  #followDetached(child: ChildProcess, pid: number): void {
+    this.#options.detached?.(pid, false);
+    const emit = child.emit.bind(child) as (name: string | symbol, ...values: unknown[]) => boolean;
+    child.emit = (name: string | symbol, ...values: unknown[]) => {
+      if (name === 'exit') this.#options.detached?.(pid, true);
+      return emit(name, ...values);
     };
   }
 }
