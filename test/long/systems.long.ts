@@ -128,7 +128,9 @@ for (const platform of platforms)
     });
 
     it('trees of processes are listed, measured and killed', async () => {
-      expect(await system.node(root, 'test/fixtures/processes/check.mjs')).toMatch(/^ok /m);
+      const output = await system.node(root, 'test/fixtures/processes/check.mjs');
+      expect(output).toMatch(/^ok /m);
+      expect(output).not.toContain('not checked');
     });
 
     it('npm start plays the demo, and leaves nothing', async () => {
