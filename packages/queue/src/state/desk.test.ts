@@ -226,9 +226,10 @@ describe('The lease of a runner', () => {
 
   it('is not waited for when the next runner of the node says that the jobs are dead', async () => {
     const bench = new Bench();
-    await bench.add('a');
+    const id = await bench.add('a');
     await bench.runner('before').take();
     expect((await bench.runner('after').say({ dead: ['before'] })).start).toHaveLength(1);
+    expect(await bench.queue.get(id)).toHaveProperty('attempts.0.error.message', expect.stringContaining('its runner'));
   });
 
   it('however long, parks a message for at most 2 s, since the queue cannot move to another node meanwhile', async () => {

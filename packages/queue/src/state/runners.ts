@@ -72,7 +72,8 @@ export class Runners {
     [heard.at, heard.serial] = [now.monotonic, serial];
     if (jobs.length !== heard.names.size || jobs.some((name) => !heard.names.has(name))) this.#learn(heard, jobs);
     this.#takeBackUnheard(message, now);
-    for (const dead of message.dead ?? []) if (dead !== runner) this.#giveUp(dead, 'has restarted', now);
+    for (const dead of message.dead ?? [])
+      if (dead !== runner) this.#giveUp(dead, 'or its runner of the queues has restarted', now);
     for (const [id, fence, value] of message.progress) this.#progressed(id, fence, value, serial);
     const asking: Asking = { runner, serial, names: heard.names, jobs: [], message, at: heard.at, isRenewed: false };
     const holds = (core.table.leases.get(runner)?.jobs.size ?? 0) > 0;
