@@ -172,7 +172,7 @@ export class Holders {
     const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixed);
+      throw inDoubt(actor, doubts, rosters.isFixedFor(name.kind));
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];
@@ -182,6 +182,10 @@ export class Holders {
       throw new ClusterError('maintenance', `The node of actor ${actor} drains, and no other can take it.`, {
         detail: 'drain',
       });
+    if (holder === undefined && rosters.isQueue(name.kind) && !rosters.beginsQueues)
+      throw unavailable(
+        `None of these nodes keeps the queue "${name.kind}", which the nodes begin themselves. List all nodes; if you have, see their logs.`,
+      );
     return this.#place(name, heard, holder, round);
   }
 
@@ -252,7 +256,10 @@ export class Holders {
     const isIgnorant = ({ roster = [] }: Heard): boolean =>
       Boolean(home.store) && !roster.some(({ store, kinds }) => store === home.store && kinds.includes(kind));
     for (const { node, cause = 'it does not answer' } of failed)
-      if ((!rosters.isFixed || node === home.node) && keepers.some((each) => each.node === node && isIgnorant(each)))
+      if (
+        (!rosters.isFixedFor(kind) || node === home.node) &&
+        keepers.some((each) => each.node === node && isIgnorant(each))
+      )
         throw unavailable(`Node ${node.name} cannot store that ${home.node.name} holds logs of actors: ${cause}`);
     const told = keepers.filter(({ node }) => !failed.some((each) => each.node === node));
     // In a cluster that keeps changing, some node is always behind.

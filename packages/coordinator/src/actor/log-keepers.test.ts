@@ -1,8 +1,10 @@
+import { queue } from '@muster/queue';
 import { FragileLogs, NodeDisk } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../test/disk-scene.ts';
 import { told } from '../../test/durable-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
+import { Errands } from '../children/errand.ts';
 
 /** Some accounts have this balance, and the others are refused. */
 function expectSome(outcomes: readonly unknown[], balance: number, refusal: RegExp): void {
@@ -93,6 +95,21 @@ describe('An array of nodes', () => {
     const scene = await DiskScene.with('abc');
     await scene.replace('b');
     expect(new Set(await scene.deposit(await scene.array('ab')))).toEqual(new Set([1, 2]));
+  });
+
+  it('begins no queue, and even a runner begins no second one if its array lacks the node of the first', async () => {
+    const scene = new DiskScene();
+    await scene.start('ab', { uploads: queue() });
+    const pause = async (ids: string, isRunner: boolean): Promise<unknown> => {
+      const cluster = await scene.array(ids);
+      if (isRunner) void new Errands(cluster);
+      return scene.world.run(cluster.queue('uploads', { timeout: 1_000 }).pause().catch(String));
+    };
+    expect(await pause('ab', false)).toMatch(/None of these nodes keeps the queue "uploads"/);
+    expect(await pause('ab', true)).toBeUndefined();
+    const alone = [await pause('a', true), await pause('b', true)];
+    expect(alone).toContain(undefined);
+    expect(alone.join()).toMatch(/is not among the nodes that this service has reached/);
   });
 
   it('begins new actors while a node with other kinds is down', async () => {

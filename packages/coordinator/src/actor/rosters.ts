@@ -1,5 +1,5 @@
 import type { Roster, RosterEntry } from '@muster/rexi';
-import { changeRoster, digestOfRoster, isRoster, mergeRosters } from '@muster/rexi';
+import { changeRoster, digestOfRoster, isRoster, mergeRosters, workHandler } from '@muster/rexi';
 import type { ActorHost, ActorName } from './actor-place.ts';
 import { hasActors } from './actor-place.ts';
 import type { AskAboutLog, Heard } from './log-answer.ts';
@@ -36,6 +36,8 @@ export class Rosters {
   #isUsed = false;
   /** Whether the nodes are an array that says by itself which nodes count. */
   isFixed: boolean;
+  /** Whether this is the runner of a node, which knows all its peers. */
+  beginsQueues = false;
 
   constructor(options: RostersOptions) {
     this.#options = options;
@@ -48,6 +50,15 @@ export class Rosters {
 
   get entries(): Roster {
     return this.#roster;
+  }
+
+  isQueue(kind: string): boolean {
+    return this.#options.nodes().some(({ jobs }) => jobs.has(`${kind}.${workHandler}`));
+  }
+
+  /** An array that lacks the node of a queue must not lead to a second one, whose jobs would be accepted and never run. */
+  isFixedFor(kind: string): boolean {
+    return this.isFixed && !this.isQueue(kind);
   }
 
   /** A message to an actor is about to leave. A service without actors asks nothing. */
@@ -124,7 +135,7 @@ export class Rosters {
   /** Where logs may be that these answers say nothing of. Gives up what has been missing for too long, if that is wanted. */
   doubts(kind: string, heard: readonly Heard[]): Doubt[] {
     const { patience } = this.#options;
-    const find = (): Doubt[] => doubtsOf({ kind, heard, isFixed: this.isFixed, roster: this.#roster });
+    const find = (): Doubt[] => doubtsOf({ kind, heard, isFixed: this.isFixedFor(kind), roster: this.#roster });
     // A node that has never answered has no name yet, and may be the one that seems unlisted.
     if (patience === undefined || heard.some(({ node }) => node.name === node.address)) return find();
     for (const { node, store, why } of find()) {

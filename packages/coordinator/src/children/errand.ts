@@ -1,6 +1,7 @@
 import { ClusterError } from '@muster/base';
 import type { Exit, Rows } from '@muster/rexi';
 import { rowsName } from '@muster/rexi';
+import { rostersOf } from '../actor/log-keepers.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { Incarnation } from '../hub/incarnation.ts';
 import { asClusterError, exitError, givesRows } from '../request/exit-error.ts';
@@ -45,6 +46,7 @@ export class Errands {
 
   constructor(cluster: object) {
     this.#coordinator = coordinatorOf.get(cluster) as Coordinator;
+    Object.assign(rostersOf.get(cluster) ?? {}, { beginsQueues: true });
   }
 
   /** The longest time after which a node of this handle has killed the jobs of a session that nobody renews. 0: none is up. */

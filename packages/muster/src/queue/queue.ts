@@ -144,15 +144,12 @@ export const queue: Command = {
       );
     const [name, , ...words] = args.words;
     const names = queuesAt(cluster.nodes());
-    const open = async (one: string): Promise<Handle> => {
-      await expectBegun(cluster, one, timeout, terminal);
-      return cluster.queue(one, { timeout });
-    };
+    const open = (one: string): Handle => cluster.queue(one, { timeout });
     try {
       if (name === undefined) return print(terminal, args, await ofAll(names.map(open), problems), problems);
       if (!names.includes(name) && problems.length === 0)
         throw badUsage(`These nodes have no queue ${JSON.stringify(name)}; they have ${names.join(', ') || 'none'}.`);
-      const handle = await open(name);
+      const handle = open(name);
       return print(terminal, args, await (action?.run(handle, words, args) ?? ofOne(handle)), []);
     } catch (error) {
       if (!(error instanceof MusterError) || error instanceof ClusterError) throw error;
@@ -185,22 +182,6 @@ async function untilHeard(cluster: Cluster, terminal: Terminal): Promise<void> {
   for (let left = 150; left > 0 && isEarly(); left -= 1) await terminal.pause(20);
 }
 
-/**
- * Nodes begin their queues themselves. A message to only some of the nodes would begin a second one there, whose jobs no node ever takes.
- * @throws ClusterError `unavailable`
- */
-async function expectBegun(cluster: Cluster, name: string, timeout: number, terminal: Terminal): Promise<void> {
-  // A node that has just started needs a moment.
-  for (let left = Math.min(timeout, 5_000); left > 0; left -= 250) {
-    for await (const _ of cluster.actorKeys(name, { timeout })) return;
-    await terminal.pause(250);
-  }
-  throw new ClusterError(
-    'unavailable',
-    `None of these nodes keeps the queue "${name}": name all nodes in --nodes. If you have, see their logs.`,
-  );
-}
-
 function print(terminal: Terminal, args: Arguments, [json, lines]: Said, problems: readonly string[]): number {
   if (args.is('json')) printJson(terminal, json);
   else terminal.out(`${lines.join('\n')}\n`);
@@ -209,9 +190,9 @@ function print(terminal: Terminal, args: Arguments, [json, lines]: Said, problem
 }
 
 /** A queue that does not answer joins the problems, and the others are shown. */
-async function ofAll(handles: readonly Promise<Handle>[], problems: string[]): Promise<Said> {
+async function ofAll(handles: readonly Handle[], problems: string[]): Promise<Said> {
   const failed = (error: unknown): undefined => void problems.push((error as Error).message);
-  const queues = (await Promise.all(handles.map(async (one) => one.then(statsOf).catch(failed)))).flatMap(
+  const queues = (await Promise.all(handles.map(async (one) => statsOf(one).catch(failed)))).flatMap(
     (one) => one ?? [],
   );
   const none = 'These nodes have no queue. A jobs module declares one with: export const NAME = queue().';

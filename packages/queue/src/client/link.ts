@@ -65,6 +65,7 @@ export class Link {
     { signal, id, until = this.host.clock.now() + this.timeout }: Bounds = {},
   ): Promise<Exclude<ReturnType<Handlers[Name]>, Refusal>> {
     const { clock, entropy } = this.host;
+    let reason: unknown;
     for (let attempt = 0; ; attempt += 1) {
       const timeout = Math.ceil(Math.max(1, Math.min(silentMs, until - clock.now())));
       let answer: unknown;
@@ -73,7 +74,9 @@ export class Link {
       } catch (error) {
         const delay = backoffDelay(backoff, attempt, entropy);
         const isPassing = error instanceof ClusterError && passing.has(error.code);
-        if (!isPassing || clock.now() + delay >= until) throw this.#told(error, id);
+        // The last attempt has little time, and its end says less than the error before it.
+        if (!isPassing || error.code !== 'deadline' || reason === undefined) reason = error;
+        if (!isPassing || clock.now() + delay >= until) throw this.#told(reason, id);
         await pause(delay, { clock, signal, holdsProcess: true });
         continue;
       }
