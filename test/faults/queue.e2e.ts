@@ -28,7 +28,7 @@ async function startQueue(ids: readonly string[], options: QueueOptions, logs?: 
   const peers = await peerArgs(ids.length);
   const file = join(lab.dir, 'logs.json');
   if (logs !== undefined) writeFileSync(file, JSON.stringify(logs), { mode: 0o600 });
-  const more = logs === undefined ? [] : ['--logs', file];
+  const more = logs === undefined ? [] : ['--logs', file, '--health-port', '0'];
   const start = (id: string) => lab.node(id, { jobs, set, args: [...(peers[ids.indexOf(id)] ?? []), ...more] });
   const nodes = await Promise.all(ids.map(start));
   const cluster = await lab.cluster(nodes.map(({ address }) => address));
@@ -50,6 +50,14 @@ async function hasSnapshot({ address }: Worker): Promise<boolean> {
   const muster = join(root, 'packages/muster/dist/bin/muster.js');
   const { stdout } = await promisify(execFile)(process.execPath, [muster, ...show], { maxBuffer: 2 ** 28 });
   return /^snapshot/m.test(stdout);
+}
+
+/** Both in its readiness and in its metrics. */
+async function saysUnreachable(node: Worker): Promise<boolean> {
+  const page = async (path: string): Promise<string> =>
+    (await fetch(new URL(path, String(node.lines('ready')[0]?.['metrics'])))).text();
+  const [ready, metrics] = await Promise.all([page('/readyz'), page('/metrics')]);
+  return ready.includes('A queue cannot be reached') && /^muster_queue_unreachable_seconds\S* [1-9]/m.test(metrics);
 }
 
 /** Adds a job that blocks beside a program of its own, and waits until it does. */
@@ -179,9 +187,11 @@ describe('A queue', { timeout: 300_000 }, () => {
         await queue.add('note', { file, line: 'before' }, { delay: 2_000 });
         await broker.kill();
         const during = queue.add('note', { file, line: 'during' });
+        await until('a node says that it cannot reach the queue', () => saysUnreachable(nodes[0] as Worker), timeout);
         await broker.revive();
         await during;
         await until('both jobs have run', () => new Set(linesOf(file)).size === 2, timeout);
+        await until('it no longer says so', async () => !(await saysUnreachable(nodes[0] as Worker)), timeout);
 
         await queue.pause();
         const waiting = await queue.add('echo', 'kept');
