@@ -23,6 +23,7 @@ export type { Overview, RunView, StepView } from './run/live-run.ts';
 
 export { listRuns, removeRuns, Run } from './run/run.ts';
 export type { RunOptions } from './run/run.ts';
+export type { WaitOptions } from './run/ownership.ts';
 export type { ListedRun, ResourceOptions } from './run/records.ts';
 export { runsIn } from './run/definition.ts';
 export type { RunDefinition } from './run/definition.ts';

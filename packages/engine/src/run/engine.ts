@@ -27,8 +27,9 @@ import { checkAgreement, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Order, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
+import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
-import { returnMs, thisProcess } from './presence.ts';
+import { thisProcess } from './presence.ts';
 import type { RunOptions } from './run.ts';
 import { listKey, listRuns, Run } from './run.ts';
 import { RunHandle } from './run-handle.ts';
@@ -171,23 +172,24 @@ export class Engine extends Run {
    * Lets a completed checkpoint stay completed as it is registered now, or although it is not registered any more.
    * @throws EngineError `bad_options` if it is not completed, `busy`, `unknown_run`
    */
-  async accept(name: string): Promise<void> {
-    await this.#amend(name, false);
+  async accept(name: string, options: WaitOptions = {}): Promise<void> {
+    await this.#amend(name, false, options);
   }
 
   /**
    * Completes a checkpoint without running it, since its work was done by hand. Nothing that it has half done is undone.
    * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`
    */
-  async markDone(name: string): Promise<void> {
-    await this.#amend(name, true);
+  async markDone(name: string, options: WaitOptions = {}): Promise<void> {
+    await this.#amend(name, true, options);
   }
 
-  async #amend(name: string, completes: boolean): Promise<void> {
+  async #amend(name: string, completes: boolean, { signal, onWait }: WaitOptions): Promise<void> {
     this.#idle();
     if (completes) await this.#checkFirst(name);
     else await this.#checkKnown();
-    const { owner, taken } = await Ownership.take({ cluster: this.#cluster, run: this.run, clock: this.clock });
+    const place = { run: this.run, cluster: this.#cluster, clock: this.clock };
+    const { owner, taken } = await Ownership.take({ ...place, signal, onWait });
     try {
       const survey = await this.#survey(taken);
       const { step, renewed, status } = amendment(survey, taken, name, completes);
@@ -251,7 +253,7 @@ export class Engine extends Run {
     const { owner, taken } = await Ownership.take({
       ...{ ...place, isForced: takeOver && !isDryRun, signal },
       onOrder: (order) => pass(order, orders),
-      onWait: () => tellOfWait(handle),
+      onWait: (message) => tellOfWait(handle, message),
       onLoss: (error) => orders.conductor?.abandon(error),
     });
     try {
@@ -340,8 +342,7 @@ export class Engine extends Run {
 }
 
 /** The log does not keep this line, since only the process that has the run can write there. */
-function tellOfWait(handle: RunHandle): void {
-  const message = `Waiting up to ${Math.ceil(returnMs / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
+function tellOfWait(handle: RunHandle, message: string): void {
   try {
     handle.emit('line', { number: 1, time: wallClock(), level: 'info', message, checkpoint: '', attempt: 0, node: '' });
   } catch {

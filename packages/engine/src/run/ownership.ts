@@ -6,29 +6,35 @@ import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { doubt, thisProcess } from './presence.ts';
+import { doubt, returnMs, thisProcess } from './presence.ts';
 import { explained } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
 
-export interface OwnershipOptions {
+/** For calls that may have to wait for the process that last executed a run. */
+export interface WaitOptions {
+  /** Ends the wait; the call then fails with `cancelled`. */
+  readonly signal?: AbortSignal | undefined;
+  /** Is told once that the wait begins, with a sentence for people. */
+  readonly onWait?: ((message: string) => void) | undefined;
+}
+
+export interface OwnershipOptions extends WaitOptions {
   readonly cluster: WithActors;
   readonly run: string;
   readonly clock: Clock;
   readonly isForced?: boolean;
   readonly isDryRun?: boolean;
-  /** Ends the wait for the run. */
-  readonly signal?: AbortSignal;
   readonly onOrder?: (order: Order) => void;
-  /** The owner waits for the process that had the run. It is told once. */
-  readonly onWait?: () => void;
   /** Another process has the run. */
   readonly onLoss?: (error: unknown) => void;
 }
 
 /** If so many owners in a row lose their log while they wait, the one of the process that executes the run keeps taking it back. */
 const mostDoubts = 3;
+
+const waiting = `Waiting up to ${Math.ceil(returnMs / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
 
 export class Ownership {
   readonly #options: OwnershipOptions;
@@ -43,13 +49,15 @@ export class Ownership {
     this.#client = new OwnerClient(options.cluster, options.run, options.clock);
   }
 
-  /** @throws EngineError `busy`; the reason of the signal */
+  /** @throws EngineError `busy`, `cancelled` */
   static async take(options: OwnershipOptions): Promise<{ readonly owner: Ownership; readonly taken: Taken }> {
     const owner = new Ownership(options);
     const { signal } = options;
+    const todo = 'That has ended only this wait for it, and nothing was changed.';
+    if (signal?.aborted === true) throw new EngineError('cancelled', { todo });
     let forget: (() => void) | undefined;
     const taken = await new Promise<Taken>((resolve, reject) => {
-      forget = signal && onAbort(signal, () => (owner.#end.abort(), reject(signal.reason)));
+      forget = signal && onAbort(signal, () => (owner.#end.abort(), reject(new EngineError('cancelled', { todo }))));
       owner.#holding = owner.#hold(resolve).catch((error: unknown) => {
         reject(error);
         if (owner.#fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
@@ -114,7 +122,7 @@ export class Ownership {
         for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
           if (value === doubt.value) {
             doubts += 1;
-            if (doubts === 1) onWait?.();
+            if (doubts === 1) onWait?.(waiting);
             if (doubts < mostDoubts) continue;
             throw new EngineError('busy', {
               detail: 'a process on a node that this one cannot reach',

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process';
 import { hostname } from 'node:os';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
+import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import { LiveRun } from './live-run.ts';
 import { Ownership } from './ownership.ts';
@@ -97,6 +98,27 @@ it('A takeover stops waiting if each owner that this process starts loses its lo
   const cluster = { actor: () => ({ call: async () => undefined, stream }) };
   await expect(Ownership.take({ cluster, run: 'r', clock: systemClock, isForced: true })).rejects.toThrow('taken');
   expect(asked).toEqual([true, true, false]);
+});
+
+it.each(['accept', 'markDone', 'remove'] as const)('%s says that it waits, and ends with its signal', async (does) => {
+  const cluster = clusterHere({ say: checkpoint(() => undefined) }, 'unused');
+  const engine = new Engine(cluster, { run: 'r' }).register('say');
+  await engine.markDone('say');
+  const events = [
+    { is: 'owned', by: '1@far' },
+    { is: 'status', status: 'running' },
+  ];
+  await cluster.actor('runs', 'r').call('note', { fence: 1, events });
+  cluster.restart(false);
+  const end = new AbortController();
+  const onWait = vi.fn(() => end.abort());
+  const options = { signal: end.signal, onWait };
+  const call = () => (does === 'remove' ? engine.remove(options) : engine[does]('say', options));
+  await expect(call()).rejects.toMatchObject({ code: 'cancelled' });
+  // By now the signal is aborted from the start.
+  await expect(call()).rejects.toMatchObject({ code: 'cancelled' });
+  expect(onWait).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('Waiting up to 36 s'));
+  expect(await engine.overview()).toMatchObject({ by: '1@far', completed: [{ name: 'say' }] });
 });
 
 it('An execution says once that it waits, and where a run on an unreachable node can be cancelled', async () => {

@@ -1,16 +1,17 @@
 /** Removes a run with its snapshots. */
-import type { Clock } from '@muster/base';
+import { onAbort, type Clock } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { RunOrder } from './attempt.ts';
 import type { EngineCluster } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import { OwnerClient } from './owner-client.ts';
+import type { WaitOptions } from './ownership.ts';
 import { Ownership } from './ownership.ts';
 import type { Resources, Snapshot } from './records.ts';
 import { argsFor } from './records.ts';
 import { describe } from './describe.ts';
 
-export interface Removal {
+export interface Removal extends WaitOptions {
   readonly cluster: EngineCluster;
   readonly run: string;
   readonly clock: Clock;
@@ -20,19 +21,19 @@ export interface Removal {
 }
 
 /** Can be repeated after any failure. @throws EngineError `busy`, `bad_options`, `failed`, `cancelled` */
-export async function remove({ cluster, run, clock, secrets, registered }: Removal): Promise<void> {
+export async function remove(removal: Removal): Promise<void> {
+  const { cluster, run, clock, secrets, registered, onWait } = removal;
   const client = new OwnerClient(cluster, run, clock);
   const cancel = new AbortController();
   const { signal } = cancel;
+  const stop = (): void =>
+    cancel.abort(new EngineError('cancelled', { todo: 'Remove it again to finish its removal.' }));
   const { owner, taken } = await Ownership.take({
-    ...{ cluster, run, clock },
-    onOrder: ({ is }) =>
-      void (
-        is === 'cancel' &&
-        cancel.abort(new EngineError('cancelled', { todo: 'Remove it again to finish its removal.' }))
-      ),
+    ...{ cluster, run, clock, signal: removal.signal, onWait },
+    onOrder: ({ is }) => void (is === 'cancel' && stop()),
     onLoss: (error) => cancel.abort(error),
   });
+  const forget = removal.signal && onAbort(removal.signal, stop);
   try {
     if (taken.node === undefined)
       throw new EngineError('unavailable', {
@@ -87,6 +88,7 @@ export async function remove({ cluster, run, clock, secrets, registered }: Remov
     }
     await client.value('remove', { fence: owner.fence });
   } finally {
+    forget?.();
     await owner.close();
   }
 }

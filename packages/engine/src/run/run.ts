@@ -7,6 +7,7 @@ import type { Level, LineFilter, RunLine } from './lines.ts';
 import type { Facts, Order, Overview } from './live-run.ts';
 import type { WithActors } from './owner-client.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
+import type { WaitOptions } from './ownership.ts';
 import { remove } from './removal.ts';
 import { valuesIn } from './rows.ts';
 import type { ListedRun, Resources } from './records.ts';
@@ -170,13 +171,13 @@ export class Run {
 
   /**
    * Removes the run: its document, its log, and through each resource's `discard` its snapshots. Nothing is undone, and a run of the
-   * same name begins anew. @throws EngineError `unknown_run`, `busy`, `failed`, `cancelled`
+   * same name begins anew. The signal also ends a `discard`. @throws EngineError `unknown_run`, `busy`, `failed`, `cancelled`
    */
-  async remove(): Promise<void> {
+  async remove({ signal, onWait }: WaitOptions = {}): Promise<void> {
     const cluster = this.#cluster as EngineCluster;
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
-    if (isStored)
-      await remove({ cluster, run: this.run, clock: this.clock, secrets: this.#secrets, registered: this.registered });
+    const { run, clock, secrets, registered } = this;
+    if (isStored) await remove({ cluster, run, clock, secrets, registered, signal, onWait });
     const wasListed = await new OwnerClient(cluster, listKey, this.clock).value('unlist', this.run);
     if (!isStored && wasListed !== true) throw new EngineError('unknown_run', { detail: this.run });
   }

@@ -1,5 +1,5 @@
 /** `muster runs remove`: one run by its name, or all old ones. */
-import { MusterError, onAbort, wallClock } from '@muster/base';
+import { MusterError, wallClock } from '@muster/base';
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
 import type { ListedRun } from '@muster/engine';
@@ -9,7 +9,7 @@ import type { Arguments } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import type { Checkpoints } from './nodes.ts';
 import { withNodes } from './nodes.ts';
-import { commandOf, secretsOf } from './run.ts';
+import { commandOf, secretsOf, waitingOn } from './run.ts';
 
 type Entry = Pick<ListedRun, 'name' | 'command'>;
 
@@ -44,8 +44,7 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
         if ((await listRuns(cluster)).some((run) => run.name === entry.name && run.time > before)) continue;
         try {
           const run = new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) });
-          const forget = onAbort(terminal.end, () => void run.cancel().catch(() => undefined));
-          await run.remove().finally(forget);
+          await run.remove(waitingOn(terminal, entry.name));
           terminal.out(`${entry.name}: removed\n`);
         } catch (error) {
           const refusal = error instanceof EngineError ? error.code : undefined;

@@ -1,7 +1,16 @@
 import { MusterError } from '@muster/base';
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
-import type { Engine, ExecuteOptions, ListedRun, LogLine, Plan, RunDefinition, RunHandle } from '@muster/engine';
+import type {
+  Engine,
+  ExecuteOptions,
+  ListedRun,
+  LogLine,
+  Plan,
+  RunDefinition,
+  RunHandle,
+  WaitOptions,
+} from '@muster/engine';
 import { existsSync, realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
@@ -73,7 +82,7 @@ ${nodesUsage}`,
         throw badUsage(`There is no run "${run}" that could go back; muster runs lists all, and --run names one.`);
       await definition.define(engine, jsonOf(all) as never);
       if (amendment !== undefined) {
-        await engine[amendment.does](amendment.name);
+        await engine[amendment.does](amendment.name, waitingOn(terminal, run));
         terminal.out(`${amendment.name}: ${amendment.does === 'accept' ? 'accepted' : 'marked as done'}\n`);
         return 0;
       }
@@ -103,6 +112,11 @@ function checkRepeats(argv: readonly string[]): void {
       throw badUsage(
         `--${name} can be given only once; ${name === 'secrets' ? 'put commas between the names' : 'name one checkpoint in each command'}.`,
       );
+}
+
+/** Tells of a wait for the run, which Ctrl-C ends. */
+export function waitingOn(terminal: Terminal, run: string): WaitOptions {
+  return { signal: terminal.end, onWait: (message) => terminal.err(`muster: ${run}: ${message}\n`) };
 }
 
 /** A program may have given its run any words. */
