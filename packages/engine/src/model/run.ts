@@ -71,9 +71,9 @@ const restart: Action = ({ world }) => {
 
 function choose({ world, model }: Scene): Choice {
   const changed = world.pick([undefined, undefined, undefined, 'keep', 'refuse'] as const);
-  const valid = model.completed.slice(0, changed === 'keep' ? undefined : model.unchanged + 1);
-  const start = world.pick(valid.filter((name) => model.stepOf(name) !== undefined));
   const way = world.pick(['', '', '', 'from', 'backTo']);
+  const valid = model.completed.slice(0, changed === 'keep' || way === 'backTo' ? undefined : model.unchanged + 1);
+  const start = world.pick(valid.filter((name) => model.stepOf(name) !== undefined));
   const choice = { ...(changed && { changed }), ...(way && start && { [way]: start }) };
   const pauseBefore = world.pick(model.plan(choice)?.run.filter((name) => name !== start) ?? []);
   return pauseBefore !== undefined && world.below(3) === 0 ? { ...choice, pauseBefore } : choice;

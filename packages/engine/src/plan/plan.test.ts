@@ -130,6 +130,11 @@ describe('A plan', () => {
     expect(planOf(known(now, 'a b', { a: {}, b: { parallel: true } }), { backTo: 'b' }).undo).toEqual(['b']);
   });
 
+  it('goes back to a checkpoint that waits for a changed one', () => {
+    const now = { ...given, a: { args: 2 } };
+    expect(planOf(known(now, 'a b c', given), { backTo: 'c' }).undo).toEqual(['c']);
+  });
+
   it.each<[string, Given, string]>([
     ['other arguments', { ...given, b: { args: { n: 2 } } }, 'b has other arguments than when it was completed'],
     ['another job', { ...given, b: { job: 'other' } }, 'b ran the job b, and now has the job other'],

@@ -77,10 +77,11 @@ export function planOf(known: Planning, options: PlanOptions = {}, changes: Chan
   const place = from === undefined ? completed.length : placeOf(known, from);
   if (changed === 'refuse' && first.at < place)
     throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
-  const problem = from === undefined ? undefined : obstacle(known, from, first);
-  if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
   // Going back runs nothing again, so an earlier change waits for the next execution.
-  const kept = backTo === undefined ? Math.min(place, first.at) : place;
+  const counted = backTo === undefined ? first : breakOf(known, changes, 'keep');
+  const problem = from === undefined ? undefined : obstacle(known, from, counted);
+  if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
+  const kept = Math.min(place, counted.at);
   const done = new Set(completed.slice(0, kept).map(({ name }) => name));
   if (pauseBefore !== undefined && done.has(pauseBefore))
     throw bad(`the run cannot pause before "${pauseBefore}", which is completed`);
