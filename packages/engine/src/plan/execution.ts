@@ -110,6 +110,12 @@ export class Execution {
     return this.#step(name).state;
   }
 
+  /** Whether a conflict of the present attempt would count as no failure. */
+  repeatsConflict(name: string): boolean {
+    const step = this.#steps.get(name);
+    return step !== undefined && (step.repetitions > 0 || step.seen < this.#commits);
+  }
+
   take(event: ExecutionEvent): Effect[] {
     if (this.#status !== 'running') return [];
     const effects = this.#take(event);

@@ -16,6 +16,7 @@ import { textOf } from './failure.ts';
 import type { Ended, EngineCluster } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
+import { repeated } from './lines.ts';
 import type { Order, RunView, StepView, Taken } from './live-run.ts';
 import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
@@ -217,6 +218,7 @@ export class Conductor {
         ...(secrets && { secrets }),
       },
       signal,
+      repeatsConflict: () => this.#execution.repeatsConflict(checkpoint),
       onNotice: ({ percent, text }, node) =>
         this.#show(checkpoint, {
           node,
@@ -336,7 +338,9 @@ export class Conductor {
       this.#complain(name, { message: error instanceof Error ? error.message : String(error) });
     else if (error.code !== 'cancelled') {
       const { text: message, todo, conflicts } = error;
-      this.#complain(name, { message, todo, ...(conflicts.length > 0 && { fields: { conflicts } }) });
+      const isRepeated = error.code === 'conflict' && this.#execution.repeatsConflict(name);
+      const fields = conflicts.length > 0 && { fields: { conflicts } };
+      this.#complain(name, { message, todo, ...fields, ...(isRepeated && repeated) });
     }
     return isSure;
   }

@@ -183,7 +183,8 @@ describe('An engine', () => {
     for (const name of '12345678') engine.register(name, { job: 'count', parallel: true });
     expect(await engine.execute().done).toEqual({ status: 'completed', failed: [] });
     expect(await engine.document.values('/counter.value')).toEqual([8]);
-    expect((await engine.errors()).map(({ message }) => message)).toContainEqual(
+    expect(await engine.errors()).toEqual([]);
+    expect((await engine.log()).map(({ message }) => message)).toContainEqual(
       expect.stringMatching(/^Somebody else has changed .*\/counter value is 1, and this transaction has written 1$/),
     );
   });

@@ -6,6 +6,7 @@ import type { LinesOrder, Notice, Outcome, RunOrder } from './attempt.ts';
 import type { FailureText } from './failure.ts';
 import { textOf } from './failure.ts';
 import type { JobLine, LogLine } from './lines.ts';
+import { repeated } from './lines.ts';
 import { formsOf, masked } from './mask.ts';
 import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
@@ -22,6 +23,7 @@ export interface JobCall {
   readonly order: RunOrder;
   readonly signal: AbortSignal;
   readonly onNotice: (notice: Notice, node: string) => void;
+  readonly repeatsConflict?: () => boolean;
 }
 
 /** The end of a job. `isLost`: its node or process was lost, or what it has read. */
@@ -67,7 +69,7 @@ export class JobCalls {
   }
 
   /** Settles when the job has returned, or when its processes have ended, unless it says `mayRun`. */
-  async run({ job, order, signal, onNotice }: JobCall): Promise<Ended> {
+  async run({ job, order, signal, onNotice, repeatsConflict }: JobCall): Promise<Ended> {
     const lines = new LineReader(this.#cluster, job, order.attempt, this.#log);
     let told: Notice | undefined;
     /** Of an attempt that waits to be killed. */
@@ -98,7 +100,7 @@ export class JobCalls {
       await lines.last(outcome.lines);
       const { error } = outcome;
       if (error === undefined) return { is: 'done', outcome, node: lines.node };
-      return this.#failed(lines, error, false);
+      return this.#failed(lines, error, false, repeatsConflict?.());
     } catch (error) {
       lines.stop();
       const known = error instanceof ClusterError ? error : undefined;
@@ -107,7 +109,7 @@ export class JobCalls {
       const mayRun = isDown || (known !== undefined && !(await this.#hasEnded(plan, known)));
       await lines.rest(mayRun ? 1_000 : undefined);
       const { node } = lines;
-      if (own !== undefined) return this.#failed(lines, own, mayRun);
+      if (own !== undefined) return this.#failed(lines, own, mayRun, repeatsConflict?.());
       if (signal.aborted) return { is: 'failed', isLost: false, mayRun, message: 'it was cancelled', node };
       const end = known?.code === 'executor_lost' && ownEnd.test(known.detail ?? '') ? known.detail : undefined;
       const text = end === undefined ? known?.text : `The checkpoint has ended its process: ${end}.`;
@@ -122,9 +124,9 @@ export class JobCalls {
   }
 
   /** The function of the checkpoint has thrown. */
-  #failed(lines: LineReader, error: FailureText, mayRun: boolean): Ended {
-    this.#complain(lines, error);
+  #failed(lines: LineReader, error: FailureText, mayRun: boolean, repeatsConflict: boolean = false): Ended {
     const { isConflict = false, isFinal = false, message } = error;
+    this.#complain(lines, error, isConflict && repeatsConflict && !isFinal);
     return { is: 'failed', isLost: isConflict, isConflict, isFinal, mayRun, message, node: lines.node };
   }
 
@@ -144,7 +146,8 @@ export class JobCalls {
     });
   }
 
-  #complain(from: LineReader, { message, code, stack, todo, details, cause, output }: FailureText): void {
+  #complain(from: LineReader, error: FailureText, isRepeated: boolean = false): void {
+    const { message, code, stack, todo, details, cause, output } = error;
     const fields = Object.entries({ code, details, cause, output, stack }).filter(([, text = '']) => text !== '');
     this.#log([
       from.placed({
@@ -154,6 +157,7 @@ export class JobCalls {
         message,
         fields: Object.fromEntries(fields),
         todo: todo ?? 'Remove the cause, and execute the run again: it continues here.',
+        ...(isRepeated && repeated),
       }),
     ]);
   }

@@ -27,6 +27,9 @@ export interface LogLine extends JobLine {
   readonly isDryRun?: boolean;
 }
 
+/** A conflict after which the checkpoint runs again is no error. */
+export const repeated = { level: 'warn', todo: 'The checkpoint runs again.' } as const;
+
 export interface RunLine extends LogLine {
   /** Its position in the log, counted from 1. */
   readonly position: number;
