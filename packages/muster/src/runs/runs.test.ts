@@ -1,6 +1,15 @@
 import { EventEmitter } from 'node:events';
-import { expect, it } from 'vitest';
-import { tellOfOutages } from './runs.ts';
+import { expect, it, vi } from 'vitest';
+import { endOfFollowing, tellOfOutages } from './runs.ts';
+
+it.each([
+  ['running', 1],
+  ['failed', 0],
+])('Following a run that is %s without a process ends with %i', async (status, code) => {
+  const err = vi.fn();
+  expect(await endOfFollowing({ overview: async () => ({ status, isHeld: false }) as never }, { err })).toBe(code);
+  expect(err).toHaveBeenCalledTimes(code);
+});
 
 it('A command says once for each outage that all nodes are gone', () => {
   const [a, b] = [{ state: 'up' }, { state: 'up' }];

@@ -60,7 +60,18 @@ async function print(run: Run, level: Level | undefined, asked: Asked): Promise<
   } catch (error) {
     if (!terminal.end.aborted) throw error;
   }
-  return 0;
+  // On this machine, no other owner can have the run.
+  const mayGoOn = args.is('follow') && args.text('nodes') !== undefined && !terminal.end.aborted;
+  return mayGoOn ? endOfFollowing(run, terminal) : 0;
+}
+
+/** Resolves with the exit code. An owner that the executing process has not found cannot tell whether more lines will come. */
+export async function endOfFollowing(run: Pick<Run, 'overview'>, terminal: Pick<Terminal, 'err'>): Promise<number> {
+  if (statusOf(await run.overview()) !== 'interrupted') return 0;
+  terminal.err(
+    'muster: The run has not ended: it is interrupted, or goes on at a node that this command cannot reach. Check that --nodes has all of them.\n',
+  );
+  return 1;
 }
 
 function isLevel(text: string, levels: readonly string[]): text is Level {
