@@ -74,8 +74,11 @@ export class Database {
     await until('PostgreSQL is ready', () => isReady(this.#status), 120_000);
   }
 
-  async close(): Promise<void> {
+  async stop(): Promise<void> {
     await this.#end?.();
-    rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  remove(): void {
+    rmSync(this.#dir, { recursive: true, force: true, maxRetries: 3 });
   }
 }

@@ -27,6 +27,12 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
   const given = order.queue?.postgres;
   const database = row.log === 'postgres' && given === undefined ? new Database() : undefined;
   const proxy = row.log === 'postgres' ? await Proxy.open({ seed: order.seed }) : undefined;
+  const remove = (): void => {
+    rmSync(dir, { recursive: true, force: true });
+    database?.remove();
+  };
+  // The command exits at a signal, without waiting for its runs.
+  process.once('exit', remove);
   try {
     // A database of the user may have the queues of earlier runs.
     const queue = `chaos_${randomBytes(4).toString('hex')}`;
@@ -53,9 +59,10 @@ export async function runQueue(order: RunOrder, row: QueueRow): Promise<RunRepor
     const strikes = row.strikes.filter((what) => given === undefined || !/^(?:kill|stop) database/.test(what));
     return await run(order, random.shuffled(strikes), { lab, works, random, queue, database, proxy });
   } finally {
-    rmSync(dir, { recursive: true, force: true });
     await proxy?.close();
-    await database?.close();
+    await database?.stop();
+    process.off('exit', remove);
+    remove();
   }
 }
 

@@ -59,8 +59,11 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
     );
     // All are stopped first, so that none sees the others die.
     signal(pids, 'SIGSTOP');
+    const finish = (): void => signal(pids, how === 'stop' ? 'SIGCONT' : 'SIGKILL');
+    process.once('exit', finish);
     if (how === 'stop') await pause(ms);
-    signal(pids, how === 'stop' ? 'SIGCONT' : 'SIGKILL');
+    process.off('exit', finish);
+    finish();
     if (how === 'kill') await until('all are dead', () => !pids.some(isAlive), patience);
   }
 
