@@ -67,7 +67,10 @@ export function queueOf(bug?: 'forgetful' | 'hasty'): QueueDeclaration {
   const { handlers } = options;
   const hasty: Options['handlers'] = {
     ...handlers,
-    'work-off': (state, message, ctx) => handlers['work-off']?.(state, { ...message, dying: -0.75 * lease }, ctx),
+    async 'work-off'(state, message, ctx) {
+      const answer = (await handlers['work-off']?.(state, { ...message, dying: 0 }, ctx)) as { lease?: number };
+      return { ...answer, lease: answer.lease && 10 * answer.lease };
+    },
   };
   const planted = { ...options, ...(bug === 'hasty' ? { handlers: hasty } : { apply: () => undefined }) };
   return { ...real, options: planted } as QueueDeclaration;

@@ -51,7 +51,7 @@ async function add(job: string, args: unknown, options: AddOptions, then?: 'canc
 function addHard(kind: keyof typeof hard, does: NonNullable<Work['does']>, ms: number): void {
   if (hard[kind] >= (kind === 'long' ? 3 : 1)) return;
   hard[kind] += 1;
-  const key = `hard-${random.int(2 ** 30)}`;
+  const key = `${kind}-${random.int(2 ** 30)}`;
   const job = ['spin', 'hang', 'fork'].includes(does) ? 'exclusive' : 'shared';
   const options = { key, attempts: 100, ...(does === 'hang' && { timeout: 3_000 }) };
   const then = job === 'exclusive' && random.chance(0.4) ? 'cancel' : 'wait';
@@ -68,7 +68,7 @@ process.on('message', ({ count, isHard }: Portion) => {
     else void add('shared', random.chance(0.02) ? { does: 'throw' } : {}, { key, attempts: 100 });
   }
   if (!isHard || own !== undefined) return;
-  addHard('long', 'wait', random.between(5_000, 25_000));
+  addHard('long', 'wait', random.between(15_000, 30_000));
   addHard(
     'short',
     random.pick(['spin', 'throw', 'later', 'hang', 'fork', 'scatter'] as const),

@@ -33,8 +33,10 @@ export async function strike(what: QueueStrike, scene: Scene): Promise<void> {
   const owner = await until('the queue runs', () => ownerOf(scene), patience);
   const isOwner = whom === 'owner' || whom === 'queue' || (what !== 'cut node' && random.chance(0.5));
   const others = [...lab.nodes.values()].filter((node) => node !== owner.node);
-  const busy = others.filter(({ id }) => now() - (works.heard.get(id) ?? 0) < 200);
-  const node = isOwner ? owner.node : random.pick(busy.length > 0 ? busy : others);
+  const order = random.shuffled(others);
+  // An overlap shows best where a long job runs. The jobs of a user have none.
+  const busy = (): NodeProcess | undefined => order.find(({ id }) => now() - (works.heard.get(id) ?? 0) < 200);
+  const node = isOwner ? owner.node : await until('a long job runs', busy, lease).catch(() => order[0] as NodeProcess);
   // Nothing is promised for a machine that is frozen as a whole until its jobs are given up.
   const ms = lasting.has(what) ? givenUp : random.between(0.25, what === 'stop node' ? 1.25 : 2) * lease;
   const party = whom === 'service' || whom === 'database' ? 'services' : node.id;

@@ -22,7 +22,7 @@ export class Works {
   readonly ledger: Ledger = new Ledger((where) => this.#lives(where));
   /** Until so many jobs are accepted, they come as fast as the queue takes them. Then they trickle. */
   goal = 0;
-  /** When a job on each node has last given a sign of life. */
+  /** When a long job on each node has last given a sign of life. */
   readonly heard: Map<string, number> = new Map();
   readonly #lab: ChaosLab;
   readonly #random: Random;
@@ -34,7 +34,8 @@ export class Works {
   readonly #take: (chunk: string) => void = eachLine((line) => {
     const note = JSON.parse(line) as Note;
     this.ledger.take(note);
-    if ('where' in note) this.heard.set(String(note.where).split('/')[0] ?? '', now());
+    if (note.do === 'alive' && note.key?.startsWith('long-') === true)
+      this.heard.set(String(note.where).split('/')[0] ?? '', now());
   });
 
   constructor(lab: ChaosLab, random: Random, order: Pick<ServiceOrder, 'queue' | 'own'>) {
