@@ -143,7 +143,9 @@ export class RunnerCore {
     this.#failures = 0;
     this.#trouble = undefined;
     this.#expire(now);
-    if (lease !== undefined && serial > this.#lease.serial) this.#lease = { ms: lease, until: sent.at + lease, serial };
+    // A later life may grant less. The queue still waits for the longest lease that it has granted.
+    if (lease !== undefined && serial > this.#lease.serial)
+      this.#lease = { ms: lease, until: Math.max(this.#lease.until, sent.at + lease), serial };
     for (const { fence } of sent.ended) this.#held.delete(fence);
     this.#hasNews ||= this.#leaveAt !== undefined && sent.ended.length > 0 && this.#held.size === 0;
     if (sent.hasDead) this.#dead = undefined;
