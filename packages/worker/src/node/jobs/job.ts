@@ -167,10 +167,16 @@ export function isolationOf({ entry: { isolation }, limits, task }: Job): Isolat
   return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
 }
 
+/** When its timeout has begun. No caller waits for a job from a queue, which must not use up its attempts before it has run. */
+export function timedSince({ task, since, began }: Job, now: number): number {
+  return isQueuedPart(task.shard) ? (began ?? now) : since;
+}
+
 /** The task with the time that it has left. */
-export function taskAt({ task, since }: Job, now: number): Task {
+export function taskAt(job: Job, now: number): Task {
+  const { task } = job;
   if (task.timeLeft === undefined) return task;
-  return { ...task, timeLeft: Math.max(1, Math.ceil(since + task.timeLeft - now)) };
+  return { ...task, timeLeft: Math.max(1, Math.ceil(timedSince(job, now) + task.timeLeft - now)) };
 }
 
 /** The trace as a field of an event. */

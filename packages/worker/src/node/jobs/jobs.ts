@@ -148,8 +148,7 @@ export class Jobs {
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
     const job = this.admission.admit(arrival, part);
     if (job === undefined) return;
-    const { timeLeft } = job.task;
-    if (timeLeft !== undefined) job.deadline = this.clock.after(timeLeft, () => this.kills.end(job, expired));
+    if (!isQueuedPart(job.task.shard)) this.#time(job);
     const notPlaced = (error: unknown): void => {
       if (job.state === 'dying') return; // It was killed while it waited.
       if (!(error instanceof ClusterError)) throw error;
@@ -161,6 +160,13 @@ export class Jobs {
     } catch (error) {
       notPlaced(error);
     }
+  }
+
+  /** Its timeout counts from now. See `timedSince`. */
+  #time(job: Job): void {
+    const { timeLeft } = job.task;
+    job.deadline?.cancel();
+    if (timeLeft !== undefined) job.deadline = this.clock.after(timeLeft, () => this.kills.end(job, expired));
   }
 
   /**
@@ -222,6 +228,7 @@ export class Jobs {
     this.backpressure.pauseIfFull(job);
     if (job.began === undefined) this.#polling?.began();
     job.began = this.clock.now();
+    if (isQueuedPart(task.shard)) this.#time(job);
     if (this.port.followsJobs())
       this.port.note('start', { ref: task.ref, job: entry.name, pid: executor.pid, ...traced(task) });
     this.history.started(job);

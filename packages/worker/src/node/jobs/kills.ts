@@ -2,7 +2,7 @@ import type { ErrorCode, Kill } from '@muster/rexi';
 import { formatRef } from '@muster/rexi';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
-import { hasBegun } from './job.ts';
+import { hasBegun, timedSince } from './job.ts';
 import type { Jobs } from './jobs.ts';
 import { killExecutor } from './stopping.ts';
 
@@ -157,6 +157,6 @@ function gone(job: Job): Promise<void> {
 }
 
 /** Whether the job's timeout has expired. Its coordinator may notice that first, and then kills without a reason. */
-function isOverdue({ task: { timeLeft = Infinity }, since }: Job, now: number): boolean {
-  return now - since >= timeLeft - maxCastDelay;
+function isOverdue(job: Job, now: number): boolean {
+  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity) - maxCastDelay;
 }
