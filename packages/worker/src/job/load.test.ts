@@ -24,6 +24,11 @@ describe('loading a jobs module', () => {
     ]);
   });
 
+  it('refuses one queue under two names, which would share its inbox', () => {
+    const files = { ...actor({ init: () => 0, handlers: { bare } }), [Symbol.for('muster.queue')]: () => undefined };
+    expect(() => loadJobs({ files, uploads: files })).toThrow('"files" and "uploads" are the same queue');
+  });
+
   it('runs a job that limits its process in its own executor, and refuses to share that', () => {
     async function* run(): AsyncGenerator<number> {
       yield 1;

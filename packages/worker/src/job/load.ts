@@ -49,7 +49,13 @@ const maxNameBytes = 128;
 export function loadJobs(namespace: object, files?: Place['files']): ReadonlyMap<string, LoadedJob> {
   const table = new Map<string, LoadedJob>();
   const exports = exportsOf(namespace);
-  for (const [name, exported] of exports) if (isQueue(exported)) exported[queueMark](name, namesOfJobs(exports));
+  for (const [name, exported] of exports) {
+    if (!isQueue(exported)) continue;
+    const [first] = exports.find(([, other]) => other === exported) ?? [];
+    if (first !== name)
+      throw bad(`"${first}" and "${name}" are the same queue, which can have only one name; call queue() for each.`);
+    exported[queueMark](name, namesOfJobs(exports));
+  }
   for (const [name, exported] of exports) {
     for (const described of describe(name, exported, files)) {
       if (table.has(described.name)) throw bad(`Two jobs have the name "${described.name}"; rename one.`);
