@@ -242,6 +242,17 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
     await expect(rig.queue.add('a', 1, { transaction: new pg.Pool() })).rejects.toThrow('not the pool');
   });
 
+  it("is refused for TypeORM's data source and its own manager, which are pools too", async () => {
+    const rig = await newRig(false);
+    const query = (): Promise<void> => Promise.resolve();
+    const source = { query, createQueryRunner: () => undefined };
+    const manager = { query, '@instanceof': Symbol.for('EntityManager') };
+    for (const transaction of [source, manager])
+      await expect(rig.queue.add('a', 1, { transaction })).rejects.toThrow('not the pool');
+    const transaction = { ...manager, queryRunner: {} };
+    await expect(rig.queue.add('a', 1, { transaction })).resolves.toMatchObject({ isNew: true });
+  });
+
   it('needs only the documented permissions in its service', async () => {
     const rig = await newRig();
     await sql(

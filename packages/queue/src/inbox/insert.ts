@@ -8,9 +8,16 @@ export interface Transaction {
   query(text: string, values: unknown[]): PromiseLike<unknown>;
 }
 
+/** A pool would commit the job at once, on whichever connection is free. TypeORM has two: its data source, and a manager outside of a transaction. */
+function isPool(value: object): boolean {
+  const isManager = Reflect.get(value, '@instanceof') === Symbol.for('EntityManager');
+  return isManager
+    ? Reflect.get(value, 'queryRunner') === undefined
+    : 'idleCount' in value || 'createQueryRunner' in value;
+}
+
 export const aTransaction: Rule = {
-  // A pool would commit the job at once, on whichever connection is free.
-  holds: (value) => isObject(value) && typeof (value as Transaction).query === 'function' && !('idleCount' in value),
+  holds: (value) => isObject(value) && typeof (value as Transaction).query === 'function' && !isPool(value),
   is: 'the client of pg on which the transaction has begun, as from pool.connect(), and not the pool',
 };
 
