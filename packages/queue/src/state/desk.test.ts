@@ -362,6 +362,17 @@ describe('A second job of a unique name', () => {
     expect(await runner.workOff()).toEqual([2]);
   });
 
+  it('counts as delayed behind another, until it is due', async () => {
+    const bench = new Bench();
+    const unique = { name: 'u', second: 'after' } as const;
+    await bench.add('a', 1, { unique });
+    await bench.runner().take();
+    await bench.add('a', 2, { unique, delay: 1_000 });
+    expect(await bench.queue.stats()).toMatchObject({ running: 1, waiting: 0, delayed: 1 });
+    bench.clock.advance(1_000);
+    expect(await bench.queue.stats()).toMatchObject({ running: 1, waiting: 1, delayed: 0 });
+  });
+
   it.each([
     ['after', [1, 3]],
     ['replace', [2, 4]],

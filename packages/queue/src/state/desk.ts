@@ -163,9 +163,13 @@ export class Desk {
     const { table, lineup, settings, dueAt } = this.#core;
     const { open, completed, failed, running, cancelled, isPaused } = table;
     const present = this.#runners.present(now);
+    let { delayed } = lineup;
+    // Those behind another of their unique name are not in the lineup.
+    for (const jobs of table.uniques.values())
+      if (jobs.length > 1) delayed += jobs.slice(1).filter(({ runAt }) => runAt > now.wall).length;
     return {
-      waiting: open.size - running - lineup.delayed,
-      delayed: lineup.delayed,
+      waiting: open.size - running - delayed,
+      delayed,
       running,
       completed: completed.size - cancelled,
       failed: failed.size,
