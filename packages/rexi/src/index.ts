@@ -92,6 +92,19 @@ export type {
 } from './message/observations.ts';
 export { fitting } from './fitting.ts';
 export { plainCopy } from './reduction/keep.ts';
+export { kindOfMeasure } from './reduction/measures.ts';
+export {
+  comparatorOf,
+  hasNullsFirst,
+  isOrdered,
+  isSameValue,
+  kindOf,
+  listComparatorOf,
+  numberIn,
+} from './reduction/order.ts';
+export type { Collation, SortField, Sorting } from './reduction/order.ts';
+export { isRelation, selected } from './reduction/selection.ts';
+export type { Selection } from './reduction/selection.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,

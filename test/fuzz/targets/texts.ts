@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { positionOf, bookmarkOf } from '../../../packages/coordinator/src/request/bookmark.ts';
+import { bookmarkIn } from '../../../packages/coordinator/src/request/kept-bookmark.ts';
 import type { Bookmark } from '../../../packages/coordinator/src/contract/results.ts';
 import { checkRequest } from '../../../packages/coordinator/src/contract/check-options.ts';
 import type { PartSpec } from '../../../packages/coordinator/src/placement/placement.ts';
@@ -57,10 +58,11 @@ const part = { shard: 1, value: codec.pack({ range: [0, 99] }) } as unknown as P
 
 /** Bookmarks come back from browsers, as JSON. */
 function checkBookmark(text: string): void {
-  const startAfter = attempt(SyntaxError, () => JSON.parse(text) as Bookmark);
-  if (startAfter === rejected) return;
+  const given = attempt(SyntaxError, () => JSON.parse(text) as Bookmark);
+  if (given === rejected) return;
   attempt(ClusterError, () => {
-    checkRequest('stream', 'job', { startAfter });
+    checkRequest('stream', 'job', { startAfter: given });
+    const startAfter = bookmarkIn(given, 'job', { readingCodec: codec, pageKey: () => Buffer.alloc(64) });
     positionOf(part, startAfter, codec);
     bookmarkOf(new Map([[{ spec: part } as never, undefined]]), startAfter, codec);
   });

@@ -13,7 +13,8 @@ import {
   oneOf,
   shown,
 } from '@muster/base';
-import { isCorrelationId, isTraceparent, isTracestate, valueLimits } from '@muster/rexi';
+import type { SortField } from '@muster/rexi';
+import { isCorrelationId, isOrdered, isRelation, isTraceparent, isTracestate, valueLimits } from '@muster/rexi';
 import type {
   ActorCallOptions,
   ActorStreamOptions,
@@ -98,18 +99,19 @@ const target = { ...request, shard, node: aText, key, prefer };
 const call: Rules<CallOptions> = { ...target, result };
 const startAfter: Rule = {
   holds: (value) =>
-    isObject(value) &&
-    // A bookmark without a version has version 1.
-    [undefined, 1].includes((value as { readonly version?: number }).version) &&
-    'parts' in value &&
-    Array.isArray(value.parts) &&
-    Array.from(value.parts).every(
-      (part) =>
-        isObject(part) &&
-        'after' in part &&
-        (!('range' in part) || part.range === undefined || Array.isArray(part.range)),
-    ),
-  is: 'the bookmark of an earlier stream with version 1; this version of Muster cannot read others',
+    typeof value === 'string' ||
+    (isObject(value) &&
+      // A bookmark without a version has version 1.
+      [undefined, 1].includes((value as { readonly version?: number }).version) &&
+      'parts' in value &&
+      Array.isArray(value.parts) &&
+      Array.from(value.parts).every(
+        (part) =>
+          isObject(part) &&
+          ('after' in part || ('packed' in part && typeof part.packed === 'string')) &&
+          (!('range' in part) || part.range === undefined || Array.isArray(part.range)),
+      )),
+  is: 'the page token or the bookmark of an earlier stream with version 1; this version of Muster cannot read others',
 };
 const stream: Rules<StreamOptions> = { ...target, limit, startAfter };
 const idempotencyKey: Rule = {
@@ -162,8 +164,30 @@ const quorum: Rules<QuorumOptions<unknown>> = {
 const all: Rules<AllOptions> = { ...request, prefer, over: parts.over, parts: parts.parts, partial: aSwitch, limit };
 const broadcast: Rules<BroadcastOptions> = { ...request, partial: aSwitch };
 const fold: Rules<FoldOptions<unknown, unknown>> = { ...parts, initial: anything, reduce: aFunction };
+const isGroupField = (value: unknown): boolean => typeof value === 'string' || anInteger(0).holds(value);
+const groupField: Rule = { holds: isGroupField, is: 'the name of a measure, or the index of an element of the key' };
+const isCondition = (value: unknown): boolean =>
+  Array.isArray(value) &&
+  value.length === 3 &&
+  isGroupField(value[0]) &&
+  isRelation(value[1]) &&
+  value[2] !== undefined &&
+  isOrdered(value[2]) &&
+  (value[2] !== null || value[1] === '=' || value[1] === '!=');
+const areFields = (value: unknown, field: Rule): boolean =>
+  Array.isArray(value) &&
+  Array.from(value).every((each) => field.holds(isObject(each) && 'field' in each ? each.field : each));
 const groups: Rules<GroupsOptions> = {
   ...parts,
+  where: {
+    holds: (value) => Array.isArray(value) && Array.from(value).every(isCondition),
+    is: "a list of conditions [measure or index in the key, relation, value], e.g. [['rows', '>', 300]], with the relations =, !=, <, <=, > and >=, and only the first two for null",
+  },
+  orderBy: {
+    holds: (value) => areFields(value, groupField),
+    is: "a list of measures and indexes in the key, e.g. [{ field: 'rows', direction: 'desc' }, 0]",
+  },
+  limit,
   groupLevel: countOf('elements of the key', 0),
   maxGroups: countOf('groups', 1),
   combine: {
@@ -173,8 +197,8 @@ const groups: Rules<GroupsOptions> = {
 };
 const mergeBy: Rules<MergeBy<unknown>> = {
   by: {
-    holds: aText.holds,
-    is: 'the name of the field to order by; for a custom order use merge.compare, and omit both if the rows themselves are the keys',
+    holds: (value) => aText.holds(value) || (areFields(value, aText) && (value as unknown[]).length > 0),
+    is: "the name of the field to order by, or a list like ['day', { field: 'price', direction: 'desc' }]; for a custom order use merge.compare, and omit both if the rows themselves are the keys",
   },
   compare: {
     holds: (value) => typeof value === 'function' || ['codepoint', 'locale', 'number'].includes(value as string),
@@ -182,6 +206,14 @@ const mergeBy: Rules<MergeBy<unknown>> = {
   },
   locale: { holds: isLocale, is: 'a language tag, e.g. "de" or "sv-SE"' },
   direction: oneOf('asc', 'desc'),
+  nulls: oneOf('first', 'last'),
+};
+const sortField: Rules<SortField> = {
+  field: anything,
+  direction: mergeBy.direction,
+  nulls: mergeBy.nulls,
+  compare: oneOf('codepoint', 'locale', 'number'),
+  locale: mergeBy.locale,
 };
 const merge: Rules<MergeOptions<unknown>> = { ...unordered, ...mergeBy };
 
@@ -223,13 +255,32 @@ export function checkRequest(kind: RequestKind, job: string, options: object): v
   checkTarget(job, given);
   checkResult(job, given, of);
   checkMerge(job, given, of);
+  if (kind === 'reduce') checkFields(job, (options as GroupsOptions).orderBy, { of, within: 'orderBy' });
+}
+
+/** `compare`: that of fields without their own. */
+function checkFields(
+  job: string,
+  fields: unknown,
+  { of, within }: { of: string; within: string },
+  compare?: unknown,
+): void {
+  if (!Array.isArray(fields)) return;
+  for (const [at, each] of (fields as (string | SortField)[]).entries()) {
+    if (typeof each !== 'object') continue;
+    checkOptions(each, sortField, { of, within: `${within}[${at}].`, context: { job } });
+    if (each.locale !== undefined && (each.compare ?? compare) !== 'locale')
+      throw badOptions(job, `${within}[${at}].locale requires compare: 'locale'.`);
+  }
 }
 
 function checkMerge(job: string, { merge: order }: ScatterOptions<never>, of: string): void {
   if (order === undefined) return;
   checkOptions(order, mergeBy, { of, within: 'merge.', context: { job } });
-  if (order.by !== undefined && typeof order.compare === 'function')
-    throw badOptions(job, 'merge.by cannot be combined with a function as merge.compare; remove one of them.');
+  checkFields(job, order.by, { of, within: 'merge.by' }, order.compare);
+  for (const name of ['by', 'nulls'] as const)
+    if (order[name] !== undefined && typeof order.compare === 'function')
+      throw badOptions(job, `merge.${name} cannot be combined with a function as merge.compare; remove one of them.`);
   if (order.locale !== undefined && order.compare !== 'locale')
     throw badOptions(job, "merge.locale requires merge.compare: 'locale'.");
 }

@@ -1,4 +1,5 @@
 import type { ErrorCode, Trace } from '@muster/base';
+import type { Selection, SortField, Sorting } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 
@@ -201,8 +202,8 @@ export type StreamOptions = RequestOptions &
   Preferring & {
     /** Stops the job after so many rows. Default: none. */
     readonly limit?: number;
-    /** Continues after the rows of an earlier request: its `rows.bookmark`. The job must be declared `resumable`. */
-    readonly startAfter?: Bookmark;
+    /** Continues after the rows of an earlier request: its `rows.bookmark` or `rows.pageToken()`. The job must be declared `resumable`. */
+    readonly startAfter?: Bookmark | string | undefined;
   };
 
 /** Options of a call to an actor: those of any call, except the target. */
@@ -221,36 +222,27 @@ export type ActorStreamOptions = RequestOptions & Pick<StreamOptions, 'limit'>;
 /** Compares two rows, or their keys. Negative: `a` comes first. */
 export type Compare<T> = (a: T, b: T) => number;
 
-/** How the keys of a merge are compared. */
-export type Collation = 'codepoint' | 'locale' | 'number';
+export type { Collation } from '@muster/rexi';
 
 /** Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. */
-export type MergeBy<T> = {
-  /** Default `asc`. */
-  readonly direction?: 'asc' | 'desc';
-} & (
-  | {
-      /** The field to order by. Absent: the rows themselves are the keys. */
-      readonly by?: keyof T & string;
-      /**
-       * How keys are compared. `codepoint`: strings by Unicode code point, the order of their UTF-8 bytes. `locale`:
-       * strings by the rules of `locale`. `number`: numbers and numeric strings by value. Default: numbers and dates by
-       * value, strings by UTF-16 code unit.
-       */
-      readonly compare?: Collation;
-      /**
-       * A BCP 47 language tag for `compare: 'locale'`. Default `en`. All nodes that sort rows must have the same ICU
-       * version.
-       */
-      readonly locale?: string;
-    }
-  | {
-      /** A comparison function. */
-      readonly compare: Compare<T>;
-      readonly by?: never;
-      readonly locale?: never;
-    }
-);
+export type MergeBy<T> = Pick<Sorting, 'direction'> &
+  (
+    | (Omit<Sorting, 'direction'> & {
+        /**
+         * The field to order by, or several. The other options are the defaults of each. Absent: the rows themselves are the keys.
+         * @example
+         * cluster.jobs.offers.merge(undefined, { by: [{ field: 'price', direction: 'desc', nulls: 'first' }, 'id'] });
+         */
+        readonly by?: (keyof T & string) | readonly ((keyof T & string) | SortField<keyof T & string>)[];
+      })
+    | {
+        /** A comparison function. */
+        readonly compare: Compare<T>;
+        readonly by?: never;
+        readonly nulls?: never;
+        readonly locale?: never;
+      }
+  );
 
 /**
  * Options of `scatter`.
@@ -268,8 +260,8 @@ export interface ScatterOptions<Row> extends RequestOptions, Preferring, Scatter
   readonly limit?: number;
   /** Leaves out so many rows first. Default: none. */
   readonly skip?: number;
-  /** Continues after the rows of an earlier request: its `rows.bookmark`. The job must be declared `resumable`. */
-  readonly startAfter?: Bookmark;
+  /** Continues after the rows of an earlier request: its `rows.bookmark` or `rows.pageToken()`. The job must be declared `resumable`. */
+  readonly startAfter?: Bookmark | string | undefined;
   /** Asks all replicas of a shard at once and keeps the first that is ready. Default: one after the other. */
   readonly race?: boolean;
   /**
@@ -310,7 +302,8 @@ export interface FoldOptions<Row, Result> extends ReducedParts {
  * @example
  * await cluster.jobs.byCountry.reduce(undefined, { groupLevel: 1 });
  */
-export interface GroupsOptions<Results = Readonly<Record<string, unknown>>> extends ReducedParts {
+export interface GroupsOptions<Results = Readonly<Record<string, unknown>>>
+  extends ReducedParts, Selection<keyof Results & string> {
   /** How many elements of the key make a group: 1 of `[continent, country]` groups by continent, 0 puts all rows together. Default: all. */
   readonly groupLevel?: number;
   /** The most groups that are held here; with more, the request fails with `limit`. Default 100,000. */

@@ -64,12 +64,12 @@ export interface Position {
   readonly shard: number | string | undefined;
   /** The shard's range. It identifies the part if the shard was split meanwhile. */
   readonly range?: readonly [unknown, unknown] | undefined;
-  /** The last delivered row. */
+  /** The last delivered row. If JSON would change it, copies of the position have it only in packed form. */
   readonly after: unknown;
 }
 
 /**
- * Where a request resumes: after the last delivered row of each part. It is plain data and can be stored as JSON. The
+ * Where a request resumes: after the last delivered row of each part. It is plain data and can be stored as JSON, whatever values the rows have. The
  * new request may reach other replicas, and shards may have been split meanwhile.
  */
 export interface Bookmark {

@@ -1,4 +1,5 @@
 import { ClusterError } from '@muster/base';
+import { hkdfSync } from 'node:crypto';
 import type { Ask, Constants, Message, RefHook } from '@muster/rexi';
 import { CallerContext, constants as tableOf, newIdentity, ValueCodec } from '@muster/rexi';
 import type { Resolver } from '@muster/store';
@@ -111,6 +112,11 @@ export class Coordinator {
     this.placement = new Placement(shardMap(options.shards), this.codec, () => this.current().members);
     this.incarnation = this.#begin();
     this.discovery = source && this.#discover(source);
+  }
+
+  /** The key of page tokens. All services of a cluster have the same. */
+  pageKey(): Buffer {
+    return Buffer.from(hkdfSync('sha256', this.#secret, '', 'muster page token', 64));
   }
 
   /** The running incarnation. If the last one was declared dead, the next one begins. @throws ClusterError `closed` */

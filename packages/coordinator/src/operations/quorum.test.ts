@@ -59,6 +59,16 @@ describe('A quorum', () => {
     expect(resultOf(state)).toMatchObject({ value: { at: 'a' }, agreed: 2, differing: [] });
   });
 
+  it.each([
+    [{ n: 0, id: Buffer.of(1) }, { id: Uint8Array.of(1), n: -0 }, 'agreed'],
+    [2n ** 62n, 2n ** 62n + 1n, 'impossible'],
+    [[1], [1n], 'impossible'],
+    [{ at: null }, { at: undefined }, 'impossible'],
+  ])('of %o and %o is %s, by the equality of groups', (a, b, decided) => {
+    const [state] = addOutcome(quorumOf<unknown>(2, 2), { shard: 's', node: 'a', value: a }, (value) => value);
+    expect(addOutcome(state, { shard: 's', node: 'b', value: b }, (value) => value)[1]).toBe(decided);
+  });
+
   it('takes invalid dates for equal, in any place', () => {
     let state = quorumOf<{ at: Date[] }>(2, 2);
     let decided: string | undefined;

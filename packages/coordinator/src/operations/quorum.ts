@@ -1,5 +1,4 @@
-import { isDeepStrictEqual, types } from 'node:util';
-import { serialize } from 'node:v8';
+import { isSameValue } from '@muster/rexi';
 import type { MissingPart, PartOutcome, PartReply, QuorumResult } from '../contract/results.ts';
 
 /** Equal replies, in order of arrival. */
@@ -45,36 +44,12 @@ function addReply<Value>(
   digestOf: (value: Value) => unknown,
 ): QuorumState<Value> {
   const digest = digestOf(reply.value);
-  const at = state.groups.findIndex((group) => isSame(group.digest, digest));
+  const at = state.groups.findIndex((group) => isSameValue(group.digest, digest));
   const group = state.groups[at];
   if (group === undefined) return { ...state, groups: [...state.groups, { digest, replies: [reply] }] };
   const groups = [...state.groups];
   groups[at] = { digest, replies: [...group.replies, reply] };
   return { ...state, groups };
-}
-
-/** Before Node 24, no invalid date equals another one. */
-function isSame(one: unknown, other: unknown): boolean {
-  if (isDeepStrictEqual(one, other)) return true;
-  try {
-    // The bytes of equal values may differ, since they show how V8 holds a list or a NaN. So they only come last.
-    return isDeepStrictEqual(comparable(one), comparable(other)) || serialize(one).equals(serialize(other));
-  } catch {
-    return false; // There is something that only our own codec can pack.
-  }
-}
-
-const invalidDate = Symbol('an invalid date');
-
-/** A copy in which all invalid dates are one value. */
-function comparable(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) return value;
-  if (types.isDate(value)) return Number.isNaN(value.getTime()) ? invalidDate : value;
-  if (Array.isArray(value)) return value.map(comparable);
-  if (value instanceof Set) return new Set([...value].map(comparable));
-  if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, comparable(item)]));
-  if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, comparable(item)]));
 }
 
 function addMissing<Value>(state: QuorumState<Value>, missing: MissingPart): QuorumState<Value> {

@@ -1,6 +1,8 @@
 import { ClusterError, isObject } from '@muster/base';
+import type { Selection } from '@muster/rexi';
+import { kindOfMeasure, selected } from '@muster/rexi';
 import type { GroupPart } from '@muster/rexi/reduction';
-import { combinerOf, compareOrdered, isMeasure, resultOf, textOf } from '@muster/rexi/reduction';
+import { combinerOf, isMeasure, textOf } from '@muster/rexi/reduction';
 import { checkFold, checkRequest } from '../contract/check-options.ts';
 import type { FoldOptions, GroupsOptions, ScatterOptions } from '../contract/options.ts';
 import type { Group } from '../contract/results.ts';
@@ -29,11 +31,11 @@ export function reductionOf(job: string, options: FoldOptions<unknown, unknown> 
     return { reducer: new Fold(initial, reduce), partOptions: {}, scatterOptions };
   }
   checkRequest('reduce', job, options);
-  const { groupLevel, maxGroups, combine, ...scatterOptions } = options;
+  const { groupLevel, maxGroups, combine, where = [], orderBy = [], limit = Infinity, ...scatterOptions } = options;
   const held = { ...(maxGroups && { maxGroups }), ...(combine && { combine }) };
   const partBuffer = new GroupBuffer(() => new Groups(job, held), maxGroups);
   return {
-    reducer: new Groups(job, held),
+    reducer: new Groups(job, held, { where, orderBy, limit }),
     partBuffer,
     partOptions: groupLevel === undefined ? {} : { groupLevel },
     scatterOptions,
@@ -68,11 +70,14 @@ export class Groups implements Reducer<Group[]> {
   readonly #job: string;
   readonly #maxGroups: number;
   readonly #combine: Readonly<Record<string, unknown>>;
+  readonly #selection: Selection;
 
   constructor(
     job: string,
     { combine = {}, maxGroups = defaultMaxGroups }: Pick<GroupsOptions, 'combine' | 'maxGroups'>,
+    selection: Selection = {},
   ) {
+    this.#selection = selection;
     this.#job = job;
     this.#maxGroups = maxGroups;
     this.#combine = combine;
@@ -99,19 +104,15 @@ export class Groups implements Reducer<Group[]> {
     return [...this.#groups.values()];
   }
 
-  /** The groups, sorted by key. */
+  /** The selected groups, in their order. @throws ClusterError `bad_options` if the selection does not fit them. */
   get value(): Group[] {
-    const groups = [...this.#groups.values()].sort((a, b) => compareOrdered(a.key, b.key));
-    return groups.map(({ key, of }) => {
-      const results = Object.entries(of).map(([name, partial]) => [name, resultOf(partial)]);
-      return { key, value: Object.fromEntries(results) as Record<string, unknown> };
-    });
+    return selected(this.#groups.values(), this.#selection);
   }
 
   #combined(a: GroupPart, b: GroupPart): GroupPart {
     const of = Object.entries(a.of).map(([name, one]) => {
       const other = b.of[name];
-      if (other?.is !== one.is)
+      if (other === undefined || kindOfMeasure(other.is) !== kindOfMeasure(one.is))
         throw this.#invalid(
           `"${name}" is measured as ${one.is} at one node and as ${other?.is ?? 'nothing'} at another; deploy the same job to all nodes.`,
         );

@@ -2,6 +2,7 @@ import { checkRequest } from '../contract/check-options.ts';
 import type { CoverOptions, FoldOptions, GroupsOptions, ScatterOptions, StreamOptions } from '../contract/options.ts';
 import type { Coordinator } from '../hub/coordinator.ts';
 import { valueWith } from '../request/bookmark.ts';
+import { bookmarkIn } from '../request/kept-bookmark.ts';
 import type { RequestSpec, RequestTarget } from '../request/request-spec.ts';
 import { explainNeedsStream } from '../request/request-spec.ts';
 import { Request, startRequest } from '../request/request.ts';
@@ -26,8 +27,9 @@ export function scatter<Row>(
   options: ScatterOptions<Row>,
 ): RowStream<Row> {
   checkRequest('scatter', job, options);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator);
   const parts = coordinator.placement.of(options);
-  return scatterOver(coordinator, job, args, options, { parts });
+  return scatterOver(coordinator, job, args, options, { parts, startAfter });
 }
 
 function scatterOver<Row>(
@@ -35,9 +37,9 @@ function scatterOver<Row>(
   job: string,
   args: unknown,
   options: ScatterOptions<Row>,
-  { parts, partBuffer }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer'>,
+  { parts, partBuffer, startAfter }: Pick<RequestSpec<Row>, 'parts' | 'partBuffer' | 'startAfter'>,
 ): RowStream<Row> {
-  const { merge: mergeBy, race, partial, limit = Infinity, skip, startAfter } = options;
+  const { merge: mergeBy, race, partial, limit = Infinity, skip } = options;
   const { readingCodec } = coordinator;
   const copy = (row: Row): Row => readingCodec.unpack(readingCodec.pack(row)) as Row;
   const order = (): RowOrder<Row> | undefined => mergeBy && new RowOrder(mergeBy, job, copy);
@@ -45,7 +47,7 @@ function scatterOver<Row>(
   const first = startRequest(coordinator, job, args, options, { ...overrides, isFirstTry: true });
   const began = coordinator.current().clock.now();
   // The nodes say whether the job gives values or rows. If it turns out to give rows after all, it is asked again for those.
-  return new RowStream(first, () => {
+  const askAgain = (): Request<Row> => {
     const incarnation = coordinator.current();
     const again = new Request(
       incarnation,
@@ -54,7 +56,8 @@ function scatterOver<Row>(
     );
     if (incarnation.clock.now() - began >= first.spec.timeout) again.expire();
     return again;
-  });
+  };
+  return new RowStream(first, askAgain, coordinator);
 }
 
 /** A scatter over all shards of a ring, of which some answer, so that each key is covered once. */
@@ -65,9 +68,10 @@ export function cover<Row>(
   options: CoverOptions<Row>,
 ): RowStream<Row> {
   checkRequest('cover', job, options);
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator);
   const { exclusive = false, race = !exclusive } = options;
   const parts = coordinator.placement.overlapping(options.prefer);
-  return scatterOver(coordinator, job, args, { ...options, race }, { parts });
+  return scatterOver(coordinator, job, args, { ...options, race }, { parts, startAfter });
 }
 
 /** A scatter whose rows are combined into one value. */
@@ -102,7 +106,8 @@ export function stream<Row>(
   options: StreamOptions,
 ): RowStream<Row> {
   checkRequest('stream', job, options);
-  return streamAt(coordinator, job, args, options, { parts: [coordinator.placement.single(options)] });
+  const startAfter = bookmarkIn(options.startAfter, job, coordinator);
+  return streamAt(coordinator, job, args, options, { parts: [coordinator.placement.single(options)], startAfter });
 }
 
 /** A stream whose options were checked and whose target is known. */
@@ -111,9 +116,9 @@ export function streamAt<Row>(
   job: string,
   args: unknown,
   options: StreamOptions,
-  { parts, after }: RequestTarget,
+  { parts, after, startAfter }: RequestTarget & Pick<RequestSpec<Row>, 'startAfter'>,
 ): RowStream<Row> {
-  const { limit = Infinity, startAfter } = options;
+  const { limit = Infinity } = options;
   const overrides = { parts, after, stream: true, single: true, limit, startAfter };
-  return new RowStream(startRequest<Row>(coordinator, job, args, options, overrides));
+  return new RowStream(startRequest<Row>(coordinator, job, args, options, overrides), undefined, coordinator);
 }

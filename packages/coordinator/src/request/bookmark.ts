@@ -4,6 +4,7 @@ import { repack } from '@muster/store';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
 import type { PartSpec } from '../placement/placement.ts';
+import { keepable } from './kept-bookmark.ts';
 import type { Mark, Part } from './part.ts';
 
 /** The part's value for its job, with the row to resume after. */
@@ -40,7 +41,8 @@ export function bookmarkOf(
     return [{ shard: spec.shard, ...(range && { range }), after: position.after }];
   });
   const asked = [...marks.keys()].map(({ spec }) => ({ shard: spec.shard, range: rangeOf(spec, codec) }));
-  return { parts: [...parts, ...(startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked))] };
+  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked));
+  return { parts: [...parts, ...others].map((position) => keepable(position, codec)) };
 }
 
 /** The remainder of a position that no asked part covers: missing ranges, and shards that the request did not ask. */

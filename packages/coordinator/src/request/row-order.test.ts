@@ -30,10 +30,20 @@ describe('An ordered merge', () => {
     ],
     ['with a row without the field', [{ n: 1 }, { m: 2 }], by, /a row has no "n"/],
     ['with rows that are no objects', [1, 2], by, /a row has no "n"/],
-    ['with a null field', rows(null), by, /"n" is null/],
+    ['with null at the other end', rows(1, null), by, /null came after 1 \(nulls: 'first' or 'last'/],
     ['with numbers and strings', rows(1, '2'), by, /"n" is "2", after keys of the type number/],
     ['with a field that is no number', rows(Number.NaN), by, /"n" is NaN/],
-    ['with a field that cannot be ordered', rows({ a: 1 }), by, /"n" is an object/],
+    ['with a field that cannot be ordered', rows({ a: Number.NaN }), by, /"n" is an object/],
+    ['with objects and no field', rows(1), {}, /`by` names no field/],
+    [
+      'with a second field that descends',
+      [
+        { n: 1, m: 2 },
+        { n: 1, m: 1 },
+      ],
+      { by: ['n', 'm'] },
+      /of "n", then in ascending order of "m", but 1, 1 came after 1, 2/,
+    ],
   ])('%s fails and names the job, the shard and the wrong key', async (_which, said, merge, says) => {
     const { world, cluster } = await up(['w1'], { shards: [{ id: 's', nodes: ['w1'] }] });
     const read = cluster.scatter('says', said, { merge: merge as MergeBy<unknown> }).toArray();

@@ -1,29 +1,47 @@
 import { ClusterError, shown } from '@muster/base';
-import { CallerContext } from '@muster/rexi';
-import { types } from 'node:util';
-import type { Collation, Compare, MergeBy } from '../contract/options.ts';
+import type { Collation, SortField } from '@muster/rexi';
+import {
+  CallerContext,
+  comparatorOf,
+  hasNullsFirst,
+  isOrdered,
+  kindOf,
+  listComparatorOf,
+  numberIn,
+  plainCopy,
+} from '@muster/rexi';
+import type { Compare, MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 
-/** The order of a merge. Checks that each part keeps it, because the result would be wrong otherwise. */
+/** Without a name, it is the row itself. */
+type Field = SortField<string | undefined>;
+
+/**
+ * The order of a merge. Checks that each part keeps it, because the result would be wrong otherwise. The key of a row is the value of
+ * its field, or a list of those of several fields.
+ */
 export class RowOrder<T> implements KeyOrder<unknown> {
   readonly measure: (key: unknown) => number;
   /** Compares the keys of two rows. */
   readonly compare: Compare<unknown>;
-  readonly #merge: MergeBy<T>;
+  readonly #fields: readonly [Field, ...Field[]];
+  readonly #isCustom: boolean;
   readonly #job: string;
   readonly #copy: (row: T) => T;
   readonly #context: CallerContext | undefined;
-  /** The type of the first key. Keys of different types cannot be compared. */
-  #kind: string | undefined;
+  /** The type of the first value of each field. Different types in one field are a mistake, such as 1 and '2'. */
+  readonly #kinds: (string | undefined)[] = [];
 
   /** `copy` returns a deep copy of a row. A custom comparison needs one. */
   constructor(merge: MergeBy<T>, job: string, copy: (row: T) => T) {
-    this.measure = measurer(merge);
+    this.#fields = fieldsOf(merge);
+    this.#isCustom = typeof merge.compare === 'function';
+    const measure = this.#isCustom ? () => 0 : measurer(this.#fields[0]);
+    this.measure = this.#fields.length === 1 ? measure : (key) => measure((key as unknown[])[0]);
     this.compare = comparator(merge);
-    this.#merge = merge;
     this.#job = job;
     this.#copy = copy;
-    this.#context = typeof merge.compare === 'function' ? new CallerContext() : undefined;
+    this.#context = this.#isCustom ? new CallerContext() : undefined;
   }
 
   /** Runs code that compares rows. A custom comparison runs in the async context in which the request was made. */
@@ -31,16 +49,18 @@ export class RowOrder<T> implements KeyOrder<unknown> {
     return this.#context === undefined ? compare() : this.#context.run(compare);
   }
 
-  /** What these rows are ordered by: a field of each, or the rows themselves. */
+  /** What these rows are ordered by: fields of each, or the rows themselves. */
   keys(rows: readonly T[]): readonly unknown[] {
-    const { by } = this.#merge;
-    return by === undefined ? rows : rows.map((row) => (row as T | null | undefined)?.[by]);
+    const fields = this.#fields;
+    if (fields.length > 1) return rows.map((row) => fields.map(({ field }) => valueIn(row, field as string)));
+    const [{ field }] = fields;
+    return field === undefined ? rows : rows.map((row) => valueIn(row, field));
   }
 
   /** Whether these keys are numbers that are in order by their value. Then only the first one may be a violation. */
   areSortedNumbers(keys: readonly unknown[]): boolean {
-    const { compare, direction } = this.#merge;
-    if (compare !== undefined && compare !== 'number') return false;
+    const [{ compare, direction }] = this.#fields;
+    if (this.#isCustom || (compare !== undefined && compare !== 'number')) return false;
     const sign = direction === 'desc' ? -1 : 1;
     let before = -Infinity;
     for (const key of keys) {
@@ -54,20 +74,31 @@ export class RowOrder<T> implements KeyOrder<unknown> {
   violation(key: unknown, before: unknown, shard: number | string | undefined): ClusterError | undefined {
     const keyProblem = this.#keyProblem(key);
     if (keyProblem === undefined && (before === undefined || this.#isInOrder(before, key))) return undefined;
-    return this.#disorder(keyProblem ?? `${shown(key)} came after ${shown(before)}`, shard);
+    return this.#disorder(keyProblem ?? this.#inversion(key, before), shard);
   }
 
   #isInOrder(before: unknown, key: unknown): boolean {
     return this.measure(before) < this.measure(key) || this.compare(before, key) <= 0;
   }
 
+  #inversion(key: unknown, before: unknown): string {
+    const [late, early] = [key, before].map((each) => (this.#fields.length === 1 ? [each] : each)) as [
+      unknown[],
+      unknown[],
+    ];
+    const found = `${late.map(shown).join(', ')} came after ${early.map(shown).join(', ')}`;
+    const hasNull = !this.#isCustom && [...late, ...early].includes(null);
+    return hasNull ? `${found} (nulls: 'first' or 'last' says where null belongs)` : found;
+  }
+
   #disorder(found: string, shard: number | string | undefined): ClusterError {
-    const { by, direction } = this.#merge;
-    const order = `in ${direction === 'desc' ? 'descending' : 'ascending'} order`;
-    const wanted = `merge needs the rows of each part ${order}${by === undefined ? '' : ` of "${by}"`}`;
+    const orders = this.#fields.map(
+      ({ field, direction }) =>
+        `in ${direction === 'desc' ? 'descending' : 'ascending'} order${field === undefined ? '' : ` of "${field}"`}`,
+    );
     return new ClusterError(
       'bad_options',
-      `${wanted}, but ${found}. Sort them in the job, or merge by the field that they are sorted by.`,
+      `merge needs the rows of each part ${orders.join(', then ')}, but ${found}. Sort them in the job, or merge by the field that they are sorted by.`,
       {
         job: this.#job,
         shard,
@@ -78,37 +109,67 @@ export class RowOrder<T> implements KeyOrder<unknown> {
 
   /** Returns a stand-in for the key of a delivered row, to compare the next one with. The caller may change the row. */
   snapshot(key: unknown): unknown {
-    if (typeof this.#merge.compare === 'function') return this.#copy(key as T);
-    return types.isDate(key) ? structuredClone(key) : key;
+    return this.#isCustom ? this.#copy(key as T) : plainCopy(key);
   }
 
   /** Describes what is wrong with the row's key. Undefined: nothing, or the comparison is custom. */
   #keyProblem(key: unknown): string | undefined {
-    const { by, compare } = this.#merge;
-    if (typeof compare === 'function') return undefined;
-    if (key === undefined) return by === undefined ? 'a row is undefined' : `a row has no "${by}"`;
-    const kind = compare === undefined ? kindOf(key) : collatedKind(key, compare);
-    this.#kind ??= kind;
-    if (kind !== undefined && kind === this.#kind) return undefined;
-    const what = by === undefined ? 'a row' : `"${by}"`;
-    return `${what} is ${shown(key)}${kind === undefined ? ', which cannot be ordered' : `, after keys of the type ${this.#kind}`}`;
+    if (this.#isCustom) return undefined;
+    if (this.#fields.length === 1) return this.#valueProblem(key, 0);
+    let problem: string | undefined;
+    for (let at = 0; at < this.#fields.length; at += 1) problem ??= this.#valueProblem((key as unknown[])[at], at);
+    return problem;
   }
+
+  #valueProblem(value: unknown, at: number): string | undefined {
+    const { field, compare } = this.#fields[at] as Field;
+    if (value === null) return undefined;
+    if (value === undefined) return field === undefined ? 'a row is undefined' : `a row has no "${field}"`;
+    const kind = kindIn(value, compare);
+    if (kind === 'object' && field === undefined) return 'a row is an object, and `by` names no field';
+    const known = (this.#kinds[at] ??= kind);
+    if (kind !== undefined && kind === known) return undefined;
+    const what = field === undefined ? 'a row' : `"${field}"`;
+    return `${what} is ${shown(value)}${kind === undefined ? ', which cannot be ordered' : `, after keys of the type ${known}`}`;
+  }
+}
+
+function valueIn(row: unknown, field: string): unknown {
+  return (row as Readonly<Record<string, unknown>> | null | undefined)?.[field];
+}
+
+/** What the merge itself says is the default of its fields. */
+function fieldsOf<T>(merge: MergeBy<T>): [Field, ...Field[]] {
+  const by = merge.by as string | readonly (string | SortField)[] | undefined;
+  return (typeof by === 'object' ? by : [by]).map((each): Field => {
+    const own: Field = typeof each === 'object' ? each : { field: each };
+    const { field, direction = merge.direction, nulls = merge.nulls, locale = merge.locale } = own;
+    const compare = own.compare ?? (typeof merge.compare === 'function' ? undefined : merge.compare);
+    return { field, direction, nulls, compare, locale };
+  }) as [Field, ...Field[]];
 }
 
 /** Compares the keys of rows. Those of a custom comparison are the rows themselves. */
 export function comparator<T>(merge: MergeBy<T>): Compare<unknown> {
-  const { compare, direction = 'asc' } = merge;
-  const ascending =
-    typeof compare === 'function' ? checked(compare as Compare<unknown>) : keyOrder(compare, merge.locale);
-  return direction === 'asc' ? ascending : (a, b) => ascending(b, a);
+  if (typeof merge.compare === 'function') {
+    const ascending = checked(merge.compare as Compare<unknown>);
+    return merge.direction === 'desc' ? (a, b) => ascending(b, a) : ascending;
+  }
+  const fields = fieldsOf(merge);
+  return fields.length === 1 ? comparatorOf(fields[0]) : (listComparatorOf(fields) as Compare<unknown>);
 }
 
-/** Measures keys that are ordered by value. All others have the same measure. */
-function measurer<T>({ compare, direction }: MergeBy<T>): (key: unknown) => number {
-  const sign = direction === 'desc' ? -1 : 1;
-  if (compare === 'number') return (key) => sign * Number(key);
-  if (compare !== undefined) return () => 0;
-  return (key) => sign * (typeof key === 'number' ? key : typeof key === 'string' ? 0 : Number(key));
+/** Measures values that are ordered like numbers. Rounding makes some of them equal, but never swaps two. All others have the same measure. */
+function measurer(field: Field): (value: unknown) => number {
+  const sign = field.direction === 'desc' ? -1 : 1;
+  const ofNull = hasNullsFirst(field) ? -Infinity : Infinity;
+  if (field.compare === 'number') return (value) => (value === null ? ofNull : sign * Number(value));
+  return (value) => {
+    if (typeof value === 'number') return sign * value;
+    if (typeof value === 'string') return 0;
+    if (value === null) return ofNull;
+    return typeof value !== 'object' || kindOf(value) === 'date' ? sign * Number(value) : 0;
+  };
 }
 
 /** Rejects a comparison that returns a boolean, as `a > b` does. It would silently produce a wrong order. */
@@ -121,47 +182,9 @@ function checked<T>(compare: Compare<T>): Compare<T> {
   };
 }
 
-function keyOrder(compare: Collation | undefined, locale = 'en'): (a: unknown, b: unknown) => number {
-  if (compare === undefined) return order;
-  if (compare === 'number') return (a, b) => order(Number(a), Number(b));
-  if (compare === 'codepoint') return (a, b) => byCodePoint(String(a), String(b));
-  const collator = new Intl.Collator(locale);
-  return (a, b) => collator.compare(String(a), String(b));
-}
-
-/** UTF-16 code units and code points sort differently only above the surrogates (D800 to DFFF). */
-function byCodePoint(a: string, b: string): number {
-  const length = Math.min(a.length, b.length);
-  for (let at = 0; at < length; at += 1) {
-    const [x, y] = [a.charCodeAt(at), b.charCodeAt(at)];
-    if (x !== y) return aboveSurrogates(x) - aboveSurrogates(y);
-  }
-  return a.length - b.length;
-}
-
-/** Surrogates stand for code points above all others. */
-function aboveSurrogates(unit: number): number {
-  return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit;
-}
-
-/** The type of a key in the chosen comparison. Undefined: the comparison does not support it. */
-function collatedKind(key: unknown, compare: Collation): string | undefined {
-  if (compare !== 'number') return typeof key === 'string' ? 'string' : undefined;
-  const isNumber = typeof key === 'number' || typeof key === 'bigint' || (typeof key === 'string' && key.trim() !== '');
-  return isNumber && !Number.isNaN(Number(key)) ? 'number' : undefined;
-}
-
-/** The type of a key. Undefined: keys of this type have no order. */
-function kindOf(key: unknown): string | undefined {
-  if (typeof key === 'number') return Number.isNaN(key) ? undefined : 'number';
-  if (typeof key === 'bigint') return 'number';
-  if (typeof key === 'string') return 'string';
-  if (typeof key === 'boolean') return 'boolean';
-  return types.isDate(key) && !Number.isNaN(Number(key)) ? 'date' : undefined;
-}
-
-function order(a: unknown, b: unknown): number {
-  const x = a as number;
-  const y = b as number;
-  return x < y ? -1 : x > y ? 1 : 0;
+/** The type of a value in the chosen comparison. Undefined: the comparison does not support it. */
+function kindIn(value: unknown, compare: Collation | undefined): string | undefined {
+  if (compare === 'number') return Number.isNaN(numberIn(value) ?? Number.NaN) ? undefined : 'number';
+  if (typeof value === 'string') return 'string';
+  return compare === undefined && isOrdered(value) ? kindOf(value) : undefined;
 }

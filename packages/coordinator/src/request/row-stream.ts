@@ -4,6 +4,8 @@ import type { Bookmark, MissingPart } from '../contract/results.ts';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { GatherStats } from './request-spec.ts';
 import { givesRows } from './exit-error.ts';
+import type { BookmarkKeeper } from './kept-bookmark.ts';
+import { tokenOf } from './kept-bookmark.ts';
 import type { Request } from './request.ts';
 
 /**
@@ -13,12 +15,14 @@ import type { Request } from './request.ts';
  */
 export class RowStream<Row> extends RowReader<Row> {
   readonly #source: RestartableRequest<Row>;
+  readonly #keeper: BookmarkKeeper | undefined;
 
   /** Made by the cluster handle. `again`: the same request for rows, if the job turns out to give some. */
-  constructor(request: Request<Row>, again?: () => Request<Row>) {
+  constructor(request: Request<Row>, again?: () => Request<Row>, keeper?: BookmarkKeeper) {
     const source = new RestartableRequest(request, again);
     super(source);
     this.#source = source;
+    this.#keeper = keeper;
   }
 
   /** Counters of the request so far. */
@@ -42,6 +46,17 @@ export class RowStream<Row> extends RowReader<Row> {
    */
   get bookmark(): Bookmark | undefined {
     return this.#source.request.bookmark(this.unread);
+  }
+
+  /**
+   * The bookmark as a text for a URL, which `startAfter` takes too. It is encrypted with the cluster's secret, so it shows no rows, and is
+   * refused if it was changed. With `fields` it is shorter: jobs then find only those in `ctx.startAfter`. Undefined: there is no bookmark.
+   * @example
+   * const next = `/events?page=${rows.pageToken(['time', 'id'])}`;
+   */
+  pageToken(fields?: readonly string[]): string | undefined {
+    const { bookmark } = this;
+    return bookmark && this.#keeper && tokenOf(bookmark, fields, this.#source.job, this.#keeper);
   }
 }
 

@@ -1,8 +1,11 @@
-import { ClusterError } from '@muster/base';
+import { ClusterError, shown } from '@muster/base';
+import { plainCopy } from './keep.ts';
 import type { Measure, Partial } from './measures.ts';
 import type { KeyPart } from './order.ts';
+import { isOrdered, textOfValue } from './order.ts';
+import { partialOf } from './sent.ts';
 import type { Best } from './top.ts';
-import { piecesOf, rowWeight } from './top.ts';
+import { piecesOf, rowWeight, settled } from './top.ts';
 
 /** The key of a group. Rows with equal keys belong together. Fewer elements make larger groups. */
 export type GroupKey = readonly KeyPart[];
@@ -23,15 +26,17 @@ export interface Grouping<Row, Key extends GroupKey, Results> {
 
 /** @throws ClusterError `bad_options` for an invalid key. */
 export function textOf(key: GroupKey): string {
-  const isKey = Array.isArray(key) && key.every(isKeyPart);
-  if (isKey) return JSON.stringify(key);
+  if (Array.isArray(key) && key.every(isJson)) return JSON.stringify(key);
+  const at = Array.isArray(key) ? key.findIndex((part) => part === undefined || !isOrdered(part)) : undefined;
+  if (at === -1) return textOfValue(key);
   throw new ClusterError(
     'bad_options',
-    'The key of a group must be a list of strings, finite numbers, booleans and null, e.g. [city.country, city.region ?? null].',
+    `The key of a group must be a list of values that can travel, without undefined, NaN and invalid dates, e.g. [city.country, city.region ?? null]; got ${at === undefined ? shown(key) : `${shown(key[at])} at index ${at}`}.`,
   );
 }
 
-function isKeyPart(part: unknown): boolean {
+/** Whether JSON gives the same text as `textOfValue`, which is slower. */
+function isJson(part: unknown): boolean {
   if (typeof part === 'number') return Number.isFinite(part);
   return part === null || typeof part === 'string' || typeof part === 'boolean';
 }
@@ -62,7 +67,8 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
     const key = this.#by(row);
     const text = textOf(key);
     let group = this.#groups.get(text);
-    if (group === undefined) this.#groups.set(text, (group = { key: [...key], states: this.#begin() }));
+    if (group === undefined)
+      this.#groups.set(text, (group = { key: Array.from(key, (part) => plainCopy(part)), states: this.#begin() }));
     const { states } = group;
     for (let at = 0; at < this.#adds.length; at += 1) states[at] = this.#adds[at]?.(states[at], row);
   }
@@ -76,7 +82,7 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
     for (const { key, states } of groups) {
       // The rows of `top` may be too large together. The caller combines any number of parts of a group.
       const further = tops.flatMap((at) => {
-        const [first, ...others] = piecesOf(states[at] as Best, rowWeight / tops.length);
+        const [first, ...others] = piecesOf(settled(states[at] as Best), rowWeight / tops.length);
         states[at] = first;
         return others.map((piece) => Object.assign(this.#begin(), { [at]: piece }));
       });
@@ -88,7 +94,7 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   #partOf(key: GroupKey, states: readonly unknown[]): GroupPart<Key, Results> {
     const of = this.#measures.map(([name, { is, empty }], at) => {
       const state = states[at];
-      return [name, { is, state: state === undefined ? empty : state }];
+      return [name, partialOf(is, state === undefined ? empty : state)];
     });
     return { key, of: Object.fromEntries(of) } as GroupPart<Key, Results>;
   }

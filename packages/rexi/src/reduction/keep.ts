@@ -6,7 +6,7 @@ const maxDepth = 128;
 type Other = (value: object) => object;
 
 /**
- * Copies plain data that must survive the next rows, because the job may reuse its objects. Anything else, e.g. a
+ * Copies plain data and bytes that must survive the next rows, because the job may reuse its objects. Anything else, e.g. a
  * reference to a stored object, stays the same, unless `other` copies it.
  */
 export function plainCopy<Value>(value: Value, other?: Other): Value {
@@ -30,6 +30,13 @@ function levelOf(value: object, copy: (item: unknown) => unknown, other?: Other)
   if (types.isDate(value)) return structuredClone(value);
   if (types.isMap(value)) return new Map([...value].map(([key, item]) => [copy(key), copy(item)]));
   if (types.isSet(value)) return new Set([...value].map(copy));
-  if (prototype !== Object.prototype && prototype !== null) return other ? other(value) : value;
+  if (prototype !== Object.prototype && prototype !== null) return (other ?? bytesCopy)(value);
   return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copy(item)]));
+}
+
+function bytesCopy(value: object): object {
+  // The `slice` of a Buffer shares its bytes.
+  if (Buffer.isBuffer(value)) return Uint8Array.prototype.slice.call(value);
+  if (types.isTypedArray(value)) return value.slice();
+  return types.isArrayBuffer(value) ? value.slice(0) : value;
 }

@@ -83,13 +83,13 @@ describe('A measure', () => {
     [
       'a sum of strings',
       () => sum(() => 'many' as never).add(undefined, 1),
-      /sum needs numbers; a row returned a string/,
+      /sum needs numbers, bigints or decimal texts; a row returned "many"/,
     ],
-    ['stats of NaN', () => stats(() => Number.NaN).add(undefined, 1), /stats needs numbers; a row returned NaN/],
+    ['stats of NaN', () => stats(() => Number.NaN).add(undefined, 1), /stats needs numbers.*; a row returned NaN/],
     [
-      'the minimum of objects',
-      () => min(() => ({}) as never).add(undefined, 1),
-      /min needs strings, .* returned an object/,
+      'the minimum of instances of a class',
+      () => min(() => new URL('a:b')).add(undefined, 1),
+      /min needs values that can travel/,
     ],
     ['the maximum of invalid dates', () => max(() => new Date(Number.NaN)).add(undefined, 1), /max needs/],
     ['the top 0', () => top(0, () => 1), /rows from 1 to 10,000; got 0/],

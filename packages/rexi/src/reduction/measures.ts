@@ -1,37 +1,59 @@
-import { ClusterError, isInteger } from '@muster/base';
+import { ClusterError, isInteger, shown } from '@muster/base';
+import type { Numeric } from './decimal.ts';
 import type { Seen } from './distinct.ts';
 import { countSeen, seen, seenByEither } from './distinct.ts';
-import type { ExactSum } from './exact-sum.ts';
-import { nothing, plus, rounded } from './exact-sum.ts';
+import { nothing, plus } from './exact-sum.ts';
+import type { Frequent, Tally } from './frequent.ts';
+import { frequentOf, tallied, tallyOfBoth } from './frequent.ts';
 import { plainCopy } from './keep.ts';
 import type { Ordered } from './order.ts';
-import { compareOrdered, compareTies, isOrdered, textOfValue } from './order.ts';
+import { compareNumeric, compareOrdered, compareTies, hashedTextOf, isOrdered, numberIn } from './order.ts';
+import type { Sketch } from './quantiles.ts';
+import { quantilesOf, sketched, sketchOf, sketchOfBoth } from './quantiles.ts';
 import type { Best } from './top.ts';
-import { best, bestOf } from './top.ts';
+import { best, bestOf, settled } from './top.ts';
+import type { Total } from './total.ts';
+import { isNarrow, meanOf, squareOf, totalOf, totalOfBoth, valueOfTotal } from './total.ts';
 
-/** Statistics of numbers. */
-export interface Stats {
+/** Statistics of numbers, bigints or decimal texts. */
+export interface Stats<Value = number> {
   readonly count: number;
-  readonly sum: number;
+  readonly sum: Value | 0;
   /** The sum of the squares, for a standard deviation. */
-  readonly sumOfSquares: number;
+  readonly sumOfSquares: Value | 0;
   /** Undefined if there were no numbers. */
-  readonly min: number | undefined;
-  readonly max: number | undefined;
+  readonly min: Value | undefined;
+  readonly max: Value | undefined;
 }
 
-interface StatsState {
+interface Counted {
   readonly count: number;
-  readonly sum: ExactSum;
-  readonly squares: ExactSum;
-  readonly min: number | undefined;
-  readonly max: number | undefined;
+  readonly sum: Total;
+}
+
+interface StatsState extends Counted {
+  readonly squares: Total;
+  readonly min: Numeric | undefined;
+  readonly max: Numeric | undefined;
+}
+
+/** Takes a value from a row. */
+type Column<Row, Value> = (row: Row) => Value | null | undefined;
+
+/** With `number`, numeric texts are compared by their exact value. */
+interface Comparing {
+  readonly compare?: 'number';
 }
 
 /** The state of each kind of measure: plain data that can be sent. */
-interface States {
+export interface States {
   count: number;
-  sum: ExactSum;
+  sum: Total;
+  average: Counted;
+  quantiles: Sketch;
+  frequent: Tally;
+  numericMin: Ordered | undefined;
+  numericMax: Ordered | undefined;
   min: Ordered | undefined;
   max: Ordered | undefined;
   stats: StatsState;
@@ -43,20 +65,28 @@ interface States {
 
 export type MeasureKind = keyof States;
 
+/** With a plus, the state has a form that released coordinators would misread. They refuse the name, since they do not know it. */
+type SentKind = MeasureKind | `${MeasureKind}+`;
+
 /** Combines the states of two sets of rows, in any order. */
 type Combine<State> = (a: State, b: State) => State;
 
 const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<States[Kind]> } = {
   count: (a, b) => a + b,
-  sum: (a, b) => b.reduce(plus, a),
+  sum: totalOfBoth,
+  average: (a, b) => ({ count: a.count + b.count, sum: totalOfBoth(a.sum, b.sum) }),
+  quantiles: sketchOfBoth,
+  frequent: tallyOfBoth,
+  numericMin: (a, b) => first(a, b, 1, compareNumeric),
+  numericMax: (a, b) => first(a, b, -1, compareNumeric),
   min: (a, b) => first(a, b, 1),
   max: (a, b) => first(a, b, -1),
   stats: (a, b) => ({
     count: a.count + b.count,
-    sum: b.sum.reduce(plus, a.sum),
-    squares: b.squares.reduce(plus, a.squares),
-    min: first(a.min, b.min, 1),
-    max: first(a.max, b.max, -1),
+    sum: totalOfBoth(a.sum, b.sum),
+    squares: totalOfBoth(a.squares, b.squares),
+    min: first(a.min, b.min, 1, compareNumeric),
+    max: first(a.max, b.max, -1, compareNumeric),
   }),
   distinct: seenByEither,
   top: bestOf,
@@ -64,25 +94,30 @@ const combiners: { readonly [Kind in Exclude<MeasureKind, 'own'>]: Combine<State
 
 const results: { readonly [Kind in MeasureKind]: (state: States[Kind]) => unknown } = {
   count: (state) => state,
-  sum: rounded,
+  sum: valueOfTotal,
+  average: ({ count, sum }) => (count === 0 ? undefined : meanOf(sum, count)),
+  quantiles: quantilesOf,
+  frequent: frequentOf,
+  numericMin: (state) => state,
+  numericMax: (state) => state,
   // Nodes of the first release send null if the last row had no value.
   min: (state) => state ?? undefined,
   max: (state) => state ?? undefined,
-  stats: ({ count, sum, squares, min, max }): Stats => ({
+  stats: ({ count, sum, squares, min, max }): Stats<Numeric> => ({
     count,
-    sum: rounded(sum),
-    sumOfSquares: rounded(squares),
+    sum: valueOfTotal(sum),
+    sumOfSquares: valueOfTotal(squares),
     min,
     max,
   }),
   distinct: countSeen,
-  top: ({ entries }) => entries.map(({ row }) => row),
+  top: (state) => settled(state).entries.map(({ row }) => row),
   own: (state) => state,
 };
 
 /** The partial result of a measure. */
 export interface Partial<Result = unknown> {
-  readonly is: MeasureKind;
+  readonly is: SentKind;
   readonly state: unknown;
   /** For type inference only; never set. */
   readonly '~result'?: Result;
@@ -101,17 +136,37 @@ export interface Measure<Row, Result> {
 }
 
 /** Returns the combiner of a built-in measure. Undefined: the caller must provide it. */
-export function combinerOf(is: MeasureKind): Combine<unknown> | undefined {
-  return is === 'own' ? undefined : (combiners[is] as Combine<unknown>);
+export function combinerOf(is: SentKind): Combine<unknown> | undefined {
+  const kind = kindOfMeasure(is);
+  return kind === 'own' ? undefined : (combiners[kind] as Combine<unknown>);
 }
 
-export function isMeasure(is: unknown): is is MeasureKind {
-  return typeof is === 'string' && Object.hasOwn(results, is);
+export function isMeasure(is: unknown): is is SentKind {
+  return typeof is === 'string' && Object.hasOwn(results, kindOfMeasure(is as SentKind));
+}
+
+export function kindOfMeasure(is: SentKind): MeasureKind {
+  return (is.endsWith('+') ? is.slice(0, -1) : is) as MeasureKind;
+}
+
+/** Whether a result of the measure is a number even if it is a text. */
+export function isNumeric(is: SentKind): boolean {
+  const kind = kindOfMeasure(is);
+  return kind === 'sum' || kind === 'numericMin' || kind === 'numericMax';
 }
 
 /** Returns the final result of a measure. */
 export function resultOf({ is, state }: Partial): unknown {
-  return (results[is] as (state: unknown) => unknown)(state);
+  return (results[kindOfMeasure(is)] as (state: unknown) => unknown)(state);
+}
+
+/** A measure whose `add` changes its state. So each group needs its own. */
+function changing<Kind extends MeasureKind, Row, Result>(
+  is: Kind,
+  fresh: () => States[Kind],
+  add: (state: States[Kind], row: Row) => States[Kind],
+): Measure<Row, Result> {
+  return { is, empty: fresh(), add: (state, row) => add((state ?? fresh()) as States[Kind], row) };
 }
 
 function measure<Kind extends MeasureKind, Row, Result>(
@@ -127,42 +182,122 @@ export function count(): Measure<unknown, number> {
   return measure('count', 0, (state) => state + 1);
 }
 
-/** Adds up `value` over all rows, without null and undefined. The sum is exact, so it does not depend on the order. */
-export function sum<Row>(value: (row: Row) => number | null | undefined): Measure<Row, number> {
+/**
+ * Adds up `value` over all rows, without null and undefined. The sum is exact, so it does not depend on the order. Bigints give a bigint,
+ * decimal texts such as '19.90' give a text, and no values give the number 0.
+ */
+export function sum<Row>(value: Column<Row, number>): Measure<Row, number>;
+export function sum<Row>(value: Column<Row, bigint>): Measure<Row, bigint | 0>;
+export function sum<Row>(value: Column<Row, string>): Measure<Row, string | 0>;
+export function sum<Row>(value: Column<Row, Numeric>): Measure<Row, Numeric>;
+export function sum<Row>(value: Column<Row, Numeric>): Measure<Row, Numeric> {
   return measure('sum', nothing, (state, row: Row) => {
-    const one = numberOf(value(row), 'sum');
-    return one === undefined ? state : plus(state, one);
+    const one = value(row);
+    if (typeof one === 'number' && !Number.isNaN(one) && isNarrow(state)) return plus(state, one);
+    return one === null || one === undefined ? state : totalOfBoth(state, checkedTotal(one, 'sum'));
   });
 }
 
-/** The smallest `value` of all rows, without null and undefined. Undefined: there is none. */
+/** The exact sum divided by the number of values, without null and undefined. Undefined: there are none. */
+export function average<Row>(value: Column<Row, Numeric>): Measure<Row, number | undefined> {
+  return measure('average', { count: 0, sum: nothing }, (state, row: Row) => {
+    const one = value(row);
+    if (one === null || one === undefined) return state;
+    return combiners.average(state, { count: 1, sum: checkedTotal(one, 'average') });
+  });
+}
+
+/** The smallest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
 export function min<Row, Value extends Ordered>(
-  value: (row: Row) => Value | null | undefined,
+  value: Column<Row, Value>,
+  options: Comparing = {},
 ): Measure<Row, Value | undefined> {
-  return measure('min', undefined, (state, row: Row) => first(state, orderedOf(value(row), 'min'), 1));
+  return extreme(comparesNumbers(options, 'min') ? 'numericMin' : 'min', 'min', value);
 }
 
-/** The largest `value` of all rows, without null and undefined. Undefined: there is none. */
+/** The largest `value` of all rows, without null and undefined. Undefined: there is none. For decimal texts, pass `compare: 'number'`. */
 export function max<Row, Value extends Ordered>(
-  value: (row: Row) => Value | null | undefined,
+  value: Column<Row, Value>,
+  options: Comparing = {},
 ): Measure<Row, Value | undefined> {
-  return measure('max', undefined, (state, row: Row) => first(state, orderedOf(value(row), 'max'), -1));
+  return extreme(comparesNumbers(options, 'max') ? 'numericMax' : 'max', 'max', value);
 }
 
-/** Count, sum, minimum, maximum and sum of squares, without null and undefined. */
-export function stats<Row>(value: (row: Row) => number | null | undefined): Measure<Row, Stats> {
+function extreme<Row, Result>(
+  is: 'min' | 'max' | 'numericMin' | 'numericMax',
+  name: string,
+  value: Column<Row, Ordered>,
+): Measure<Row, Result> {
+  const combine = combiners[is];
+  const isNumber = isNumeric(is);
+  return measure(is, undefined, (state, row: Row) => combine(state, orderedOf(value(row), name, isNumber)));
+}
+
+/** Count, sum, minimum, maximum and sum of squares, without null and undefined. The sums are those of `sum`. */
+export function stats<Row>(value: Column<Row, number>): Measure<Row, Stats>;
+export function stats<Row>(value: Column<Row, bigint>): Measure<Row, Stats<bigint>>;
+export function stats<Row>(value: Column<Row, string>): Measure<Row, Stats<string>>;
+export function stats<Row>(value: Column<Row, Numeric>): Measure<Row, Stats<Numeric>>;
+export function stats<Row>(value: Column<Row, Numeric>): Measure<Row, Stats<Numeric>> {
   const none: StatsState = { count: 0, sum: nothing, squares: nothing, min: undefined, max: undefined };
   return measure('stats', none, (state, row: Row) => {
-    const one = numberOf(value(row), 'stats');
-    if (one === undefined) return state;
-    const alone = { count: 1, sum: [one], squares: [one * one], min: one, max: one };
-    return combiners.stats(state, alone);
+    const one = value(row);
+    if (one === null || one === undefined) return state;
+    const total = checkedTotal(one, 'stats');
+    return combiners.stats(state, { count: 1, sum: total, squares: squareOf(total), min: one, max: one });
   });
 }
 
 /**
+ * For each of `shares` (0 to 1), the least `value` that so many of the rows do not exceed: 0.5 is the median. Each result is within 1 % of
+ * that value, in whatever order rows and answers come. Null and undefined do not count. Undefined: there are no values.
+ */
+export function quantiles<Row>(
+  shares: readonly number[],
+  value: Column<Row, Numeric>,
+): Measure<Row, number[] | undefined> {
+  const isShare = (share: unknown): boolean => typeof share === 'number' && share >= 0 && share <= 1;
+  const wanted: readonly number[] = Array.isArray(shares) ? Array.from(shares) : [];
+  if (wanted.length === 0 || !wanted.every(isShare))
+    throw badOptions(
+      `quantiles() needs a list of numbers from 0 to 1, e.g. [0.5, 0.99]; got ${shown(wanted.find((share) => !isShare(share)) ?? shares)}.`,
+    );
+  return changing(
+    'quantiles',
+    () => sketchOf(wanted),
+    (state, row: Row) => {
+      const one = value(row);
+      if (one === null || one === undefined) return state;
+      const number = numberIn(one);
+      if (number === undefined || Number.isNaN(number)) throw notNumeric(one, 'quantiles');
+      return sketched(state, number);
+    },
+  );
+}
+
+/**
+ * The most frequent values, without null and undefined. `values` is 1 to 1,000. The counts are exact if a group has at most 2,000
+ * different values. Otherwise `count` and `atMost` differ by less than a thousandth of the rows, and a rarer value may be missed.
+ */
+export function frequent<Row, Value extends Ordered>(
+  values: number,
+  value: Column<Row, Value>,
+): Measure<Row, Frequent<Value>[]> {
+  if (!isInteger(values, 1, 1_000))
+    throw badOptions(`frequent() needs a number of values from 1 to 1,000; got ${shown(values)}.`);
+  return changing(
+    'frequent',
+    () => ({ max: values, counters: new Map(), lost: 0 }),
+    (state, row: Row) => {
+      const one = orderedOf(value(row), 'frequent');
+      return one === null || one === undefined ? state : tallied(state, one);
+    },
+  );
+}
+
+/**
  * Estimates how many different values there are, with a typical error of 1.6 %, in at most 4 KiB. Values are compared
- * like in a Set, and lists by their elements. Null counts as a value, undefined does not.
+ * like in a Set, and lists, bytes and objects by their content. Null counts as a value, undefined does not.
  */
 export function distinct<Row>(value: (row: Row) => Ordered | undefined): Measure<Row, number> {
   return {
@@ -170,7 +305,7 @@ export function distinct<Row>(value: (row: Row) => Ordered | undefined): Measure
     empty: new Map(),
     add: (state, row) => {
       const one = value(row);
-      return one === undefined ? state : seen(state as Seen | undefined, textOfValue(one));
+      return one === undefined ? state : seen(state as Seen | undefined, hashedTextOf(one));
     },
   };
 }
@@ -178,17 +313,21 @@ export function distinct<Row>(value: (row: Row) => Ordered | undefined): Measure
 /**
  * The rows with the largest `by`, in descending order; with `asc` the smallest, in ascending order. Rows whose `by` is
  * null or undefined always come last. If several rows are equal, any of them may be dropped: return a list from `by` to
- * decide. `rows` is 1 to 10,000.
+ * decide. `rows` is 1 to 10,000. For decimal texts, pass `{ direction, compare: 'number' }`.
  */
 export function top<Row>(
   rows: number,
   by: (row: Row) => Ordered | undefined,
-  direction: 'asc' | 'desc' = 'desc',
+  order: 'asc' | 'desc' | (Comparing & { readonly direction?: 'asc' | 'desc' }) = 'desc',
 ): Measure<Row, Row[]> {
   if (!isInteger(rows, 1, 10_000))
     throw new ClusterError('bad_options', `top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
-  return measure('top', { max: rows, direction, entries: [] }, (state, row: Row) =>
-    best(state, { by: orderedOf(by(row), 'top') ?? null, row }, plainCopy),
+  const options = typeof order === 'object' && order !== null ? order : { direction: order };
+  const { direction = 'desc' } = options;
+  const isNumber = comparesNumbers(options, 'top');
+  const fresh = (): Best => ({ max: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
+  return changing('top', fresh, (state, row: Row) =>
+    best(state, { by: orderedOf(by(row), 'top', isNumber) ?? null, row }, plainCopy),
   );
 }
 
@@ -201,27 +340,42 @@ export function own<Row, State>(initial: () => State, add: (state: State, row: R
 }
 
 /** Ignores null, like SQL. */
-function first<Value extends Ordered>(a: Value | undefined, b: Value | undefined, way: 1 | -1): Value | undefined {
+function first<Value extends Ordered>(
+  a: Value | undefined,
+  b: Value | undefined,
+  way: 1 | -1,
+  compare = compareOrdered,
+): Value | undefined {
   if (a === undefined || a === null) return plainCopy(b ?? undefined);
   if (b === undefined || b === null) return a;
-  return way * (compareOrdered(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);
+  return way * (compare(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);
 }
 
-function numberOf(value: unknown, measure: string): number | undefined {
-  if (value === null || value === undefined) return undefined;
-  if (typeof value === 'number' && !Number.isNaN(value)) return value;
-  throw new ClusterError('bad_options', `${measure} needs numbers; a row returned ${nameOf(value)}.`);
+function comparesNumbers(options: object, measure: string): boolean {
+  const compare: unknown = typeof options === 'object' ? (options as Comparing | null)?.compare : options;
+  if (compare === undefined) return false;
+  if (compare === 'number' && typeof options === 'object') return true;
+  throw badOptions(`${measure}() takes { compare: 'number' }, or no compare; got ${shown(compare)}.`);
 }
 
-function orderedOf(value: unknown, measure: string): Ordered | undefined {
-  if (value === undefined || isOrdered(value)) return value;
-  throw new ClusterError(
-    'bad_options',
-    `${measure} needs strings, numbers, dates, booleans, null or lists of them; a row returned ${nameOf(value)}.`,
+function checkedTotal(value: unknown, measure: string): Total {
+  const total = totalOf(value);
+  if (total === undefined) throw notNumeric(value, measure);
+  return total;
+}
+
+function notNumeric(value: unknown, measure: string): ClusterError {
+  return badOptions(`${measure} needs numbers, bigints or decimal texts; a row returned ${shown(value)}.`);
+}
+
+function orderedOf(value: unknown, measure: string, isNumber = false): Ordered | undefined {
+  if (isNumber && typeof value === 'string' && numberIn(value) === undefined) throw notNumeric(value, measure);
+  if (isOrdered(value)) return value;
+  throw badOptions(
+    `${measure} needs values that can travel, without NaN and invalid dates; a row returned ${shown(value)}. Turn an instance of a class into a text or a number.`,
   );
 }
 
-function nameOf(value: unknown): string {
-  if (typeof value === 'number') return 'NaN';
-  return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
+function badOptions(text: string): ClusterError {
+  return new ClusterError('bad_options', text);
 }

@@ -1,6 +1,6 @@
 import { fitting } from '../fitting.ts';
 import type { Ordered } from './order.ts';
-import { compareOrdered } from './order.ts';
+import { compareNumeric, compareOrdered } from './order.ts';
 
 /** A row and its sort key. */
 interface RankedRow {
@@ -12,20 +12,43 @@ interface RankedRow {
 export interface Best {
   readonly max: number;
   readonly direction: 'asc' | 'desc';
-  readonly entries: readonly RankedRow[];
+  readonly compare?: 'number';
+  /** Up to twice `max`, in any order. `settled` makes them what is sent: at most `max`, in order. */
+  readonly entries: RankedRow[];
+  /** The worst of `max` entries. Absent: not known. */
+  last?: RankedRow | undefined;
 }
 
-/** Adds an entry. `keep` copies what must be kept of it. */
+/** Adds an entry, and changes `state`. `keep` copies what must be kept of it. */
 export function best(state: Best, entry: RankedRow, keep: (entry: RankedRow) => RankedRow = (same) => same): Best {
-  const { max, entries } = state;
-  const at = positionFor(state, entry);
-  if (at === max) return state;
-  const others = entries.length === max ? entries.slice(0, -1) : entries;
-  return { ...state, entries: [...others.slice(0, at), keep(entry), ...others.slice(at)] };
+  const { max, entries, last } = state;
+  if (last !== undefined && compareIn(state, last, entry) <= 0) return state;
+  // Sorting once for `max` entries costs each of them a few comparisons. Inserting each would move all others.
+  if (entries.push(keep(entry)) >= 2 * max) state.last = cut(state).at(-1);
+  return state;
 }
 
+/** Changes `a`. */
 export function bestOf(a: Best, b: Best): Best {
   return b.entries.reduce((state, entry) => best(state, entry), a);
+}
+
+export function settled(state: Best): Best {
+  const { last: _, ...rest } = state;
+  return { ...rest, entries: cut(state) };
+}
+
+/** Of equal entries, the earlier ones stay. */
+function cut(state: Best): RankedRow[] {
+  state.entries.sort((a, b) => compareIn(state, a, b)).splice(state.max);
+  return state.entries;
+}
+
+/** Null comes last. */
+function compareIn({ direction, compare }: Best, { by: a }: RankedRow, { by: b }: RankedRow): number {
+  if (a === null || b === null) return Number(a === null) - Number(b === null);
+  const order = compare === 'number' ? compareNumeric(a, b) : compareOrdered(a, b);
+  return direction === 'asc' ? order : -order;
 }
 
 /** The weight of entries that fit in one row, with room for the other measures. */
@@ -65,18 +88,4 @@ function itemsOf(value: object): Iterable<unknown> {
   return prototype === Array.prototype || value instanceof Map || value instanceof Set
     ? (value as Iterable<unknown>)
     : [];
-}
-
-/** The position of a new entry. It comes after equal ones. Null comes last. */
-function positionFor({ direction, entries }: Best, { by }: RankedRow): number {
-  const way = direction === 'asc' ? 1 : -1;
-  let [from, to] = [0, entries.length];
-  while (from < to) {
-    const middle = (from + to) >> 1;
-    const other = entries[middle]?.by ?? null;
-    const isBehind = by === null || (other !== null && way * compareOrdered(other, by) <= 0);
-    if (isBehind) from = middle + 1;
-    else to = middle;
-  }
-  return from;
 }

@@ -75,4 +75,8 @@ export class ChildStream extends RowReader<unknown> {
   get bookmark(): undefined {
     return undefined;
   }
+
+  pageToken(): undefined {
+    return undefined;
+  }
 }

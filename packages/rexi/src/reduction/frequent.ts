@@ -1,0 +1,65 @@
+import { plainCopy } from './keep.ts';
+import { compareStrictly, textOfValue } from './order.ts';
+
+/** A value, and how many rows have it: at least `count`, and at most `atMost`. */
+export interface Frequent<Value> {
+  readonly value: Value;
+  readonly count: number;
+  readonly atMost: number;
+}
+
+interface Counter {
+  readonly value: unknown;
+  /** The rows since the value got this counter. */
+  count: number;
+  /** The same, less what was taken from all counters meanwhile. */
+  weight: number;
+}
+
+/** Counters for the most frequent values (Misra and Gries). */
+export interface Tally {
+  readonly max: number;
+  /** By the text of the value. */
+  readonly counters: Map<string, Counter>;
+  /** What was taken from each counter to make room. No value has lost more. */
+  lost: number;
+}
+
+/** So many counters stay when room is made. Hence `lost` is less than a thousandth of the rows. */
+const kept = 1_000;
+
+/** Changes `tally`. */
+export function tallied(tally: Tally, value: unknown): Tally {
+  add(tally, textOfValue(value), { value, count: 1, weight: 1 });
+  return withRoom(tally);
+}
+
+/** Changes `a`. */
+export function tallyOfBoth(a: Tally, b: Tally): Tally {
+  for (const [text, counter] of b.counters) add(a, text, counter);
+  a.lost += b.lost;
+  return withRoom(a);
+}
+
+function add({ counters }: Tally, text: string, { value, count, weight }: Counter): void {
+  const known = counters.get(text);
+  if (known === undefined) return void counters.set(text, { value: plainCopy(value), count, weight });
+  known.count += count;
+  known.weight += weight;
+}
+
+function withRoom(tally: Tally): Tally {
+  if (tally.counters.size <= 2 * kept) return tally;
+  const all = [...tally.counters].sort(([, a], [, b]) => b.weight - a.weight);
+  const taken = all[kept]?.[1].weight ?? 0;
+  for (const [text] of all.slice(kept)) tally.counters.delete(text);
+  for (const counter of tally.counters.values()) counter.weight -= taken;
+  tally.lost += taken;
+  return tally;
+}
+
+/** The most frequent first, and equally frequent ones in the order of their values. */
+export function frequentOf({ max, counters, lost }: Tally): Frequent<unknown>[] {
+  const all = [...counters.values()].sort((a, b) => b.count - a.count || compareStrictly(a.value, b.value));
+  return all.slice(0, max).map(({ value, count, weight }) => ({ value, count, atMost: weight + lost }));
+}

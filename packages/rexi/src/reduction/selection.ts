@@ -1,0 +1,99 @@
+import { ClusterError, shown } from '@muster/base';
+import type { GroupKey, GroupPart } from './groups.ts';
+import { isNumeric, resultOf } from './measures.ts';
+import type { Ordered, SortField } from './order.ts';
+import { compareNumeric, compareOrdered, compareStrictly, kindOf, listComparatorOf, numberIn } from './order.ts';
+
+const relations = {
+  '=': (order: number): boolean => order === 0,
+  '!=': (order: number): boolean => order !== 0,
+  '<': (order: number): boolean => order < 0,
+  '<=': (order: number): boolean => order <= 0,
+  '>': (order: number): boolean => order > 0,
+  '>=': (order: number): boolean => order >= 0,
+};
+
+type Relation = '=' | '!=' | '<' | '<=' | '>' | '>=';
+type Condition<Field> = readonly [field: Field, relation: Relation, value: Ordered];
+
+/**
+ * Which groups are returned, and in which order. A field is the name of a measure, or the index of an element of the key. It is plain data,
+ * so it can be applied wherever groups are complete.
+ */
+export interface Selection<Name extends string = string> {
+  /**
+   * Conditions that a group must all meet, as in SQL's `HAVING`. A field without a value meets only `[field, '=', null]`. Default: none.
+   * @example
+   * await cluster.jobs.byOrder.reduce(undefined, { where: [['quantity', '>', 300]] });
+   */
+  readonly where?: readonly Condition<Name | number>[];
+  /**
+   * The fields to sort by. Groups that are equal in them are sorted by key. Default: none.
+   * @example
+   * await cluster.jobs.byOrder.reduce(undefined, { orderBy: [{ field: 'revenue', direction: 'desc' }, 1], limit: 10 });
+   */
+  readonly orderBy?: readonly (Name | number | SortField<Name | number>)[];
+  /** Returns only the first so many groups. Default: all. */
+  readonly limit?: number;
+}
+
+interface Finished {
+  readonly key: GroupKey;
+  readonly value: Readonly<Record<string, unknown>>;
+}
+
+export function isRelation(relation: unknown): boolean {
+  return typeof relation === 'string' && Object.hasOwn(relations, relation);
+}
+
+/**
+ * Finishes complete groups, and filters, sorts and cuts them.
+ * @throws ClusterError `bad_options` for a measure that the groups lack, or a value that cannot be compared with theirs
+ */
+export function selected(parts: Iterable<GroupPart>, { where = [], orderBy = [], limit }: Selection): Finished[] {
+  let sample: GroupPart | undefined;
+  const groups: Finished[] = [];
+  for (const part of parts) {
+    sample ??= part;
+    const results = Object.entries(part.of).map(([name, partial]) => [name, resultOf(partial)]);
+    const group = { key: part.key, value: Object.fromEntries(results) as Finished['value'] };
+    if (where.every((condition) => meets(group, condition, hasNumbers(part, condition[0])))) groups.push(group);
+  }
+  if (sample === undefined || orderBy.length === 0)
+    return groups.sort((a, b) => compareStrictly(a.key, b.key)).slice(0, limit);
+  const fields = orderBy.map((each): SortField<string | number> => {
+    const given = typeof each === 'object' ? each : { field: each };
+    return hasNumbers(sample, given.field) ? { ...given, compare: 'number' } : given;
+  });
+  const compare = listComparatorOf(fields);
+  return groups
+    .map((group) => ({ group, by: fields.map(({ field }) => fieldOf(group, field)) }))
+    .sort((a, b) => compare(a.by, b.by) || compareStrictly(a.group.key, b.group.key))
+    .slice(0, limit)
+    .map(({ group }) => group);
+}
+
+function fieldOf({ key, value }: Finished, field: string | number): unknown {
+  return typeof field === 'number' ? key[field] : value[field];
+}
+
+/** Whether the texts in this field are numbers, as those of a sum of decimals. */
+function hasNumbers({ of }: GroupPart, field: string | number): boolean {
+  if (typeof field === 'number') return false;
+  const partial = Object.hasOwn(of, field) ? of[field] : undefined;
+  if (partial !== undefined) return isNumeric(partial.is);
+  const text = `The groups have no measure ${shown(field)}; name one of theirs (${Object.keys(of).join(', ')}), or an element of the key by its index.`;
+  throw new ClusterError('bad_options', text);
+}
+
+function meets(group: Finished, [field, relation, bound]: Condition<string | number>, isNumber: boolean): boolean {
+  const value = fieldOf(group, field) ?? null;
+  if (bound === null) return relation === (value === null ? '=' : '!=');
+  if (value === null) return false;
+  const isAlike = kindOf(value) === kindOf(bound);
+  if (isAlike && !isNumber) return relations[relation](compareOrdered(value, bound));
+  if (numberIn(value) !== undefined && numberIn(bound) !== undefined)
+    return relations[relation](compareNumeric(value, bound));
+  const text = `where cannot compare ${shown(value)} in the field ${shown(field)} with ${shown(bound)}; pass a value of the same type.`;
+  throw new ClusterError('bad_options', text);
+}
