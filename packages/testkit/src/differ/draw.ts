@@ -9,6 +9,7 @@ import type {
   Over,
   Target,
   Program,
+  Query,
   Read,
   Reader,
   Script,
@@ -16,6 +17,7 @@ import type {
   Step,
   Talk,
 } from './program.ts';
+import { partsOf } from './scene.ts';
 import type { Spec } from './values.ts';
 import { largestValue, plainKinds, sizedKinds, immobileKinds } from './values.ts';
 
@@ -88,11 +90,6 @@ function drawPlace(random: Random): Target {
   if (place === 'shard') return { shard: random.int(4) };
   if (place === 'node') return { node: random.int(2) };
   return place === 'key' ? { key: `key ${random.int(100)}` } : {};
-}
-
-function partsOf(over: Over): number {
-  if (over === 'shards') return 4;
-  return over === 'nodes' ? 2 : over.parts;
 }
 
 function drawOver(random: Random): { readonly over: Over; readonly parts: number } {
@@ -169,6 +166,19 @@ function drawMeasure(random: Random): Measure {
   return { do: 'measure', rows, groups: 1 + random.int(8), over: drawOver(random).over, ...(level < 3 && { level }) };
 }
 
+function drawQuery(random: Random): Query {
+  return {
+    do: 'query',
+    verb: random.weighed({ merge: 1, json: 1, token: 1, groups: 3 }),
+    rows: Array.from({ length: random.int(40) }, () => random.int(10_000)),
+    over: drawOver(random).over,
+    direction: random.pick(['asc', 'desc'] as const),
+    ...(random.chance(0.6) && { nulls: random.pick(['first', 'last'] as const) }),
+    ...(random.chance(0.7) && { limit: 4 + random.int(8) }),
+    ...(random.chance(0.5) && { least: random.int(5) }),
+  };
+}
+
 function drawTalk(random: Random, crowd: boolean): Talk {
   const kind = random.pick(['ledger', 'fragile'] as const);
   // An actor that crashes more than three times within five seconds ends for good.
@@ -206,6 +216,7 @@ const drawers = {
   ask: drawAsk,
   read: drawRead,
   measure: drawMeasure,
+  query: drawQuery,
   talk: drawTalk,
   keep: drawKeep,
   shelve: drawShelve,
@@ -217,6 +228,7 @@ const weights: Readonly<Record<keyof typeof drawers, number>> = {
   ask: 5,
   read: 9,
   measure: 1,
+  query: 2,
   talk: 2,
   keep: 1.5,
   shelve: 1,

@@ -1,9 +1,11 @@
 /** The jobs of the tester's nodes. Each job follows the script in its arguments. */
 import type { Actor, JobContext } from '@muster/worker/jobs';
 import { actor, job, partials } from '@muster/worker/jobs';
-import { count, max, min, sum } from '@muster/rexi/reduction';
+import { average, count, distinct, frequent, max, min, quantiles, sum, top } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
-import type { Script } from './program.ts';
+import type { Query, Script } from './program.ts';
+import type { Sale } from './sales.ts';
+import { salesOf, salesOrder } from './sales.ts';
 import { follow, type Surroundings } from './script.ts';
 import type { Spec } from './values.ts';
 import { make } from './values.ts';
@@ -67,6 +69,44 @@ export async function* measured(
     most: max(({ n }: { n: number | null }) => n),
   };
   yield* partials(ctx, own, { by: ({ group }) => [group % 2, group], of });
+}
+
+export interface Queried extends Pick<Measured, 'by' | 'parts'> {
+  readonly query: Query;
+}
+
+function ownSales({ query, parts, by }: Queried, ctx: JobContext): Sale[] {
+  return salesOf(query).filter((_, at) => at % parts === partOf(by, ctx));
+}
+
+export const sales: Made = job({
+  resumable: true,
+  async *run(args: Queried, ctx: JobContext): AsyncGenerator<unknown, void> {
+    const order = salesOrder(args.query);
+    const after = ctx.startAfter as Sale | undefined;
+    if (after !== undefined && !(after.day instanceof Date))
+      throw new Error('The bookmark has lost the type of a date.');
+    yield* ownSales(args, ctx)
+      .sort(order)
+      .filter((sale) => after === undefined || order(sale, after) > 0);
+  },
+});
+
+export async function* salesByDay(args: Queried, ctx: JobContext): AsyncGenerator<unknown, void> {
+  yield* partials(ctx, ownSales(args, ctx), {
+    by: ({ day, shop }) => [day, shop],
+    of: {
+      rows: count(),
+      revenue: sum(({ price }) => price),
+      units: sum(({ units }) => units),
+      dearest: max(({ price }) => price, { compare: 'number' }),
+      latest: top(2, ({ id }) => id, { compare: 'number' }),
+      codes: distinct(({ code }) => code),
+      usual: frequent(2, ({ code }) => code),
+      mean: average(({ code }) => BigInt(code.readUInt8())),
+      ends: quantiles([0, 1], ({ code }) => code.readUInt8()),
+    },
+  });
 }
 
 interface Inside {

@@ -1,18 +1,35 @@
-import type { Measured } from './jobs.ts';
+import type { Measured, Queried } from './jobs.ts';
+import { PlainRows } from './plain-rows.ts';
 import { PlainWorld, type PlainOptions } from './plain-world.ts';
+import { groupsOfSales, salesOf, salesOrder } from './sales.ts';
+import type { Rows } from './world.ts';
 
 interface Sum {
   readonly key: readonly number[];
   readonly value: { rows: number; sum: number; least: number | undefined; most: number | undefined };
 }
 
-/** A plain world that also computes the groups of the tester's job `measured`, in one loop over all numbers. */
+/** A plain world that also computes the groups of the tester's jobs, and the pages of its sales, with all rows in one place. */
 export class MeasuringWorld extends PlainWorld {
+  /** The position in the sales is the number of rows before it. */
+  override merge(name: string, args: unknown, options: PlainOptions & { readonly startAfter?: string } = {}): Rows {
+    if (name !== 'sales') return super.merge(name, args, options);
+    const { query } = args as Queried;
+    const from = Number(options.startAfter ?? 0);
+    const page = salesOf(query).sort(salesOrder(query)).slice(from).slice(0, options.limit);
+    async function* rows(): AsyncGenerator<unknown> {
+      yield* page;
+    }
+    const bookmark = String(from + page.length);
+    return Object.assign(new PlainRows(rows(), {}), { bookmark, pageToken: () => bookmark });
+  }
+
   override async reduce(
-    _name: string,
+    name: string,
     args: unknown,
     { groupLevel = 2 }: PlainOptions & { readonly groupLevel?: number } = {},
   ): Promise<unknown> {
+    if (name === 'salesByDay') return groupsOfSales((args as Queried).query);
     const { numbers, groups } = args as Measured;
     const sums = new Map<string, Sum>();
     for (const [at, n] of numbers.entries()) {

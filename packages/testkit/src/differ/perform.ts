@@ -1,10 +1,10 @@
 import type { ObjectRef } from '@muster/store';
 import { isObjectRef } from '@muster/store';
-import type { Action, Ask, Follow, Keep, Measure, Program, Shelve, Talk } from './program.ts';
+import type { Action, Ask, Follow, Keep, Measure, Program, Query, Shelve, Talk } from './program.ts';
 import { read } from './read.ts';
 import { textOfError } from './outcome.ts';
 import type { Scene } from './scene.ts';
-import { nodeAt, placeOf, spreadOf } from './scene.ts';
+import { nodeAt, partsOf, placeOf, spreadOf } from './scene.ts';
 import { textOf } from './text-of.ts';
 import { make } from './values.ts';
 import type { World } from './world.ts';
@@ -25,6 +25,8 @@ async function performOne(action: Action, scene: Scene): Promise<string[]> {
       return read(action, scene);
     case 'measure':
       return [await scene.patience.settle(() => measure(action, scene.world))];
+    case 'query':
+      return [await scene.patience.settle(() => querySales(action, scene.world))];
     case 'talk':
       return talk(action, scene);
     case 'keep':
@@ -69,10 +71,33 @@ interface Group {
 
 async function measure({ rows: numbers, groups, level, over }: Measure, world: World): Promise<string> {
   const { options, by } = spreadOf(over);
-  const parts = typeof over === 'object' ? over.parts : over === 'nodes' ? 2 : 4;
+  const parts = partsOf(over);
   const given = level === undefined ? {} : { groupLevel: level };
   const all = (await world.reduce('measured', { numbers, groups, parts, by }, { ...options, ...given })) as Group[];
   return textOf(all);
+}
+
+async function querySales(query: Query, world: World): Promise<string> {
+  const { verb, over, direction, nulls, limit, least = 0 } = query;
+  const { options, by } = spreadOf(over);
+  const args = { query, parts: partsOf(over), by };
+  if (verb === 'groups') {
+    const selection = { where: [['rows', '>=', least]], orderBy: [{ field: 'revenue', direction }], limit };
+    return textOf(await world.reduce('salesByDay', args, { ...options, ...selection }));
+  }
+  const fields = [
+    { field: 'price', direction, nulls, compare: 'number' },
+    { field: 'day', direction: 'desc' },
+    { field: 'id', compare: 'number' },
+  ];
+  const pages: unknown[][] = [];
+  for (let startAfter: unknown; pages.length <= query.rows.length;) {
+    const rows = world.merge('sales', args, { ...options, by: fields, limit, startAfter });
+    pages.push(await rows.toArray());
+    if (verb === 'merge' || pages.at(-1)?.length === 0) break;
+    startAfter = verb === 'token' ? rows.pageToken?.() : JSON.parse(JSON.stringify(rows.bookmark));
+  }
+  return textOf(pages);
 }
 
 async function talk({ kind, messages, atOnce = false }: Talk, { world, name, patience }: Scene): Promise<string[]> {

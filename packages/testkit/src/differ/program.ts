@@ -76,6 +76,21 @@ export interface Measure {
   readonly over: Over;
 }
 
+/** Merges, pages or groups a table with the values of databases. Each number of `rows` stands for a row. */
+export interface Query {
+  readonly do: 'query';
+  /** `json` and `token` read a merge page by page, and keep the position in that form. */
+  readonly verb: 'merge' | 'json' | 'token' | 'groups';
+  readonly rows: readonly number[];
+  readonly over: Over;
+  readonly direction?: 'asc' | 'desc';
+  readonly nulls?: 'first' | 'last';
+  /** Of rows, of the rows of a page, or of groups. */
+  readonly limit?: number;
+  /** The fewest rows of a group. */
+  readonly least?: number;
+}
+
 /** A message to an actor. The answer depends on all earlier messages. */
 export type Message =
   | { readonly say: 'add'; readonly value: Spec }
@@ -124,6 +139,7 @@ export type Action =
   | Ask
   | Read
   | Measure
+  | Query
   | Talk
   | Keep
   | Shelve

@@ -21,6 +21,11 @@ export function placeOf({ shard, node, key }: Target = {}): object {
   return key === undefined ? {} : { key };
 }
 
+export function partsOf(over: Over): number {
+  if (over === 'shards') return 4;
+  return over === 'nodes' ? 2 : over.parts;
+}
+
 export function spreadOf(over: Over = 'shards'): { readonly options: object; readonly by: Order['by'] } {
   if (typeof over === 'string') return { options: { over }, by: over === 'shards' ? 'shard' : 'node' };
   return { options: { parts: Array.from({ length: over.parts }, (_, at) => at) }, by: 'part' };

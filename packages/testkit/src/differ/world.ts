@@ -31,6 +31,8 @@ export interface Rows extends AsyncIterable<unknown> {
   batches(): AsyncIterable<readonly unknown[]>;
   toArray(): Promise<unknown[]>;
   readonly missing: readonly Outcome[];
+  readonly bookmark?: unknown;
+  pageToken?(): string | undefined;
 }
 
 export interface Talker {
