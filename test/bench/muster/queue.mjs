@@ -41,7 +41,7 @@ export async function client(options) {
       measure: (order) => measure(driven(order.queue), order),
       fill: (count) => large.pause().then(() => fill(large, count)),
       open: () => large.open(),
-      memory: () => cluster.actor('large', 'queue').call('memory'),
+      memory: () => large.open().then(() => cluster.actor('large', 'queue').call('memory')),
       /** Works off so many jobs, and replaces them. @param {number} count */
       async take(count) {
         const before = await large.open();
