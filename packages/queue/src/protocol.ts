@@ -196,6 +196,8 @@ export interface WorkMessage {
   readonly dying: number;
   /** The jobs that it takes. Empty: none for now. */
   readonly jobs: readonly string[];
+  /** How many more than `perNode` it asks for, since its jobs are short. It starts them within a moment, or gives them back. */
+  readonly ahead?: number | undefined;
   /** The fences of all attempts whose end the queue has not confirmed, except those in `ended`. */
   readonly holds: readonly number[];
   /** Those of them that it is killing, which the queue need not name again. */
@@ -238,6 +240,8 @@ export interface WorkAnswer {
    */
   readonly lease: number | undefined;
   readonly start: readonly Start[];
+  /** How many jobs it may run at a time. */
+  readonly places?: number | undefined;
   /** The fences of attempts that were cancelled, or that the queue has given up. */
   readonly kill: readonly number[];
 }

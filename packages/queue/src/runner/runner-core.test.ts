@@ -254,3 +254,44 @@ describe('a runner that leaves', () => {
     expect(bench.did('abandon')).toEqual([[confirmMs, 1]]);
   });
 });
+
+describe('A runner with short jobs', () => {
+  /** It has completed four at once, and runs 5 and 6, with 7 and 8 ahead. */
+  function busy(): Bench {
+    const bench = new Bench(1, 2, 3, 4);
+    bench.end(done, 1, 2, 3, 4);
+    expect(bench.last.ahead).toBe(4);
+    bench.answer({ lease, places: 2, start: [5, 6, 7, 8].map(startOf) });
+    return bench;
+  }
+  const started = (bench: Bench): unknown[] => bench.did('start').flatMap(([, fence = 0]) => (fence > 4 ? fence : []));
+
+  it('asks for jobs ahead, and starts one whenever a place is free, without waiting for the queue', () => {
+    const bench = busy();
+    expect(started(bench)).toEqual([5, 6]);
+    bench.end(done, 6);
+    expect([started(bench), bench.last.holds.toSorted((a, b) => a - b)]).toEqual([
+      [5, 6, 7],
+      [5, 7, 8],
+    ]);
+  });
+
+  it('gives them back after 100 ms, and then asks for none', () => {
+    const bench = busy();
+    expect(bench.core.wakeAt).toBe(100);
+    bench.now = 100;
+    bench.step();
+    expect(bench.last).toMatchObject({ holds: [5, 6], ahead: 0 });
+    bench.end(done, 5, 6);
+    expect(started(bench)).toEqual([5, 6]);
+  });
+
+  it('starts none that was cancelled, and none when it leaves', () => {
+    const bench = busy();
+    bench.answer({ kill: [7] });
+    expect(bench.last.holds).not.toContain(7);
+    bench.core.leave(1_000);
+    bench.end(done, 5, 6);
+    expect([started(bench), bench.last.holds]).toEqual([[5, 6], []]);
+  });
+});

@@ -1,6 +1,7 @@
 import { backoffDelay } from '@muster/base';
 import type { Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { inlineBytes, messageBytes, parkMsOf } from '../protocol.ts';
+import { Ahead } from './ahead.ts';
 
 export type RunnerEffect =
   /** Followed by `answered` or `failed`, at the latest after `timeout`. */
@@ -59,6 +60,7 @@ export class RunnerCore {
   dying = 0;
   readonly #options: RunnerCoreOptions;
   readonly #held: Map<number, Held> = new Map();
+  readonly #ahead: Ahead = new Ahead();
   readonly #sent: Map<number, Sent> = new Map();
   readonly #progress: Map<number, Uint8Array> = new Map();
   #ended: Ended[] = [];
@@ -71,6 +73,9 @@ export class RunnerCore {
   /** The end of the last lease that has run out. */
   #expiredAt = -Infinity;
   #running = 0;
+  /** Those that run or are being killed, and how many may. */
+  #alive = 0;
+  #places = Infinity;
   /** The queue must hear something that is no end. */
   #hasNews = true;
   #isDelivering = false;
@@ -129,6 +134,8 @@ export class RunnerCore {
     const held = this.#held.get(fence);
     if (held === undefined || held.state === 'ended') return;
     if (held.state === 'running') this.#running -= 1;
+    this.#alive -= 1;
+    if (outcome.is === 'completed') this.#ahead.count(now);
     held.state = 'ended';
     this.#progress.delete(fence);
     if (outcome.is === 'refused') this.#restUntil = now + outcome.ms;
@@ -136,7 +143,7 @@ export class RunnerCore {
     (isLarge ? this.#large : this.#ended).push({ id: held.id, fence, outcome });
   }
 
-  answered(serial: number, { lease, start, kill }: WorkAnswer, now: number): void {
+  answered(serial: number, { lease, start, kill, places }: WorkAnswer, now: number): void {
     const sent = this.#sent.get(serial);
     if (sent === undefined) return;
     this.#sent.delete(serial);
@@ -151,9 +158,12 @@ export class RunnerCore {
     if (sent.hasDead) this.#dead = undefined;
     if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
     const mayStart = this.#leaveAt === undefined && now < Math.min(this.#lease.until, sent.at + (lease ?? 0));
-    if (mayStart) for (const job of start) this.#start(job);
+    this.#places = places ?? this.#places;
+    if (mayStart) for (const job of start) this.#ahead.add(job, now);
     else this.#hasNews ||= start.length > 0; // The queue takes back what the next message does not hold.
-    for (const fence of kill) this.#kill(fence, Infinity);
+    for (const fence of kill)
+      if (this.#ahead.drop(fence)) this.#hasNews = true;
+      else this.#kill(fence, Infinity);
   }
 
   /** No answer will come, though the queue may have read the message. */
@@ -180,6 +190,7 @@ export class RunnerCore {
   step(now: number): RunnerEffect[] {
     this.#expire(now);
     if (this.#restUntil !== undefined && now >= this.#restUntil) [this.#restUntil, this.#hasNews] = [undefined, true];
+    this.#fillPlaces(now);
     const [large] = this.#large;
     if (large !== undefined && !this.#isDelivering && now >= this.#deliverAt) {
       this.#isDelivering = true;
@@ -198,13 +209,29 @@ export class RunnerCore {
       this.#running > 0 ? Math.min(this.#lease.until, this.#leaveAt ?? Infinity) : Infinity,
       this.#lease.until > this.#expiredAt && this.#held.size > 0 ? this.#lease.until : Infinity,
       this.#giveUpAt,
+      this.#ahead.until,
       this.#restUntil ?? Infinity,
       this.#large.length > 0 && !this.#isDelivering ? this.#deliverAt : Infinity,
     );
   }
 
+  /** Starts jobs as far as there is room. Those that cannot start soon go back. */
+  #fillPlaces(now: number): void {
+    const isServing = this.#leaveAt === undefined && this.#restUntil === undefined && this.#jobs.length > 0;
+    if (!isServing || now >= Math.min(this.#lease.until, this.#ahead.until)) {
+      if (this.#ahead.dropAll()) this.#hasNews = true;
+      return;
+    }
+    while (this.#alive < this.#places) {
+      const start = this.#ahead.take();
+      if (start === undefined) return;
+      this.#start(start);
+    }
+  }
+
   #start(start: Start): void {
     if (this.#held.has(start.fence)) return;
+    this.#alive += 1;
     this.#held.set(start.fence, { id: start.id, state: 'running', giveUpAt: Infinity });
     this.#running += 1;
     this.#effects.push({ do: 'start', start });
@@ -256,7 +283,7 @@ export class RunnerCore {
     const ended = this.#takeEnds();
     const progress = now >= this.#progressAt ? this.#takeProgress(now) : [];
     const reported = new Set(ended.map(({ fence }) => fence));
-    const [holds, killing]: [number[], number[]] = [[], []];
+    const [holds, killing]: [number[], number[]] = [[...this.#ahead.fences], []];
     for (const [fence, { state }] of this.#held) {
       if (reported.has(fence)) continue;
       holds.push(fence);
@@ -271,7 +298,8 @@ export class RunnerCore {
     this.#sent.set(serial, { at: now, wait, ended, progress, hasDead: dead !== undefined, isLast });
     this.#hasNews = this.#hasLeft = false;
     const { dying } = this;
-    const message = { runner, node, serial, settled, dying, jobs, holds, killing, ended, progress, dead, wait };
+    const ahead = this.#ahead.wanted(now);
+    const message = { runner, node, serial, settled, dying, jobs, ahead, holds, killing, ended, progress, dead, wait };
     const { ms } = this.#lease;
     this.#effects.push({ do: 'send', message, timeout: (wait ? parkMsOf(ms) : 0) + patienceOf(ms) });
   }

@@ -14,6 +14,8 @@ export interface Taker {
   readonly serial: number;
   readonly names: ReadonlySet<string>;
   readonly jobs: Job[];
+  /** How many it takes beyond those that it has room for. */
+  ahead: number;
 }
 
 const defaultPriority = 128;
@@ -142,13 +144,29 @@ export class Core {
       hungry = hungry.toSorted((a, b) => loadOf(a) - loadOf(b));
       hungry = hungry.filter((taker) => {
         const hasRoom = table.running < settings.concurrency && table.starts.freeAt('') <= now && bytes < messageBytes;
-        const job = hasRoom && loadOf(taker) < settings.perNode ? lineup.next(taker.names) : undefined;
+        const job = hasRoom ? this.nextFor(taker) : undefined;
         if (job === undefined) return false;
         this.#start(job, taker, now);
         bytes += Math.min(job.args.length, inlineBytes) + 1_024;
         return true;
       });
     }
+  }
+
+  /** The job that a runner would get now, whatever the limits of the whole queue say. */
+  nextFor({ runner, names, ahead }: Taker): Job | undefined {
+    const { perNode } = this.settings;
+    const load = this.table.leases.get(runner)?.jobs.size ?? 0;
+    const job = load < perNode + ahead ? this.lineup.next(names) : undefined;
+    return job !== undefined && (load < perNode || this.#mayWaitAtRunner(job)) ? job : undefined;
+  }
+
+  /** It would count for the limits meanwhile, and among the crashed ones if the node died. That must cost nobody a place, nor it its last try. */
+  #mayWaitAtRunner({ key, life, retrying }: Job): boolean {
+    const { concurrency, rate, perKey, crashes } = this.settings;
+    if (concurrency !== Infinity || rate !== undefined || (key !== undefined && perKey.rate !== undefined))
+      return false;
+    return (life?.crashes ?? 0) === 0 && (retrying?.crashes ?? crashes) > 1;
   }
 
   #start(job: Job, { runner, serial, jobs }: Taker, now: number): void {

@@ -178,7 +178,7 @@ describe('The lease of a runner', () => {
     await busy.take();
     for (let round = 0; round < 10; round += 1) {
       await bench.clock.pass(15_000);
-      expect(await busy.say()).toEqual({ lease: 20_000, start: [], kill: [] });
+      expect(await busy.say()).toMatchObject({ lease: 20_000, start: [], kill: [] });
       expect(await other.take()).toEqual([]);
     }
   });
@@ -259,7 +259,7 @@ describe('The lease of a runner', () => {
     await bench.add('a');
     expect(await after.take()).toHaveLength(1);
     bench.clock.advance(3_000);
-    expect(await late).toEqual({ lease: undefined, start: [], kill: [] });
+    expect(await late).toMatchObject({ lease: undefined, start: [], kill: [] });
   });
 
   it('does not hold a job whose answer was lost, but one whose answer is on its way', async () => {
@@ -426,5 +426,28 @@ describe('Rows of the inbox', () => {
     expect(bench.desk.fromInbox(rows)).toEqual(['1', '2', '3']);
     const states = await Promise.all(rows.map(async ({ id }) => (await bench.queue.get(id))?.state));
     expect(states).toEqual(['waiting', 'cancelled', 'failed', undefined]);
+  });
+});
+
+describe('A runner that asks for jobs ahead', () => {
+  async function taken(options: object, jobOptions: object = {}): Promise<unknown[]> {
+    const bench = new Bench({ perNode: 1, ...options });
+    for (const n of [1, 2, 3, 4]) await bench.add('a', n, jobOptions);
+    return (await bench.runner().say({ ahead: 2 })).start.map(argsOf);
+  }
+
+  it('gets them, unless they would use up a limit of the cluster or their only try', async () => {
+    const rate = { max: 10, ms: 1_000 };
+    expect(await taken({})).toEqual([1, 2, 3]);
+    for (const limited of [{ concurrency: 10 }, { rate }, { perKey: { rate } }, { crashes: 1 }])
+      expect(await taken(limited, { key: 'x' })).toEqual([1]);
+  });
+
+  it('can give them back, and they keep their order', async () => {
+    const bench = new Bench({ perNode: 1 });
+    for (const n of [1, 2, 3, 4]) await bench.add('a', n);
+    await bench.desk.work(bench.runner('n1').message({ ahead: 2 }));
+    await bench.runner('n1').say({ serial: 2, settled: 1, jobs: [] });
+    expect(await bench.runner('n2').workOff()).toEqual([1, 2, 3, 4]);
   });
 });

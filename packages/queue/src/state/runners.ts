@@ -1,4 +1,4 @@
-import type { AttemptError, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
+import type { AttemptError, Ended, Outcome, Start, WorkAnswer, WorkMessage } from '../protocol.ts';
 import { parkMsOf } from '../protocol.ts';
 import type { Core, Taker } from './core.ts';
 import { lifeOf, type Job } from './job.ts';
@@ -31,6 +31,8 @@ export interface Asking extends Taker {
 
 /** Clocks of different machines may differ in speed by so much. */
 const drift = 1.05;
+/** That a runner's jobs were short says nothing about those that come later than this. */
+const aheadMs = 50;
 
 /**
  * The leases of runners. A runner counts its lease from when it sent a message. The queue counts from when that arrived, and adds the time for a
@@ -75,7 +77,16 @@ export class Runners {
     for (const dead of message.dead ?? [])
       if (dead !== runner) this.#giveUp(dead, 'or its runner of the queues has restarted', now);
     for (const [id, fence, value] of message.progress) this.#progressed(id, fence, value, serial);
-    const asking: Asking = { runner, serial, names: heard.names, jobs: [], message, at: heard.at, isRenewed: false };
+    const asking: Asking = {
+      runner,
+      serial,
+      names: heard.names,
+      jobs: [],
+      ahead: 0,
+      message,
+      at: heard.at,
+      isRenewed: false,
+    };
     const holds = (core.table.leases.get(runner)?.jobs.size ?? 0) > 0;
     // When the log is written anyway, a renewal costs nothing.
     if (holds && (core.facts.length > 0 || now.monotonic - heard.renewedAt >= this.parkMs / 2)) this.#renew(asking);
@@ -88,12 +99,15 @@ export class Runners {
     if (unknown.length > 0) this.#core.record(['names', unknown]);
   }
 
-  /** Jobs whose answer was lost on its way have never begun. */
+  /** Jobs whose answer was lost on its way, or that the runner gives back, have never begun. */
   #takeBackUnheard({ runner, settled, holds }: WorkMessage, { wall }: Now): void {
     const held = new Set(holds);
+    const unheard: Ended[] = [];
     for (const [fence, { id, life }] of this.#core.table.leases.get(runner)?.jobs ?? [])
       if (!held.has(fence) && (life?.run?.serial ?? 0) <= settled)
-        this.#core.end({ id, fence, outcome: { is: 'refused', ms: 0 } }, wall);
+        unheard.push({ id, fence, outcome: { is: 'refused', ms: 0 } });
+    // Each goes to the front of its line.
+    for (const ended of unheard.reverse()) this.#core.end(ended, wall);
   }
 
   #progressed(id: string, fence: number, value: Uint8Array, serial: number): void {
@@ -119,13 +133,11 @@ export class Runners {
     lineup.advance(wall);
     // After the queue has stood still, a message may be older than any lease that it could get. Nothing would end the lease of a runner that
     // was given up while its message was parked.
-    const takers = [...all].filter(
-      ({ runner, names, at }) =>
-        monotonic - at <= 2 * this.parkMs &&
-        this.#heard.has(runner) &&
-        (table.leases.get(runner)?.jobs.size ?? 0) < settings.perNode &&
-        lineup.next(names) !== undefined,
-    );
+    const takers = [...all].filter((asking) => {
+      const age = monotonic - asking.at;
+      asking.ahead = age <= aheadMs ? (asking.message.ahead ?? 0) : 0;
+      return age <= 2 * this.parkMs && this.#heard.has(asking.runner) && this.#core.nextFor(asking) !== undefined;
+    });
     for (const asking of takers) this.#renew(asking);
     this.#core.hand(takers, wall);
   }
@@ -139,9 +151,9 @@ export class Runners {
   }
 
   answerOf(asking: Asking): WorkAnswer {
-    const { lease } = this.#core.settings;
+    const { lease, perNode: places } = this.#core.settings;
     const start = asking.jobs.map((job) => this.#startOf(job));
-    return { lease: asking.isRenewed ? lease : undefined, start, kill: this.killsOf(asking) };
+    return { lease: asking.isRenewed ? lease : undefined, start, places, kill: this.killsOf(asking) };
   }
 
   #startOf(job: Job): Start {
@@ -177,7 +189,7 @@ export class Runners {
     if (lease === undefined) return;
     const error: AttemptError = { name: 'ClusterError', code: 'down', message: `The node ${lease.node} ${why}.` };
     const outcome: Outcome = { is: 'crashed', error };
-    for (const [fence, { id }] of lease.jobs) this.#core.end({ id, fence, outcome }, wall);
+    for (const [fence, { id }] of [...lease.jobs].reverse()) this.#core.end({ id, fence, outcome }, wall);
     this.#core.record(['left', runner]);
   }
 }
