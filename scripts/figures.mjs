@@ -70,7 +70,7 @@ function sections() {
 }
 
 /** Two rounds of these say too little, since their processes compete for the processors. */
-const noisy = ['rows', 'call', 'scatter', 'kill', 'executors', 'start'];
+const noisy = ['queue', 'rows', 'call', 'scatter', 'kill', 'executors', 'start'];
 const flagsOf = (name) => (noisy.includes(name) ? [] : ['--quick']);
 
 function measure(asked) {
