@@ -28,6 +28,8 @@ afterAll(() => {
 const runBelow = [
   'README.md: service.mjs',
   'docs/guides/actors.md: counters.mjs',
+  'docs/guides/background-jobs.md: mail.mjs',
+  'docs/guides/background-jobs.md: reports.mjs',
   'docs/guides/beyond-one-machine.md: main.mjs',
   'docs/guides/dashboard.md: service.mjs',
   'docs/guides/embed-in-a-service.md: service.mjs',
@@ -143,6 +145,8 @@ describe('The program in', () => {
   it('a guide that shows only a module shows one that loads', async () => {
     const modules = [
       'actors/counters',
+      'background-jobs/mail',
+      'background-jobs/reports',
       'write-a-job/limited',
       'write-a-job/prices',
       'nodes-that-join-and-leave/redis-nodes',
@@ -294,7 +298,7 @@ describe('The pages', () => {
     help.push(usage, ...Object.values(commands).map((command) => command.usage));
     // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
-    others.push('--platform', '--format', '--external', '--on', '--no-addons');
+    others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
