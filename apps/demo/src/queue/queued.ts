@@ -29,6 +29,11 @@ const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta
 export async function queued(stage: Stage, data: DataSet): Promise<void> {
   const work = workOf(data);
   title(`7  The queue: ${many(work.length, 'job')} that must be done, whatever becomes of the service`);
+  const obstacle = await whyNoLog();
+  if (obstacle !== undefined) {
+    say('This part is left out: a queue keeps its log with the package lmdb, which cannot be loaded.');
+    return aside(obstacle);
+  }
   say(`Two more nodes have a queue. A service adds jobs that count the ${data.what} by ${data.group.field} …`);
   const workFile = join(stage.dir, 'work.json');
   const [nodes] = await Promise.all([
@@ -56,6 +61,16 @@ export async function queued(stage: Stage, data: DataSet): Promise<void> {
   await service.guardianLeft();
   await Promise.all(nodes.map((node) => node.leaveQueues()));
   await Promise.all(nodes.map((node) => node.stop()));
+}
+
+/** The addon of lmdb is an optional package for each system. Without it the service would wait for the queue in vain. */
+async function whyNoLog(): Promise<string | undefined> {
+  try {
+    await import('lmdb');
+    return undefined;
+  } catch (error) {
+    return (error instanceof Error ? error.message : String(error)).split('\n')[0];
+  }
 }
 
 function workOf({ rows, group: { field } }: DataSet): jobs.Tally[] {
