@@ -26,7 +26,8 @@ export const work = ({ sent }) => (sent === undefined ? undefined : now() - sent
 
 /** @param {Driven} queue @param {number} count */
 export async function fill(queue, count) {
-  for (let left = count; left > 0; left -= 5_000) await queue.addMany(Array(Math.min(left, 5_000)).fill(args));
+  for (let left = count; left > 0; left -= 5_000)
+    await queue.addMany(Array.from({ length: Math.min(left, 5_000) }, () => args));
 }
 
 /** Returns jobs a second. @param {Driven} queue @param {number} count @param {number} [rest] jobs that may stay */

@@ -1,7 +1,7 @@
 // @ts-check
 // Graphile Worker, with as many jobs at a time as Muster. 0.17 is the newest that runs on Node 20.
 import { Logger, makeWorkerUtils, run } from 'graphile-worker';
-import { concurrencies, measure, work } from '../harness/queue-loads.mjs';
+import { concurrencies, measure } from '../harness/queue-loads.mjs';
 
 const logger = new Logger(() => () => undefined);
 
@@ -12,7 +12,7 @@ export async function serve({ url, isBatching }) {
     connectionString: url,
     logger,
     noHandleSignals: true,
-    taskList: { job: (args) => void work(/** @type {any} */ (args)) },
+    taskList: { job: () => undefined },
     preset: { worker: { concurrentJobs: concurrencies.shared, ...(isBatching && batching) } },
   });
   return { close: () => runner.stop() };

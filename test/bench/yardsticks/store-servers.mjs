@@ -59,7 +59,7 @@ export async function postgres({ databases }) {
   // The tests' own way to start it, which is in no build.
   const source = fileURLToPath(new URL('../../../packages/store/src/testing/postgres.ts', import.meta.url));
   const { runnerImport } = await import('vite');
-  const { newDatabase, startPostgres } = /** @type {any} */ ((await runnerImport(source)).module);
+  const { newDatabase, startPostgres } = (await runnerImport(source)).module;
   const server = await startPostgres(['shared_buffers=128MB', 'max_wal_size=1GB']);
   const ready = [];
   while (ready.length < databases) ready.push(await newDatabase(server));

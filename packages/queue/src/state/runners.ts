@@ -107,7 +107,7 @@ export class Runners {
       if (!held.has(fence) && (life?.run?.serial ?? 0) <= settled)
         unheard.push({ id, fence, outcome: { is: 'refused', ms: 0 } });
     // Each goes to the front of its line.
-    for (const ended of unheard.reverse()) this.#core.end(ended, wall);
+    for (const ended of unheard.toReversed()) this.#core.end(ended, wall);
   }
 
   #progressed(id: string, fence: number, value: Uint8Array, serial: number): void {
@@ -189,7 +189,7 @@ export class Runners {
     if (lease === undefined) return;
     const error: AttemptError = { name: 'ClusterError', code: 'down', message: `The node ${lease.node} ${why}.` };
     const outcome: Outcome = { is: 'crashed', error };
-    for (const [fence, { id }] of [...lease.jobs].reverse()) this.#core.end({ id, fence, outcome }, wall);
+    for (const [fence, { id }] of [...lease.jobs].toReversed()) this.#core.end({ id, fence, outcome }, wall);
     this.#core.record(['left', runner]);
   }
 }
