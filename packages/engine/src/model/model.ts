@@ -66,7 +66,7 @@ export class Model {
     changed,
   }: Choice): { kept: number; undo: string[]; run: string[] } | undefined {
     const order = this.steps.map(({ name }) => name);
-    const behind = from === undefined ? [] : order.slice(order.indexOf(from));
+    const behind = from === undefined ? [] : backTo === undefined ? order.slice(order.indexOf(from)) : [backTo];
     const place = [...this.completed, ''].findIndex((name) => name === '' || behind.includes(name));
     if (changed === 'refuse' && this.unchanged < place) return undefined;
     const kept = changed === 'keep' || backTo !== undefined ? place : Math.min(place, this.unchanged);

@@ -130,6 +130,13 @@ describe('A plan', () => {
     expect(planOf(known(now, 'a b', { a: {}, b: { parallel: true } }), { backTo: 'b' }).undo).toEqual(['b']);
   });
 
+  it.each([
+    ['a c d', []],
+    ['a c b d', ['d', 'b']],
+  ])('does not go back over what was completed before a checkpoint that was added in the middle: %s', (done, undo) => {
+    expect(planOf(known(given, done), { backTo: 'b' }).undo).toEqual(undo);
+  });
+
   it('goes back to a checkpoint that waits for a changed one', () => {
     const now = { ...given, a: { args: 2 } };
     expect(planOf(known(now, 'a b c', given), { backTo: 'c' }).undo).toEqual(['c']);

@@ -74,7 +74,7 @@ export function planOf(known: Planning, options: PlanOptions = {}, changes: Chan
   const { checkpoints, completed, begun = [] } = known;
   checkNames(known, { backTo, from, pauseBefore });
   const first = breakOf(known, changes, changed);
-  const place = from === undefined ? completed.length : placeOf(known, from);
+  const place = from === undefined ? completed.length : placeOf(known, from, backTo === undefined);
   if (changed === 'refuse' && first.at < place)
     throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
   // Going back runs nothing again, so an earlier change waits for the next execution.
@@ -128,10 +128,13 @@ function whyKept(name: string, { changed, doubted }: Changes): string {
     : 'it is completed';
 }
 
-/** Number of completed checkpoints before this one. One that was added in the middle has completed ones behind it. */
-function placeOf({ checkpoints, completed }: Known, from: string): number {
+/**
+ * Number of completed checkpoints before this one. One that was added in the middle has followers that were completed earlier;
+ * only an execution that `repeats` them undoes those.
+ */
+function placeOf({ checkpoints, completed }: Known, from: string, repeats: boolean): number {
   const followers = followersOf(from, checkpoints);
-  const place = completed.findIndex(({ name }) => name === from || followers.has(name));
+  const place = completed.findIndex(({ name }) => name === from || (repeats && followers.has(name)));
   return place === -1 ? completed.length : place;
 }
 
