@@ -1,19 +1,28 @@
 /** Hides the values of secrets in texts. */
+import { unescape } from 'node:querystring';
 
 /** Shorter lines of a secret with several lines, such as a brace, say nothing about it. */
 const shortestPart = 4;
 
-/** The texts by which secrets show: as they are, line by line, in a URL, and quoted once or twice. The longest first. */
+/** The texts by which secrets show: as they are, line by line, in a URL, in a shell's trace, and quoted once or twice. The longest first. */
 export function formsOf(secrets: Readonly<Record<string, string>> = {}): readonly string[] {
-  const forms = Object.values(secrets).flatMap((value) => {
-    const parts = value.split('\n').map((part) => part.trim());
-    return [
-      ...[value, value.trim(), ...inUrls(Buffer.from(value).toString())],
-      ...quoted(value).flatMap((once) => [once, ...quoted(once)]),
-      ...parts.filter(({ length }) => length >= shortestPart),
-    ];
-  });
+  const forms = Object.values(secrets)
+    .flatMap(withPassword)
+    .flatMap((value) => {
+      const parts = value.split('\n').map((part) => part.trim());
+      return [
+        ...[value, value.trim(), value.replaceAll("'", String.raw`'\''`), ...inUrls(Buffer.from(value).toString())],
+        ...quoted(value).flatMap((once) => [once, ...quoted(once)]),
+        ...parts.filter(({ length }) => length >= shortestPart),
+      ];
+    });
   return [...new Set(forms)].filter((form) => form.trim() !== '').toSorted((a, b) => b.length - a.length);
+}
+
+/** Programs take the address of a database apart, or change a part of it. `URL` refuses one with several hosts. */
+function withPassword(value: string): string[] {
+  const [, password = ''] = /^\s*[\w+.:-]+:\/\/[^/?#:]*:([^/?#]*)@/.exec(value) ?? [];
+  return password.length < shortestPart ? [value] : [value, password, unescape(password)];
 }
 
 /** Each part of a URL, and each library, leaves other characters as they are. */

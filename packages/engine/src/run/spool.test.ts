@@ -102,6 +102,23 @@ describe('A spool', () => {
     expect(spool.end().map(({ message }) => message)).toEqual(texts.map(() => '***'));
   });
 
+  it.each([
+    ['postgres://me:p%40ss@db/shop', 'postgres://me:p%40ss@db/postgres p@ss', 'postgres://me:***@db/postgres ***'],
+    ['mongodb://me:p@ss@a:1,b:2/shop?to=a@b', 'password: p@ss', 'password: ***'],
+    ['redis://:100%sure@db', 'AUTH 100%sure', 'AUTH ***'],
+    ['https://db:5432/a@b', 'port 5432/a', 'port 5432/a'],
+  ])('hides the password of a secret that is an address, and no other part: %s', (secret, text, shown) => {
+    const spool = new Spool(folder(), attempt, formsOf({ secret }));
+    spool.write('info', text);
+    expect(spool.end().map(({ message }) => message)).toEqual([shown]);
+  });
+
+  it('hides a secret that a shell has quoted', () => {
+    const spool = new Spool(folder(), attempt, formsOf({ secret: "it's" }));
+    spool.write('info', String.raw`+ login 'it'\''s'`);
+    expect(spool.end().map(({ message }) => message)).toEqual(["+ login '***'"]);
+  });
+
   it('shows a Map, a Set, a Date or a URL in the place of fields', () => {
     const spool = new Spool(folder(), attempt);
     for (const fields of [new Map([['a', 1]]), new Set([2]), new Date(0), new URL('http://db/x')])
