@@ -146,6 +146,8 @@ function asText(value: unknown, path: string): string {
 }
 
 function hasNoText(value: unknown): boolean {
+  // A `Buffer` arrives as such an array, whose text is a list of numbers.
+  if (value instanceof Uint8Array) return true;
   return isPlain(value) || (isObject(value) && Reflect.get(value, 'toString') === Reflect.get({}, 'toString'));
 }
 

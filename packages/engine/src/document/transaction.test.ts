@@ -196,6 +196,11 @@ describe('A transaction', () => {
       (change, id) => (change.set(id, { b: new ArrayBuffer(1) }), change.substitute('%{/a.b}')),
       'no text',
     ],
+    [
+      'the bytes of a file in a text',
+      (change, id) => (change.set(id, { b: Buffer.from('a') }), change.substitute('%{/a.b}')),
+      'no text',
+    ],
     ['a path without a field', (change) => change.substitute('%{/a} %{/a.name}'), 'needs an attribute'],
     ['a text as fields', (change, id) => change.set(id, 'port' as never), 'Fields must'],
     ['a missing name', (change, id) => change.rename(id, undefined as never), 'A name must'],
