@@ -215,11 +215,13 @@ export function secretsOf(args: Arguments, areNeeded: boolean): Record<string, s
       '--secrets takes the names of environment variables, as in --secrets DB_PASSWORD, not their values.',
     );
   // oxlint-disable-next-line no-restricted-globals -- a command line is seen by everybody, so secrets come from the environment
-  const set = new Map(Object.entries(process.env));
+  const { env } = process;
+  // Asked by name, since Windows ignores its case.
+  const set = new Map(names.filter((name) => Object.hasOwn(env, name)).map((name) => [name, env[name] ?? '']));
   const missing = names.filter((name) => name !== '' && !set.has(name));
   if (areNeeded && missing.length > 0)
     throw badUsage(`The run needs secrets that the environment lacks; set ${missing.join(', ')}.`);
-  return Object.fromEntries(names.filter((name) => set.has(name)).map((name) => [name, set.get(name) ?? '']));
+  return Object.fromEntries(set);
 }
 
 /** Returns its absolute path. */
