@@ -60,9 +60,14 @@ const OWN = 'muster.own';
 /** Standard fields of errors. They are sent separately. */
 const common: ReadonlySet<string> = new Set(['name', 'message', 'stack', 'code', 'cause']);
 
+/** The names of an error's own fields, and of those that tell a queue what to do with its job, which a class may have as getters. */
+function fieldNames(error: object): string[] {
+  return [...new Set([...Object.keys(error), ...['final', 'later'].filter((name) => name in error)])];
+}
+
 /** The other fields of an error, e.g. `status`, or the `errors` of a validation. Fields that cannot be read are left out. */
 export function* ownFields(error: object): Generator<[string, unknown]> {
-  for (const name of Object.keys(error)) {
+  for (const name of fieldNames(error)) {
     if (common.has(name) || (name === 'errors' && errorClass(error) === 'AggregateError')) continue;
     try {
       yield [name, (error as Record<string, unknown>)[name]];

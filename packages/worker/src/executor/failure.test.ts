@@ -118,3 +118,17 @@ describe('Any thrown value', () => {
     });
   });
 });
+
+it.each([{}, { socket: boom }])('An error keeps the getters `final` and `later` of its class, beside %o', (more) => {
+  class Refused extends Error {
+    readonly #status = 404;
+    get final(): boolean {
+      return this.#status < 500;
+    }
+    get later(): number {
+      return this.#status;
+    }
+  }
+  const sent = thrown(Object.assign(new Refused('no'), more), codec);
+  expect({ ...(codec.unpack(sent.error) as object) }).toMatchObject({ final: true, later: 404 });
+});
