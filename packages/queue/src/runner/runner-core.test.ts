@@ -286,6 +286,16 @@ describe('A runner with short jobs', () => {
     expect(started(bench)).toEqual([5, 6]);
   });
 
+  it('lets no job of a late answer pass those that it has given back', () => {
+    const bench = busy();
+    bench.end(done, 5);
+    bench.passTo(100);
+    bench.answer({ lease, start: [startOf(9)] });
+    bench.end(done, 6);
+    expect(started(bench)).toEqual([5, 6, 7]);
+    expect(bench.last.holds).not.toContain(9);
+  });
+
   it('starts none that was cancelled, and none when it leaves', () => {
     const bench = busy();
     bench.answer({ kill: [7] });

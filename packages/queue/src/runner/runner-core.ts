@@ -76,6 +76,8 @@ export class RunnerCore {
   /** Those that run or are being killed, and how many may. */
   #alive = 0;
   #places = Infinity;
+  /** The last message before jobs were given back. Those in answers up to it go back too, or they would pass them. */
+  #gaveBackAfter = 0;
   /** The queue must hear something that is no end. */
   #hasNews = true;
   #isDelivering = false;
@@ -159,7 +161,7 @@ export class RunnerCore {
     if (sent.isLast && serial === this.#serial) this.#hasLeft = true;
     const mayStart = this.#leaveAt === undefined && now < Math.min(this.#lease.until, sent.at + (lease ?? 0));
     this.#places = places ?? this.#places;
-    if (mayStart) for (const job of start) this.#ahead.add(job, now);
+    if (mayStart && serial > this.#gaveBackAfter) for (const job of start) this.#ahead.add(job, now);
     else this.#hasNews ||= start.length > 0; // The queue takes back what the next message does not hold.
     for (const fence of kill)
       if (this.#ahead.drop(fence)) this.#hasNews = true;
@@ -219,7 +221,7 @@ export class RunnerCore {
   #fillPlaces(now: number): void {
     const isServing = this.#leaveAt === undefined && this.#restUntil === undefined && this.#jobs.length > 0;
     if (!isServing || now >= Math.min(this.#lease.until, this.#ahead.until)) {
-      if (this.#ahead.dropAll()) this.#hasNews = true;
+      if (this.#ahead.dropAll()) [this.#hasNews, this.#gaveBackAfter] = [true, this.#serial];
       return;
     }
     while (this.#alive < this.#places) {
