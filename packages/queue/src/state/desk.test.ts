@@ -45,6 +45,15 @@ describe('The order of jobs', () => {
     await bench.soon(Promise.all([1, 2, 3, 4].map((n) => bench.queue.add('a', n))));
     expect((await Promise.all(answers)).map(({ start }) => start.length)).toEqual([2, 2]);
   });
+
+  it('shows a node once that has just restarted, with the jobs of both its runners', async () => {
+    const bench = new Bench({ perNode: 1 });
+    for (const runner of ['before', 'after']) {
+      await bench.add('a', runner);
+      await bench.runner(runner).say({ node: 'n1' });
+    }
+    expect(bench.desk.stats().nodes).toEqual([{ node: 'n1', running: 2 }]);
+  });
 });
 
 describe('Limits', () => {

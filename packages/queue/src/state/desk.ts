@@ -163,6 +163,10 @@ export class Desk {
     const { table, lineup, settings, dueAt } = this.#core;
     const { open, completed, failed, running, cancelled, isPaused } = table;
     const present = this.#runners.present(now);
+    // A node that has just restarted has two runners here.
+    const nodes = new Map<string, number>();
+    for (const { runner, node } of present)
+      nodes.set(node, (nodes.get(node) ?? 0) + (table.leases.get(runner)?.jobs.size ?? 0));
     let { delayed } = lineup;
     // Those behind another of their unique name are not in the lineup.
     for (const jobs of table.uniques.values())
@@ -177,7 +181,7 @@ export class Desk {
       isPaused,
       oldest: Math.max(0, now.wall - lineup.oldest),
       bytes: open.bytes + completed.bytes + failed.bytes,
-      nodes: present.map(({ runner, node }) => ({ node, running: table.leases.get(runner)?.jobs.size ?? 0 })),
+      nodes: Array.from(nodes, ([node, count]) => ({ node, running: count })),
       unserved: lineup.names.filter((name) => !present.some(({ names }) => names.has(name))),
       schedules: Array.from(settings.schedules, ([name, { job }]) => {
         const at = dueAt.get(name);
