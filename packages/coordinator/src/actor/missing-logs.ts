@@ -69,9 +69,11 @@ export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolea
     ...(others.length > 0 ? [`remove ${others.join(', ')} from the list of nodes`] : []),
     ...(known.length > 0 ? [`run: muster actors give-up ${known.join(' ')}`] : []),
   ];
+  const unlisted = nodesOf(missing.filter(({ why }) => why === 'unlisted'));
   const text = [
     `The log of actor ${actor} is on none of the nodes that answer; it may be on ${nodesOf(doubts).join(', ')}.`,
     ...new Set(reasons),
+    ...(unlisted.length > 0 ? [`If ${unlisted.join(', ')} still runs, add it to the list of nodes.`] : []),
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
   return new ClusterError('unavailable', text.join(' '), { detail: 'log' });
