@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { command } from '../../packages/backends/src/testing/redis-servers.ts';
-import { lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
+import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive } from '../harness/machine.ts';
 import { moduleWith, peerArgs } from '../harness/queues.ts';
@@ -53,11 +53,11 @@ async function hasSnapshot({ address }: Worker): Promise<boolean> {
 }
 
 /** Both in its readiness and in its metrics. */
-async function saysUnreachable(node: Worker): Promise<boolean> {
+async function saysUnreachable(node: Worker, text = 'A queue cannot be reached'): Promise<boolean> {
   const page = async (path: string): Promise<string> =>
     (await fetch(new URL(path, String(node.lines('ready')[0]?.['metrics'])))).text();
   const [ready, metrics] = await Promise.all([page('/readyz'), page('/metrics')]);
-  return ready.includes('A queue cannot be reached') && /^muster_queue_unreachable_seconds\S* [1-9]/m.test(metrics);
+  return ready.includes(text) && /^muster_queue_unreachable_seconds\S* [1-9]/m.test(metrics);
 }
 
 /** Adds a job that blocks beside a program of its own, and waits until it does. */
@@ -109,6 +109,26 @@ describe('A job that misbehaves', { timeout: 180_000 }, () => {
 describe('A queue', { timeout: 300_000 }, () => {
   beforeEach(() => void (lab = new Lab({ spares: 0 })));
   afterEach(() => lab.close(), 120_000);
+
+  it('that has begun on two nodes is reported by both when they meet', async () => {
+    const jobs = moduleWith(lab, { work: {} });
+    const listOf = (id: string): string => join(lab.dir, `peers-${id}`);
+    const nodes = await Promise.all(
+      ['a', 'b'].map(async (id) => {
+        const address = `ws://127.0.0.1:${await freePort()}`;
+        writeFileSync(listOf(id), `${address}\n`);
+        const args = ['--listen', address, '--peers', `file:${listOf(id)}`, '--health-port', '0'];
+        const node = await lab.node(id, { jobs, args });
+        await (await lab.cluster([address])).queue('work', { timeout }).pause();
+        return node;
+      }),
+    );
+    for (const id of 'ab') writeFileSync(listOf(id), nodes.map(({ address }) => `${address}\n`).join(''));
+    for (const node of nodes) {
+      await until('the node says so', () => saysUnreachable(node, 'A queue exists twice'), timeout);
+      await until('its log says what to do', () => /nodes a and b each keep .* --peers none/.test(node.errors));
+    }
+  });
 
   it('has thousands of jobs as they were after a power cut, and runs each one that had not finished', async () => {
     const file = join(lab.dir, 'done');

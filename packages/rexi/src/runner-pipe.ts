@@ -27,12 +27,14 @@ export type ToRunner =
   | { readonly do: 'finish'; readonly ms: number }
   | { readonly do: 'exit' };
 
-/** A queue that the runner cannot reach. */
+/** A queue that the runner cannot reach, or that exists twice. */
 export interface QueueTrouble {
   readonly queue: string;
   /** For how long. */
   readonly ms: number;
   readonly why: string;
+  /** Several nodes each keep a queue of this name. */
+  readonly isDouble?: boolean;
 }
 
 export type FromRunner =

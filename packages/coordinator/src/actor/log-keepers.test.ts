@@ -109,7 +109,17 @@ describe('An array of nodes', () => {
     expect(await pause('ab', true)).toBeUndefined();
     const alone = [await pause('a', true), await pause('b', true)];
     expect(alone).toContain(undefined);
-    expect(alone.join()).toMatch(/is not among the nodes that this service has reached/);
+    expect(alone.join()).toMatch(/is not among the nodes that this service has reached.* add it to the list/);
+  });
+
+  it('tells which nodes each keep a log of one actor, and names none for actors that only share a kind', async () => {
+    const scene = await DiskScene.with('a');
+    await scene.start('b');
+    const alone = await scene.array('b');
+    for (const key of ['k0', 'other']) await scene.world.run(alone.actor('account', key).call('deposit', 1));
+    const rivalsFor = (key: string): Promise<string[]> =>
+      scene.operate('ab', async (keepers) => (await keepers.list(), keepers.rivalsFor({ kind: 'account', key })));
+    expect([await rivalsFor('k0'), await rivalsFor('k1'), await rivalsFor('other')]).toEqual([['a', 'b'], [], []]);
   });
 
   it('begins new actors while a node with other kinds is down', async () => {

@@ -1,5 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { Roster } from '@muster/rexi';
+import type { ActorName } from './actor-place.ts';
 import type { Heard } from './log-answer.ts';
 import { knowsRosters, noActor } from './log-answer.ts';
 import type { Rosters } from './rosters.ts';
@@ -29,6 +30,20 @@ export class LogKeepers {
   /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
   async list(): Promise<LogKeeper[]> {
     return this.#keepers(await this.#askAll());
+  }
+
+  /**
+   * The nodes that each keep a log of their own for this actor, if there are several: it has begun twice, on nodes that knew nothing of each other.
+   * It asks only if the roster names several, and not during a drain, since the question would void the ticket for a move.
+   */
+  async rivalsFor(name: ActorName): Promise<string[]> {
+    const rosters = this.#rosters;
+    const named = new Set(rosters.entries.flatMap(({ node, kinds }) => (kinds.includes(name.kind) ? node : [])));
+    const nodes = rosters.nodes.filter((node) => node.state === 'up' && named.has(node.name));
+    if (nodes.length < 2 || rosters.nodes.some(({ state }) => state === 'draining')) return [];
+    const heard = await Promise.all(nodes.map((node) => rosters.ask('where', name, node)));
+    const keeping = heard.filter((each) => each.reason === 'here' && !rosters.isGivenUp(each));
+    return new Set(keeping.map(({ store }) => store)).size < 2 ? [] : keeping.map(({ node }) => node.name).sort();
   }
 
   /**

@@ -20,6 +20,7 @@ function begin(setup: RunnerSetup): void {
     void Promise.race([runner.close(), pause(2 * kill, { clock })]).finally(() => process.exit());
   const beat = (): void => {
     runner.tidy();
+    runner.watch();
     say({ is: 'alive', troubles: runner.troubles });
     clock.after(heartbeat, beat);
   };

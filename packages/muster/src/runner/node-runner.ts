@@ -1,10 +1,11 @@
 import { pause, systemClock as clock, systemEntropy } from '@muster/base';
 import type { Cluster, ErrandEnd } from '@muster/coordinator';
-import { connect, Errands } from '@muster/coordinator';
+import { connect, Errands, LogKeepers } from '@muster/coordinator';
 import type { Outcome, RunnerPort } from '@muster/queue/runner';
 import { actorKey, maxValueBytes, outcomeOfError, outcomeOfValue, refusedMs, Runner } from '@muster/queue/runner';
 import type { QueueTrouble, RunnerSetup } from '@muster/rexi';
 import { queuedPart, surelyDeadAfter } from '@muster/rexi';
+import { Doubles } from './doubles.ts';
 import { doubtOf, isUnheard, nodesOf } from './peers.ts';
 import { Predecessors } from './predecessors.ts';
 
@@ -16,6 +17,7 @@ export class NodeRunner {
   readonly #name: string;
   readonly #predecessors: Predecessors;
   readonly #runners: Map<string, Runner> = new Map();
+  readonly #doubles: Doubles = new Doubles(clock);
   #connecting: Promise<Cluster> | undefined;
   #link: { readonly cluster: Cluster; readonly errands: Errands } | undefined;
   #queues: readonly string[] = [];
@@ -73,6 +75,8 @@ export class NodeRunner {
       'This node has left its peers, or does not answer.';
     const own = this.#isUp || this.#finished !== undefined ? undefined : { since: this.#downSince, why };
     return this.#queues.flatMap((queue) => {
+      const double = this.#doubles.troubleOf(queue);
+      if (double !== undefined) return double;
       const trouble = own ?? this.#runners.get(queue)?.trouble;
       return trouble === undefined ? [] : { queue, ms: now - trouble.since, why: trouble.why };
     });
@@ -125,6 +129,13 @@ export class NodeRunner {
       hasLeft || (isIdle && clock.now() - (trouble?.since ?? Infinity) > this.#confirmMs);
     while (clock.now() < until && ![...this.#runners.values()].every(isHopeless))
       if (await Promise.race([finished, pause(lookMs, { clock })])) return;
+  }
+
+  /** Looks whether a queue exists twice. */
+  watch(): void {
+    if (this.#link === undefined || !this.#isUp) return;
+    const keepers = new LogKeepers(this.#link.cluster);
+    for (const kind of this.#queues) void this.#doubles.look(kind, () => keepers.rivalsFor({ kind, key: actorKey }));
   }
 
   /** Forgets queues that the module no longer has. Their ends may have nobody to go to. */

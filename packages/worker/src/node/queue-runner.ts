@@ -46,6 +46,19 @@ const maxErrorOutput = 2_000;
 /** A tracer or debugger of the node is not for its runner, and more authorities would slow its start. */
 const removedVariables: ReadonlySet<string> = new Set(['NODE_OPTIONS', 'NODE_V8_COVERAGE', 'NODE_EXTRA_CA_CERTS']);
 
+const awayWords = {
+  level: 'warn',
+  begun: 'a queue cannot be reached',
+  over: 'a queue is reached again',
+  warning: 'A queue cannot be reached; see the log.',
+} as const;
+const doubleWords = {
+  level: 'error',
+  begun: 'a queue exists twice',
+  over: 'only one of two queues of a name is in sight',
+  warning: 'A queue exists twice. Delete no data directory: the log says how to keep the jobs of both.',
+} as const;
+
 /** Keeps the process running that works off the queues of the jobs module, from when there is one. */
 export class QueueRunner {
   readonly #options: NodeOptions;
@@ -60,8 +73,8 @@ export class QueueRunner {
   /** Why no runner works, and since when. */
   #down: { readonly why: string; readonly since: number } | undefined;
   #troubles: readonly QueueTrouble[] = [];
-  /** The queues whose trouble is in the log. */
-  readonly #told: Set<string> = new Set();
+  /** By queue: the trouble that is in the log. */
+  readonly #told: Map<string, QueueTrouble> = new Map();
   #isLeaving = false;
   #closing: Promise<void> | undefined;
 
@@ -78,7 +91,8 @@ export class QueueRunner {
 
   /** For everybody who can reach the node's health, so it names nothing. */
   get warnings(): string[] {
-    return this.#currentTroubles().some(({ ms }) => ms >= quietMs) ? ['A queue cannot be reached; see the log.'] : [];
+    const lasting = this.#currentTroubles().filter(({ ms }) => ms >= quietMs);
+    return [...new Set(lasting.map((trouble) => wordsFor(trouble).warning))];
   }
 
   /** @throws ClusterError `bad_options` if the module has a queue, and the node lacks what its runner needs */
@@ -217,15 +231,17 @@ export class QueueRunner {
     const { log } = this.#around;
     this.#down = undefined;
     this.#troubles = troubles;
-    for (const queue of this.#told) {
+    for (const [queue, told] of this.#told) {
       if (troubles.some((trouble) => trouble.queue === queue)) continue;
       this.#told.delete(queue);
-      if (!this.#isLeaving) log.write('info', 'a queue is reached again', { queue });
+      if (!this.#isLeaving) log.write('info', wordsFor(told).over, { queue });
     }
-    for (const { queue, ms, why } of troubles) {
-      if (ms < quietMs || this.#told.has(queue)) continue;
-      this.#told.add(queue);
-      log.write('warn', 'a queue cannot be reached', { queue, why });
+    for (const trouble of troubles) {
+      const { queue, ms, why } = trouble;
+      const [words, told] = [wordsFor(trouble), this.#told.get(queue)];
+      if (ms < quietMs || (told !== undefined && wordsFor(told) === words)) continue;
+      this.#told.set(queue, trouble);
+      log.write(words.level, words.begun, { queue, why });
     }
   }
 
@@ -234,6 +250,10 @@ export class QueueRunner {
     if (down === undefined) return this.#troubles;
     return this.#queues.map((queue) => ({ queue, why: down.why, ms: this.#around.clock.now() - down.since }));
   }
+}
+
+function wordsFor({ isDouble }: QueueTrouble): typeof doubleWords | typeof awayWords {
+  return isDouble === true ? doubleWords : awayWords;
 }
 
 function queuesIn(table: Table): string[] {

@@ -1,0 +1,37 @@
+import type { Clock } from '@muster/base';
+import type { QueueTrouble } from '@muster/rexi';
+
+/** Between two looks at one queue. */
+const lookMs = 2_000;
+
+/** The queues that several nodes each keep in a log of their own. Services see only one of them, and the other may have no runner. */
+export class Doubles {
+  readonly #clock: Pick<Clock, 'now'>;
+  readonly #found: Map<string, { readonly since: number; readonly nodes: readonly string[] }> = new Map();
+  readonly #nextAt: Map<string, number> = new Map();
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.#clock = clock;
+  }
+
+  /** Does nothing if the last look was a moment ago, or has not ended. */
+  async look(queue: string, rivals: () => Promise<readonly string[]>): Promise<void> {
+    if (this.#clock.now() < (this.#nextAt.get(queue) ?? -Infinity)) return;
+    this.#nextAt.set(queue, Infinity);
+    const nodes = await rivals().catch(() => []);
+    const now = this.#clock.now();
+    this.#nextAt.set(queue, now + lookMs);
+    if (nodes.length === 0) this.#found.delete(queue);
+    else this.#found.set(queue, { since: this.#found.get(queue)?.since ?? now, nodes });
+  }
+
+  troubleOf(queue: string): QueueTrouble | undefined {
+    const found = this.#found.get(queue);
+    if (found === undefined) return undefined;
+    const why =
+      `The nodes ${found.nodes.join(' and ')} each keep a queue of this name, and a service sees the jobs of only one. Delete no data directory yet. ` +
+      'Stop one of them, take it off the lists of services and peers, and start it with --peers none. ' +
+      `When "muster queue ${queue} --nodes ITS_ADDRESS" shows no unfinished job, stop it and run "muster actors give-up" for it.`;
+    return { queue, ms: this.#clock.now() - found.since, why, isDouble: true };
+  }
+}
