@@ -13,6 +13,7 @@ import type { PostgresOptions } from '@muster/backends';
 import { anInteger, anObject, anything, aText, checkOptions, ClusterError, isObject, oneOf, shown } from '@muster/base';
 import type { Rules } from '@muster/base';
 import { Cron } from 'croner';
+import { isAbsolute } from 'node:path';
 import { checkInbox } from '../inbox/prepare.ts';
 import type { Retrying } from '../protocol.ts';
 import type { Keeping, Rate, Schedule, Settings } from '../state/settings.ts';
@@ -122,6 +123,7 @@ export function settingsOf(options: QueueOptions): Settings {
   checkWithin(perKey, { concurrency: aLimit, rate: aRate }, { of, within: 'perKey.' });
   checkWithin(keep, { completed: anObject, failed: anObject }, { of, within: 'keep.' });
   checkInbox(options.inbox, of);
+  checkDirectories(options.store);
   const { attempts = 3, crashes = 3, backoff = { first: 1_000 }, timeout = Infinity } = retryingOf(options, of) ?? {};
   return {
     perNode: options.perNode ?? 8,
@@ -141,6 +143,17 @@ export function settingsOf(options: QueueOptions): Settings {
     lease: options.lease ?? 20_000,
     schedules: new Map(Object.entries(schedules).map(([name, schedule]) => [name, scheduleOf(name, schedule)])),
   };
+}
+
+/** The queue's process has a temporary working directory, so values below that would end with it. */
+function checkDirectories(store: unknown): void {
+  const { directory, connectors } = (store ?? {}) as { directory?: unknown; connectors?: unknown };
+  if (typeof directory === 'string' && !isAbsolute(directory))
+    throw bad(
+      `The directory of a queue's store must be an absolute path, since jobs modules run in a temporary directory; got ${shown(directory)}.`,
+    );
+  if (Array.isArray(connectors))
+    for (const choice of connectors as ({ config?: unknown } | undefined)[]) checkDirectories(choice?.config);
 }
 
 function rateOf(rate: Rate | undefined, within: string): Rate | undefined {
