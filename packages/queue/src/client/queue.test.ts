@@ -118,6 +118,17 @@ describe('Waiting for a job', () => {
       ['completed', 'file', 'small'],
     ]);
   });
+
+  it.each([1, 100_000])('shows the arguments of %i bytes that have replaced the first ones', async (length) => {
+    const bench = new Bench();
+    const add = (letter: string): Promise<string> =>
+      bench.add('a', letter.repeat(length), { unique: { name: 'u', second: 'replace' } });
+    const watching = bench.queue.watch(await add('x'));
+    const next = async (): Promise<unknown> => String((await bench.soon(watching.next())).value?.args)[0];
+    expect(await next()).toBe('x');
+    await add('y');
+    expect(await next()).toBe('y');
+  });
 });
 
 it('A list has all jobs that fit its filter, over many pages and in both directions', async () => {

@@ -179,11 +179,15 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
    */
   async *watch(id: string, options: WaitOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
     const next = this.#watcher(id, options);
-    let args: unknown;
+    // Large arguments are not fetched for each progress. Until the job starts, `unique` can replace them, also within one millisecond.
+    let started: JobInfo | undefined;
     for (let after = ''; ;) {
       const packed = await next(after);
-      if (after === '') args = await this.#value(id, 'args', packed.args);
-      if (packed.version !== after) yield { ...(await this.#unpacked(packed, false)), args };
+      if (packed.version !== after) {
+        const info = await this.#unpacked(packed, started?.addedAt === packed.addedAt ? started : undefined);
+        if (info.state === 'running') started = { ...info };
+        yield info;
+      }
       if (packed.endedAt !== undefined) return;
       after = packed.version;
     }
@@ -287,10 +291,10 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
     };
   }
 
-  async #unpacked(info: PackedInfo, hasArgs = true): Promise<JobInfo> {
+  async #unpacked(info: PackedInfo, known?: Pick<JobInfo, 'args'>): Promise<JobInfo> {
     const { version: _, ...packed } = info;
     const { id } = packed;
-    const args = hasArgs ? await this.#value(id, 'args', packed.args) : undefined;
+    const args = known ? known.args : await this.#value(id, 'args', packed.args);
     const progress = packed.progress && this.#link.host.unpack(packed.progress);
     return { ...packed, args, progress, result: await this.#value(id, 'result', packed.result) };
   }
