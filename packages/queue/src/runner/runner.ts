@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@muster/base';
+import { QueueError } from '../errors.ts';
 import type { Handlers, Outcome, Start } from '../protocol.ts';
 import { workHandler } from '../protocol.ts';
 import { refusedMs } from './outcomes.ts';
@@ -166,7 +167,8 @@ export class Runner {
     if (args === undefined) return this.#ended(fence, { is: 'refused', ms: refusedMs });
     // A store that is away is no fault of the job, and no reason for the node to take no others.
     if (args.refused === 'storage') return this.#ended(fence, { is: 'later', ms: storeAwayMs });
-    this.#ended(fence, { is: 'failed', error: { name: 'QueueError', code: args.refused, message: args.detail } });
+    const { name, code, message } = new QueueError(args.refused, args.detail);
+    this.#ended(fence, { is: 'failed', error: { name, code, message } });
   }
 
   #ended(fence: number, outcome: Outcome): void {
