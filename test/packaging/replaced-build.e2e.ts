@@ -41,7 +41,18 @@ class Folder {
     for (const name of readdirSync(modules))
       if (!/^(\..*|muster|@muster)$/.test(name)) symlinkSync(join(modules, name), join(this.#modules, name));
     const packages = resolve(muster, '../../..');
-    for (const name of ['base', 'backends', 'rexi', 'metrics', 'store', 'log', 'worker', 'coordinator', 'muster'])
+    for (const name of [
+      'base',
+      'backends',
+      'rexi',
+      'metrics',
+      'store',
+      'log',
+      'queue',
+      'worker',
+      'coordinator',
+      'muster',
+    ])
       for (const part of existsSync(join(packages, name)) ? ['package.json', 'dist'] : [])
         cpSync(join(packages, name, part), join(this.#modules, name === 'muster' ? name : `@muster/${name}`, part), {
           recursive: true,
