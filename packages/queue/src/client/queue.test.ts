@@ -144,3 +144,19 @@ it('A list has all jobs that fit its filter, over many pages and in both directi
   expect(await listed({ newest: true, limit: 700 })).toEqual(odd.toReversed().slice(0, 700));
   expect(await listed({ state: 'failed' })).toEqual([]);
 });
+
+it('A job that has failed because its arguments are lost can still be looked at', async () => {
+  const bench = new Bench({ attempts: 1 });
+  const [id, runner] = [await bench.add('a', 'x'.repeat(100_000)), bench.runner()];
+  bench.hasLostValues = true;
+  await expect(bench.queue.get(id)).rejects.toMatchObject({ code: 'lost' });
+  await runner.end((await runner.take())[0]!, {
+    is: 'failed',
+    error: { name: 'QueueError', code: 'lost', message: '' },
+  });
+  expect(await bench.queue.get(id)).toMatchObject({
+    state: 'failed',
+    args: undefined,
+    attempts: [{ outcome: 'failed' }],
+  });
+});

@@ -294,7 +294,11 @@ export class Queue<Jobs = Readonly<Record<string, QueuedJob>>> {
   async #unpacked(info: PackedInfo, known?: Pick<JobInfo, 'args'>): Promise<JobInfo> {
     const { version: _, ...packed } = info;
     const { id } = packed;
-    const args = known ? known.args : await this.#value(id, 'args', packed.args);
+    // A job that has failed for want of its arguments says so itself, and its attempts must still be shown.
+    const unlessLost = (error: unknown): undefined => {
+      if (!(error instanceof QueueError && error.code === 'lost' && packed.error?.code === 'lost')) throw error;
+    };
+    const args = known ? known.args : await this.#value(id, 'args', packed.args).catch(unlessLost);
     const progress = packed.progress && this.#link.host.unpack(packed.progress);
     return { ...packed, args, progress, result: await this.#value(id, 'result', packed.result) };
   }

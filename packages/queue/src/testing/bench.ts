@@ -28,6 +28,8 @@ export class Bench {
   desk!: Desk;
   /** Whether messages of the handle get through, and their answers. */
   link: 'up' | 'down' | 'one way' = 'up';
+  /** Whether large values are gone, as from a store that evicts. */
+  hasLostValues = false;
   /** The messages that the handle has sent, by their handlers. */
   readonly sent: string[] = [];
   readonly #epoch: number;
@@ -100,6 +102,7 @@ export class Bench {
   async #call(handler: string, message: never): Promise<unknown> {
     this.sent.push(handler);
     if (this.link === 'down') throw new ClusterError('down', 'The session is lost.');
+    if (handler === 'value' && this.hasLostValues) return { refused: 'lost', detail: 'key' };
     const { id, of } = message as { id: string; of: string };
     const job = this.table.find(id);
     const answer = await (handler === 'value'
