@@ -3,7 +3,7 @@ import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { AddAnswer, AddMessage, AttemptError, Ended, NewJob, Outcome, Refusal } from '../protocol.ts';
 import type { Fact, Finished } from './facts.ts';
 import { bytesOf, lifeOf, type Job } from './job.ts';
-import { Lineup } from './lineup.ts';
+import { isTimed, Lineup } from './lineup.ts';
 import { dueOf } from './schedules.ts';
 import type { Keeping, Schedule, Settings } from './settings.ts';
 import type { Shelf, Table } from './table.ts';
@@ -53,10 +53,21 @@ export class Core {
     this.#entropy = own.entropy;
     this.#ownNames = new Set(own.names);
     this.lineup = new Lineup(settings.perKey.concurrency, table.keyStarts);
-    for (const job of table.open.values())
-      if (job.life?.run !== undefined) this.lineup.started(job, own.now);
-      else this.#lineUp(job, own.now);
+    this.#lineUpAll(own.now);
     this.#declare(own.now);
+  }
+
+  /** The table has jobs in the order of their adding. Timed ones begin as delayed, and join the others where they came due. */
+  #lineUpAll(now: number): void {
+    const { table, lineup } = this;
+    for (const job of table.open.values()) if (isTimed(job)) this.#lineUp(job, -Infinity);
+    for (const job of table.open.values())
+      if (job.life?.run !== undefined) lineup.started(job, now);
+      else if (!isTimed(job)) {
+        lineup.advance(Math.min(job.addedAt, now));
+        this.#lineUp(job, now);
+      }
+    lineup.advance(now);
   }
 
   /** When `advance` or `hand` may have something new to do. */

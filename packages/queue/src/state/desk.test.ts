@@ -30,6 +30,27 @@ describe('The order of jobs', () => {
     expect((await answer).start.map(argsOf)).toEqual([1]);
   });
 
+  it.each([
+    ['of one name, after a restart', 'a', true],
+    ['of several names', 'b', false],
+    ['of several names, after a restart', 'b', true],
+  ])('is that in which they came due, for delayed and retried jobs %s', async (_, other, restarts) => {
+    const bench = new Bench({ perNode: 1 });
+    const runner = bench.runner();
+    await bench.add(other, 6, { backoff: { first: 1_000 } });
+    await runner.end((await runner.take())[0]!, threw());
+    await bench.add('a', 5, { delay: 300 });
+    await bench.add(other, 4, { delay: 250 });
+    await bench.add(other, 2, { delay: 100 });
+    await bench.add('a', 1);
+    await bench.clock.pass(200);
+    await bench.add('a', 3);
+    await bench.clock.pass(1_000);
+    if (restarts) bench.restart();
+    expect((await bench.queue.stats()).oldest).toBe(1_200);
+    expect(await runner.workOff()).toEqual([1, 2, 3, 4, 5, 6]);
+  });
+
   it('gives a node only jobs that it has, and names those that no node takes', async () => {
     const bench = new Bench();
     await bench.add('b', 'new');

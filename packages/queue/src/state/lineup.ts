@@ -28,7 +28,23 @@ interface Line {
 
 function isBefore(a: Line, b: Line): boolean {
   if (a.first.priority !== b.first.priority) return a.first.priority > b.first.priority;
-  return a.turn === b.turn ? a.first.serial < b.first.serial : a.turn < b.turn;
+  return a.turn === b.turn ? cameDueFirst(a.first, b.first) : a.turn < b.turn;
+}
+
+/** Whether a time gives it its place: that of a delay or a retry. Other jobs keep their order even if the clock is set back. */
+export function isTimed({ life, runAt, addedAt }: Job): boolean {
+  if (life === undefined) return runAt > addedAt;
+  const outcome = life.attempts.at(-1)?.outcome;
+  return outcome === 'failed' || outcome === 'later';
+}
+
+function cameDueFirst(a: Job, b: Job): boolean {
+  const gap = isTimed(a) || isTimed(b) ? dueAtOf(a) - dueAtOf(b) : 0;
+  return gap === 0 ? a.serial < b.serial : gap < 0;
+}
+
+function dueAtOf(job: Job): number {
+  return isTimed(job) ? job.runAt : job.addedAt;
 }
 
 /**
