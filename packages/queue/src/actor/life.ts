@@ -31,6 +31,8 @@ export interface Declared {
 
 const sweepMs = 1_000;
 const warnMs = 60_000;
+/** More than a queue can start, so the clock stays ahead of its fences. They are safe integers for a thousand years. */
+const fencesPerMs = 256;
 
 /** A queue at work: its desk on the clocks of this process, and its store. It begins when the log has been replayed. */
 export class Life {
@@ -51,6 +53,7 @@ export class Life {
     const desk = (this.desk = new Desk(table, settings, {
       entropy: systemEntropy,
       names: jobs,
+      minFence: wallClock() * fencesPerMs,
       now: () => ({ monotonic: systemClock.now(), wall: wallClock() }),
       after: (ms, run) => ctx.after(ms, run),
       record(facts) {

@@ -43,15 +43,21 @@ export class Core {
   onChange: (id: string) => void = () => undefined;
   readonly #entropy: Entropy;
   readonly #ownNames: ReadonlySet<string>;
+  readonly #minFence: number;
   /** When each schedule is due. Infinity: never again. */
   readonly dueAt: Map<string, number> = new Map();
 
   /** `names`: the jobs of the module that declares the queue. */
-  constructor(table: Table, settings: Settings, own: { entropy: Entropy; names: Iterable<string>; now: number }) {
+  constructor(
+    table: Table,
+    settings: Settings,
+    own: { entropy: Entropy; names: Iterable<string>; now: number; minFence?: number | undefined },
+  ) {
     this.table = table;
     this.settings = settings;
     this.#entropy = own.entropy;
     this.#ownNames = new Set(own.names);
+    this.#minFence = own.minFence ?? 0;
     this.lineup = new Lineup(settings.perKey.concurrency, table.keyStarts);
     this.#lineUpAll(own.now);
     this.#declare(own.now);
@@ -181,6 +187,7 @@ export class Core {
   }
 
   #start(job: Job, { runner, serial, jobs }: Taker, now: number): void {
+    if (this.table.fence < this.#minFence) this.record(['fence', this.#minFence]);
     const fact: Fact = ['start', runner, serial, now, [job.id]];
     const last = this.facts.at(-1);
     this.table.apply(fact);

@@ -25,6 +25,8 @@ export interface DeskPort {
   readonly entropy: Entropy;
   /** The jobs of the module that declares the queue. */
   readonly names: Iterable<string>;
+  /** This life gives only greater fences, also if its log was set back. */
+  readonly minFence?: number;
   now(): Now;
   after(ms: number, run: () => void): Timer;
   /** Hands facts to the log, all or none. No answer that is given afterwards may leave before they are saved. */
@@ -67,7 +69,8 @@ export class Desk {
   constructor(table: Table, settings: Settings, port: DeskPort) {
     const now = port.now();
     this.#port = port;
-    this.#core = new Core(table, settings, { entropy: port.entropy, names: port.names, now: now.wall });
+    const { entropy, names, minFence } = port;
+    this.#core = new Core(table, settings, { entropy, names, minFence, now: now.wall });
     this.#core.onChange = (id) => void (this.#watchers.has(id) && this.#changed.add(id));
     // Lining up a million jobs takes a while, in which no runner could be heard.
     this.#runners = new Runners(this.#core, port.now());

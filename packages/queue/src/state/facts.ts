@@ -24,6 +24,8 @@ export type Fact =
   | readonly [kind: 'answered', sender: string, serial: number, answer: AddAnswer]
   /** `holdMs`: how long the runner's jobs may run after it was last heard. */
   | readonly [kind: 'lease', runner: string, node: string, holdMs: number]
+  /** Fences go on above this one. */
+  | readonly [kind: 'fence', fence: number]
   /** The jobs get the next fences, in order. `serial`: of the runner's message. */
   | readonly [kind: 'start', runner: string, serial: number, at: number, ids: readonly string[]]
   /** `next`: how the job has finished, or when it is tried again. */

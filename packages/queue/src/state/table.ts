@@ -85,6 +85,8 @@ export class Table {
         return this.#answered(fact);
       case 'lease':
         return this.#lease(fact);
+      case 'fence':
+        return void (this.fence = fact[1]);
       case 'start':
         return this.#start(fact);
       case 'end':

@@ -1,0 +1,42 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Fact } from '../state/facts.ts';
+import { Table } from '../state/table.ts';
+import { packValue } from '../values.ts';
+import { settingsOf } from './declaration.ts';
+import { Life } from './life.ts';
+
+const settings = settingsOf({});
+
+/** Begins a life on this log at that time, and returns the fence of a new job. */
+async function fenceOf(log: Fact[], time: string): Promise<number> {
+  vi.setSystemTime(time);
+  const table = new Table(settings);
+  for (const fact of log) table.apply(fact);
+  const life = new Life(
+    table,
+    { name: 'fences', options: {}, settings, jobs: ['a'] },
+    {
+      key: 'queue',
+      signal: new AbortController().signal,
+      after: () => ({ cancel: () => undefined }),
+      record: (facts) => void log.push(...facts),
+      saved: async () => undefined,
+    },
+  );
+  life.add({ sender: time, serial: 1, jobs: [{ id: time, job: 'a', args: packValue(1, 'args') }] });
+  const rest = { settled: 0, dying: 0, holds: [], killing: [], ended: [], progress: [], wait: false };
+  const { start } = await life.desk.work({ runner: time, node: 'n', serial: 1, jobs: ['a'], ...rest });
+  await life.close();
+  return start[0]!.fence;
+}
+
+it('Fences go on rising when an older backup of the queue is restored, and when the clock is set back', async () => {
+  onTestFinished(() => void vi.useRealTimers());
+  const log: Fact[] = [];
+  await fenceOf(log, '2027-01-01T01:00Z');
+  const backup = [...log];
+  const forgotten = await fenceOf(log, '2027-01-01T02:00Z');
+  const restored = await fenceOf(backup, '2027-01-01T03:00Z');
+  expect(restored).toBeGreaterThan(forgotten);
+  expect(await fenceOf(backup, '2027-01-01T00:00Z')).toBe(restored + 1);
+});
