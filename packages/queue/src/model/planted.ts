@@ -5,7 +5,7 @@
 export const shownBy = {
   'the queue leaves no time for a kill': 2,
   'the queue counts leases by the time of day': 5,
-  'the queue waits for a silent runner for ever': 21,
+  'the queue waits for a silent runner for ever': 22,
   'the queue takes back jobs that are on their way': 5,
   'the queue takes the end of an earlier attempt': 1,
   'the queue does not recognise a repeated add': 2,
