@@ -269,8 +269,8 @@ export class Core {
   /** Adds the jobs of schedules that are due. */
   advance(now: number): void {
     this.lineup.advance(now);
-    for (const [name, schedule] of this.settings.schedules)
-      if ((this.dueAt.get(name) ?? Infinity) <= now) this.#fire(name, schedule, now);
+    const due = [...this.settings.schedules].filter(([name]) => (this.dueAt.get(name) ?? Infinity) <= now);
+    this.#fire(due, now);
   }
 
   #declare(now: number): void {
@@ -286,16 +286,27 @@ export class Core {
     }
   }
 
-  #fire(name: string, schedule: Schedule, now: number): void {
-    const before = this.table.schedules.get(name)?.last ?? now;
-    const due = dueOf(schedule, before, now);
-    // What a full queue refuses stays due.
-    const refused = due.times.findIndex(
-      (at) => typeof this.addOne({ ...schedule.job, id: `${name}@${at}` }, now, at) === 'object',
-    );
-    const last = refused < 0 ? due.last : (due.times[refused - 1] ?? before);
-    if (last !== before) this.record(['schedule', name, schedule.form, last]);
-    this.dueAt.set(name, schedule.next(last) ?? Infinity);
+  /** Adds the jobs of all these schedules in the order of their times. */
+  #fire(schedules: readonly (readonly [string, Schedule])[], now: number): void {
+    const owing = schedules.map(([name, schedule]) => {
+      const before = this.table.schedules.get(name)?.last ?? now;
+      return { name, schedule, before, due: dueOf(schedule, before, now), added: 0 };
+    });
+    const owed = owing.flatMap((one) => one.due.times.map((at, index) => ({ one, at, index })));
+    for (const { one, at, index } of owed.toSorted((a, b) => a.at - b.at)) {
+      const { name, schedule, due } = one;
+      // What a full queue refuses stays due, with all later times of its schedule.
+      if (index > one.added || typeof this.addOne({ ...schedule.job, id: `${name}@${at}` }, now, at) === 'object')
+        continue;
+      one.added += 1;
+      // Its next time may be before those of the others.
+      if (due.hasMore && at === due.last) break;
+    }
+    for (const { name, schedule, before, due, added } of owing) {
+      const last = added === due.times.length ? due.last : (due.times[added - 1] ?? before);
+      if (last !== before) this.record(['schedule', name, schedule.form, last]);
+      this.dueAt.set(name, schedule.next(last) ?? Infinity);
+    }
   }
 
   /** Removes the finished jobs that are too old or too many, and forgets what no longer matters. */

@@ -60,6 +60,17 @@ describe('A schedule', () => {
     expect(timesOf(bench)).toEqual([...times, '01-04T03:00']);
   });
 
+  it.each([3, 1_200])('makes up for %i hours in the order of the times, together with other schedules', (hours) => {
+    const common = { job: 'a', missed: 'all', window: 2_000 * hour } as const;
+    const bench = new Bench({
+      schedules: { often: { ...common, every: hour / 2 }, hourly: { ...common, every: hour } },
+    });
+    away(bench, hours * hour);
+    const times = timesOf(bench);
+    expect(times).toHaveLength(3 * hours);
+    expect(times).toEqual(times.toSorted());
+  });
+
   it('stops when the code no longer has it, and owes nothing for the past when its times change', async () => {
     const bench = new Bench(declared({ cron: '0 20 * * *' }));
     away(bench, 12 * hour, declared({ cron: '0 3 * * *' }));
