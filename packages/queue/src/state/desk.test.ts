@@ -51,6 +51,22 @@ describe('The order of jobs', () => {
     expect(await runner.workOff()).toEqual([1, 2, 3, 4, 5, 6]);
   });
 
+  it.each(['log', 'snapshot'])(
+    'counts a cancelled job from its retry, also after a restart from the %s',
+    async (from) => {
+      const bench = new Bench({ perNode: 1 });
+      const id = await bench.add('a', 2);
+      await bench.queue.cancel(id);
+      await bench.add('a', 1, { delay: 100 });
+      await bench.clock.pass(200);
+      await bench.queue.retry(id);
+      await bench.add('a', 3);
+      if (from === 'snapshot') bench.snapshot();
+      bench.restart();
+      expect(await bench.runner().workOff()).toEqual([1, 2, 3]);
+    },
+  );
+
   it('gives a node only jobs that it has, and names those that no node takes', async () => {
     const bench = new Bench();
     await bench.add('b', 'new');

@@ -29,6 +29,8 @@ export interface Life {
   failures: number;
   crashes: number;
   run: Run | undefined;
+  /** It was given its attempts again, and has not started since. */
+  isRetried: boolean;
   finished: Finished | undefined;
   endedAt: number | undefined;
   /** Why it has finished without an attempt. */
@@ -63,6 +65,7 @@ export function lifeOf(job: Job): Life {
     failures: 0,
     crashes: 0,
     run: undefined,
+    isRetried: false,
     finished: undefined,
     endedAt: undefined,
     error: undefined,

@@ -35,7 +35,7 @@ function isBefore(a: Line, b: Line): boolean {
 export function isTimed({ life, runAt, addedAt }: Job): boolean {
   if (life === undefined) return runAt > addedAt;
   const outcome = life.attempts.at(-1)?.outcome;
-  return outcome === 'failed' || outcome === 'later';
+  return life.isRetried || outcome === 'failed' || outcome === 'later';
 }
 
 function cameDueFirst(a: Job, b: Job): boolean {

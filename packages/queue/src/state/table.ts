@@ -206,6 +206,7 @@ export class Table {
       const job = this.#job(id);
       const life = lifeOf(job);
       life.run = { runner, serial, fence: (this.fence += 1), isCancelled: false };
+      life.isRetried = false;
       life.attempts = [...life.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
       lease?.jobs.set(this.fence, job);
       this.running += 1;
@@ -242,6 +243,7 @@ export class Table {
   #retry(job: Job, at: number): void {
     this.#takeOff(job);
     Object.assign(lifeOf(job), { failures: 0, crashes: 0, finished: undefined, endedAt: undefined, error: undefined });
+    lifeOf(job).isRetried = true;
     job.runAt = at;
     this.put(job);
   }
