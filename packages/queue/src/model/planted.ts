@@ -3,16 +3,16 @@
  * falsifies what the real parts say to each other.
  */
 export const shownBy = {
-  'the queue leaves no time for a kill': 2,
-  'the queue counts leases by the time of day': 5,
+  'the queue leaves no time for a kill': 5,
+  'the queue counts leases by the time of day': 12,
   'the queue waits for a silent runner for ever': 22,
-  'the queue takes back jobs that are on their way': 5,
-  'the queue takes the end of an earlier attempt': 1,
+  'the queue takes back jobs that are on their way': 8,
+  'the queue takes the end of an earlier attempt': 3,
   'the queue does not recognise a repeated add': 2,
   'answers do not wait for the log': 1,
-  'a replaced life can write': 1,
+  'a replaced life can write': 2,
   'a replaced life answers as long as it writes nothing': 13,
-  'a new life does not wait for old leases': 1,
+  'a new life does not wait for old leases': 2,
   'a new life forgets how far its schedules were': 3,
   'the runner counts its lease from the answer': 8,
   'the runner reports an end before the death': 1,

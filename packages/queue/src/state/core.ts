@@ -222,7 +222,9 @@ export class Core {
     if (outcome.is === 'completed') return 'completed';
     const { run, failures, crashes } = lifeOf(job);
     if (run?.isCancelled === true) return 'cancelled';
-    if (outcome.is === 'interrupted') return Math.min(job.runAt, now);
+    // Later jobs of its key must not pass one that was refused. Its runner rests, so it does not come back at once.
+    const keepsPlace = outcome.is === 'interrupted' || (outcome.is === 'refused' && job.key !== undefined);
+    if (keepsPlace) return Math.min(job.runAt, now);
     if (outcome.is === 'later' || outcome.is === 'refused') return now + outcome.ms;
     const [{ retrying }, { settings }] = [job, this];
     const { first, max = Math.max(first, hourMs) } = retrying?.backoff ?? settings.backoff;

@@ -67,6 +67,16 @@ describe('The order of jobs', () => {
     },
   );
 
+  it.each([1, 3])('keeps the places of a key with %i jobs that their node has refused', async (concurrency) => {
+    const bench = new Bench({ perKey: { concurrency } });
+    for (const at of [3, 2, 1]) await bench.add('a', at, { key: 'ada', delay: at * 10 });
+    await bench.clock.pass(100);
+    await bench.add('a', 4, { key: 'ada' });
+    const runner = bench.runner();
+    for (const start of await runner.take()) await runner.end(start, { is: 'refused', ms: 500 });
+    expect(await runner.workOff()).toEqual([1, 2, 3, 4]);
+  });
+
   it('gives a node only jobs that it has, and names those that no node takes', async () => {
     const bench = new Bench();
     await bench.add('b', 'new');

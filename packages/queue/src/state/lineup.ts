@@ -33,7 +33,7 @@ function isBefore(a: Line, b: Line): boolean {
 
 /** Whether a time gives it its place: that of a delay or a retry. Other jobs keep their order even if the clock is set back. */
 export function isTimed({ life, runAt, addedAt }: Job): boolean {
-  if (life === undefined) return runAt > addedAt;
+  if (life === undefined || life.attempts.length === 0) return runAt > addedAt;
   const outcome = life.attempts.at(-1)?.outcome;
   return life.isRetried || outcome === 'failed' || outcome === 'later';
 }
@@ -102,13 +102,17 @@ export class Lineup {
     if (line === undefined) {
       key.lines = { key, turn: key.turn, index: -1, first: job, last: job, sibling: key.lines };
       if (!key.isHeld) this.#enter(key.lines);
-    } else if (isFirst) {
-      [job.behind, line.first.before, line.first] = [line.first, job, job];
-    } else {
-      job.before = line.last;
-      line.last.behind = job;
-      line.last = job;
+      return;
     }
+    let behind = isFirst ? line.first : undefined;
+    // Several may come back, in any order.
+    while (behind !== undefined && cameDueFirst(behind, job)) behind = behind.behind;
+    const before = behind === undefined ? line.last : behind.before;
+    [job.before, job.behind] = [before, behind];
+    if (before === undefined) line.first = job;
+    else before.behind = job;
+    if (behind === undefined) line.last = job;
+    else behind.before = job;
   }
 
   /** Does nothing if the job is not here. */
