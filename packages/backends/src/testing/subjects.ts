@@ -108,9 +108,11 @@ export async function eventsSubject(events: Events, size = 16): Promise<Subject>
         reader = await events.subscribe(topic, { group });
         consume(reader).catch((error: unknown) => (failure = error));
       }
-      const end = Date.now() + patience;
+      // Events that still arrive are not lost, however slow the machine is.
+      let [end, count] = [Date.now() + patience, got.size];
       while (Date.now() < end && !expected.every((n) => got.has(n))) {
         if (failure !== undefined) throw failure;
+        if (got.size > count) [end, count] = [Date.now() + patience, got.size];
         await new Promise((resolve) => setTimeout(resolve, 10));
       }
       return [...got];
