@@ -8,7 +8,9 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const path = `${root}docs/reference/all-figures.md`;
 const headlines = `${root}docs/reference/figures.md`;
-const known = readdirSync(`${root}test/bench/benches`).map((file) => file.replace('.mjs', ''));
+const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
+  file.endsWith('.mjs') ? [file.slice(0, -4)] : [],
+);
 
 const head = `# All figures
 

@@ -1,0 +1,10 @@
+// @ts-check
+import { job } from '@muster/worker/jobs';
+
+/** @param {{ id: number, text: string }} item */
+function measure({ id, text }) {
+  return { id, length: text.length };
+}
+
+export const exclusive = job({ run: measure });
+export const shared = job({ isolation: 'shared', run: measure });

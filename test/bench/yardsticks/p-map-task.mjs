@@ -1,0 +1,5 @@
+// @ts-check
+/** @param {{ id: number, text: string }} item */
+export default function measure({ id, text }) {
+  return { id, length: text.length };
+}
