@@ -99,7 +99,7 @@ const mayImport = {
     deprecated: [],
     failpoint: [],
     handshake: [],
-    reduction: [],
+    reduction: ['type value'],
     build: ['transport'], // upward: transport
     value: [],
     message: ['value'],

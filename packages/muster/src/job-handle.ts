@@ -13,6 +13,7 @@ type Verb =
   | 'cover'
   | 'merge'
   | 'unordered'
+  | 'groups'
   | 'reduce';
 
 /** A job's handle on its own cluster, `ctx.cluster`: what a coordinator's handle does with jobs and actors. */

@@ -92,7 +92,7 @@ export type {
 } from './message/observations.ts';
 export { fitting } from './fitting.ts';
 export { plainCopy } from './reduction/keep.ts';
-export { kindOfMeasure } from './reduction/measures.ts';
+export { defaultMaxGroups, Groups, isPart } from './reduction/combined.ts';
 export {
   comparatorOf,
   hasNullsFirst,
@@ -103,8 +103,12 @@ export {
   numberIn,
 } from './reduction/order.ts';
 export type { Collation, SortField, Sorting } from './reduction/order.ts';
-export { isRelation, selected } from './reduction/selection.ts';
-export type { Selection } from './reduction/selection.ts';
+export { Reducer } from './reduction/reducer.ts';
+export { mergedRuns } from './reduction/runs.ts';
+export { isRelation, orderOf } from './reduction/selection.ts';
+export type { Finished, Selection } from './reduction/selection.ts';
+export { buckets, groupsIn, Slicer } from './reduction/shuffle.ts';
+export type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow, ShuffleOrder } from './reduction/shuffle.ts';
 export { layouts } from './message/layouts.ts';
 export {
   bytes,

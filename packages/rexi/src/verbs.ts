@@ -12,6 +12,7 @@ const verbs = [
   'unordered',
   'scatter',
   'reduce',
+  'groups',
 ] as const;
 
 type Ask = (job: string, args: unknown, options: never) => unknown;

@@ -2,6 +2,7 @@ import { ClusterError } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import { Queues } from '@muster/queue/client';
+import type { RowReader } from '@muster/rexi';
 import { parseRef, verbsOf } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
@@ -21,6 +22,7 @@ import type {
   CoverOptions,
   FoldOptions,
   GroupsOptions,
+  GroupStreamOptions,
   HedgedOptions,
   MergeBy,
   MergeOptions,
@@ -49,6 +51,7 @@ import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
+import { groups } from '../operations/groups.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
 import { Placement } from '../placement/placement.ts';
@@ -356,6 +359,15 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
   reduce(job: string, args?: unknown, options?: GroupsOptions): Promise<Group[]>;
   reduce(job: string, args?: unknown, options: FoldOptions<unknown, unknown> | GroupsOptions = {}): Promise<unknown> {
     return reduce(this.#coordinator, job, args, options);
+  }
+
+  /**
+   * Like `reduce` for a job that yields `partials`, with any number of groups: the nodes combine, filter and sort them.
+   * @example
+   * for await (const { key, value } of cluster.groups('byCustomer')) console.log(key, value);
+   */
+  groups(job: string, args?: unknown, options: GroupStreamOptions = {}): RowReader<Group> {
+    return groups(this.#coordinator, job, args, options);
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { QueuedJob } from '@muster/queue/client';
-import type { ReservedName } from '@muster/rexi';
+import type { ReservedName, RowReader } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
 import type {
@@ -9,6 +9,7 @@ import type {
   CoverOptions,
   FoldOptions,
   GroupsOptions,
+  GroupStreamOptions,
   HedgedOptions,
   InlineUpTo,
   MergeOptions,
@@ -125,6 +126,14 @@ type ReduceVerb<Args, Row> = [Row] extends [GroupPart<infer Key, infer Results>]
   ? GroupsVerb<Args, Key, Results> & FoldVerb<Args, Row>
   : FoldVerb<Args, Row>;
 
+type GroupStreamVerb<Args, Row> = [Row] extends [GroupPart<infer Key, infer Results>]
+  ? ((
+      args: Sendable<Args>,
+      options: GroupStreamOptions<Results> & { readonly groupLevel: number },
+    ) => RowReader<Group<Partial<Key>, Results>>) &
+      Call<Args, GroupStreamOptions<Results>, RowReader<Group<Key, Results>>>
+  : never;
+
 /** What you can do with a job that returns one value. */
 export interface FunctionVerbs<Args, Value> {
   /**
@@ -211,6 +220,12 @@ export interface GeneratorVerbs<Args, Row> {
    * const bytes = await cluster.jobs.files.reduce({ folder }, { initial: 0, reduce: (sum, { size }) => sum + size });
    */
   readonly reduce: ReduceVerb<Args, Row>;
+  /**
+   * The groups of a job that yields `partials`, as a stream. The nodes combine, filter and sort them, so there may be millions.
+   * @example
+   * for await (const { key, value } of cluster.jobs.byCountry.groups()) console.log(key, value.cities);
+   */
+  readonly groups: GroupStreamVerb<Args, Row>;
 }
 
 /** What you can do with one job. */

@@ -1,5 +1,5 @@
 import { ClusterError } from '@muster/base';
-import type { ChildAnswer, ChildBegin, ChildNotice, ValueCodec } from '@muster/rexi';
+import type { ChildAnswer, ChildBegin, ChildNotice, RowReader, ValueCodec } from '@muster/rexi';
 import { childVerbs } from '@muster/rexi';
 import { forwardHolds } from '@muster/store';
 import type { NoticeSource, RequestOptions } from '../contract/options.ts';
@@ -20,6 +20,9 @@ export interface ChildReply {
 /** Runs the request with the coordinator's own methods. */
 export type StartRequest = (begin: ChildBegin, args: ChildArgs, options: RequestOptions) => unknown;
 
+/** A stream of groups has nothing but its rows. */
+type Rows = RowReader<unknown> & Partial<Pick<RowStream<unknown>, 'missing' | 'stats'>>;
+
 /** One request of a job. */
 export class ChildRequest {
   readonly target: Pick<ChildBegin, 'job' | 'actor'>;
@@ -29,7 +32,7 @@ export class ChildRequest {
   wait: number | undefined;
   readonly #codec: ValueCodec;
   readonly #cancelling: AbortController = new AbortController();
-  #stream: RowStream<unknown> | undefined;
+  #stream: Rows | undefined;
   #rows: ChildRows | undefined;
   #plan: RequestPlan | undefined;
   readonly #notices: ChildNotices = new ChildNotices();
@@ -52,7 +55,7 @@ export class ChildRequest {
       });
       const made = run(begin, args, this.#optionsOf(begin));
       if (childVerbs[begin.verb] === 'rows') {
-        this.#stream = made as RowStream<unknown>;
+        this.#stream = made as Rows;
         this.#rows = new ChildRows(this.#stream.batches(), this.#codec);
         return await this.#next(this.#stream, this.#rows);
       }
@@ -96,11 +99,11 @@ export class ChildRequest {
     this.#cancelling.abort(error);
   }
 
-  async #next(stream: RowStream<unknown>, rows: ChildRows): Promise<ChildReply> {
+  async #next(stream: Rows, rows: ChildRows): Promise<ChildReply> {
     const next = await rows.next();
     if (next !== undefined) return this.#reply({ is: 'rows', count: next.count }, next.batch);
     this.#end();
-    return this.#reply({ is: 'end', missing: stream.missing, stats: { ...stream.stats }, plan: this.#plan });
+    return this.#reply({ is: 'end', missing: stream.missing ?? [], stats: { ...stream.stats }, plan: this.#plan });
   }
 
   /** This process has decoded the value only to pass it on. Encoding ends its renewal of owned and borrowed objects. */

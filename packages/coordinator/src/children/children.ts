@@ -110,6 +110,8 @@ export class Children {
 
   readonly #run = ({ verb, job, actor }: ChildBegin, args: ChildArgs, options: RequestOptions): unknown => {
     const { caller } = this.#options;
+    const { groups, ...others } = options as { readonly groups?: unknown };
+    if (verb === 'scatter' && groups === true) return caller.groups(job, args, others as never);
     if (verb !== 'actor.call' && verb !== 'actor.stream') return caller[verb](job, args, options as never);
     const { kind = '', key = '', node } = actor ?? {};
     const handle = caller.actor(kind, key, node === undefined ? {} : { node }) as PlainActor;

@@ -195,6 +195,7 @@ const groups: Rules<GroupsOptions> = {
     is: 'an object with a function (a, b) per measure',
   },
 };
+const { partial: _p, maxGroups: _m, combine: _c, explain: _e, ...groupStream } = groups;
 const mergeBy: Rules<MergeBy<unknown>> = {
   by: {
     holds: (value) => aText.holds(value) || (areFields(value, aText) && (value as unknown[]).length > 0),
@@ -218,7 +219,7 @@ const sortField: Rules<SortField> = {
 const merge: Rules<MergeOptions<unknown>> = { ...unordered, ...mergeBy };
 
 type Verb = 'call' | 'hedged' | 'quorum' | 'all' | 'broadcast' | 'stream' | 'scatter' | 'cover' | 'merge' | 'unordered';
-type RequestKind = Verb | 'actor call' | 'actor stream' | 'reduce' | 'reduce with a function';
+type RequestKind = Verb | 'actor call' | 'actor stream' | 'reduce' | 'reduce with a function' | 'groups';
 
 const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
   call,
@@ -234,6 +235,7 @@ const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
   'actor call': actorCall,
   'actor stream': actorStream,
   reduce: groups,
+  groups: groupStream,
   'reduce with a function': fold,
 };
 
@@ -255,7 +257,8 @@ export function checkRequest(kind: RequestKind, job: string, options: object): v
   checkTarget(job, given);
   checkResult(job, given, of);
   checkMerge(job, given, of);
-  if (kind === 'reduce') checkFields(job, (options as GroupsOptions).orderBy, { of, within: 'orderBy' });
+  if (kind === 'reduce' || kind === 'groups')
+    checkFields(job, (options as GroupsOptions).orderBy, { of, within: 'orderBy' });
 }
 
 /** `compare`: that of fields without their own. */

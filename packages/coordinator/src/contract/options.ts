@@ -311,3 +311,13 @@ export interface GroupsOptions<Results = Readonly<Record<string, unknown>>>
   /** Combines two results of a measure that the job has defined itself. */
   readonly combine?: { readonly [Name in keyof Results]?: (a: Results[Name], b: Results[Name]) => Results[Name] };
 }
+
+/**
+ * Options of `groups`. Without `orderBy` and `limit`, groups come in no particular order.
+ * @example
+ * cluster.jobs.byCustomer.groups(undefined, { where: [['orders', '>', 1]], orderBy: [0] });
+ */
+export type GroupStreamOptions<Results = Readonly<Record<string, unknown>>> = Omit<
+  GroupsOptions<Results>,
+  'partial' | 'maxGroups' | 'combine' | 'explain'
+>;

@@ -1,4 +1,4 @@
-import { ValueCodec } from '@muster/rexi';
+import { Groups, ValueCodec } from '@muster/rexi';
 import type { Grouping, GroupPart } from '@muster/rexi/reduction';
 import { count, distinct, GroupTable, max, min, own, resultOf, stats, sum, top } from '@muster/rexi/reduction';
 import fc from 'fast-check';
@@ -6,7 +6,7 @@ import type { Script } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { jobsOf } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
-import { Groups, GroupBuffer } from './reduction.ts';
+import { GroupBuffer } from './reduction.ts';
 
 interface City {
   readonly id: number;

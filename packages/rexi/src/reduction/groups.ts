@@ -35,6 +35,18 @@ export function textOf(key: GroupKey): string {
   );
 }
 
+export type KeyId = string | number | bigint;
+
+/**
+ * What stands for a key in a Map. Most keys have one number or text, which needs no text of the list. All those begin with a bracket.
+ * @throws ClusterError `bad_options` for an invalid key.
+ */
+export function idOf(key: GroupKey): KeyId {
+  const only = Array.isArray(key) && key.length === 1 ? (key[0] as unknown) : undefined;
+  if (typeof only === 'string') return only.startsWith('[') ? textOf(key) : only;
+  return typeof only === 'bigint' || (typeof only === 'number' && !Number.isNaN(only)) ? only : textOf(key);
+}
+
 /** Whether JSON gives the same text as `textOfValue`, which is slower. */
 function isJson(part: unknown): boolean {
   if (typeof part === 'number') return Number.isFinite(part);
@@ -45,15 +57,18 @@ function isJson(part: unknown): boolean {
 export class GroupTable<Row, Key extends GroupKey, Results> {
   readonly #by: (row: Row) => GroupKey;
   readonly #measures: readonly (readonly [string, Measure<Row, unknown>])[];
+  /** An object with a field for each measure. A copy of it is made much faster than an object from entries. */
+  readonly #names: object;
   readonly #adds: readonly Measure<Row, unknown>['add'][];
   /** The initial state of the measures. */
   readonly #begin: () => unknown[];
-  readonly #groups: Map<string, { readonly key: GroupKey; readonly states: unknown[] }> = new Map();
+  readonly #groups: Map<KeyId, { readonly key: GroupKey; readonly states: unknown[] }> = new Map();
 
   /** `level`: the number of key elements to use. */
   constructor({ by = () => [] as unknown as Key, of }: Grouping<Row, Key, Results>, level: number = Infinity) {
     this.#by = level === Infinity ? by : (row) => by(row).slice(0, level);
     this.#measures = Object.entries(of);
+    this.#names = Object.fromEntries(this.#measures);
     this.#adds = this.#measures.map(([, { add }]) => add);
     const begins = this.#measures.map(([, { begin }]) => begin);
     this.#begin = begins.every((begin) => begin === undefined) ? () => [] : () => begins.map((begin) => begin?.());
@@ -65,10 +80,10 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
 
   add(row: Row): void {
     const key = this.#by(row);
-    const text = textOf(key);
-    let group = this.#groups.get(text);
+    const id = idOf(key);
+    let group = this.#groups.get(id);
     if (group === undefined)
-      this.#groups.set(text, (group = { key: Array.from(key, (part) => plainCopy(part)), states: this.#begin() }));
+      this.#groups.set(id, (group = { key: key.map((part) => plainCopy(part)), states: this.#begin() }));
     const { states } = group;
     for (let at = 0; at < this.#adds.length; at += 1) states[at] = this.#adds[at]?.(states[at], row);
   }
@@ -80,6 +95,10 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
     const tops = this.#measures.flatMap(([, { is }], at) => (is === 'top' ? [at] : []));
     const parts: GroupPart<Key, Results>[] = [];
     for (const { key, states } of groups) {
+      if (tops.length === 0) {
+        parts.push(this.#partOf(key, states));
+        continue;
+      }
       // The rows of `top` may be too large together. The caller combines any number of parts of a group.
       const further = tops.flatMap((at) => {
         const [first, ...others] = piecesOf(settled(states[at] as Best), rowWeight / tops.length);
@@ -92,10 +111,11 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   }
 
   #partOf(key: GroupKey, states: readonly unknown[]): GroupPart<Key, Results> {
-    const of = this.#measures.map(([name, { is, empty }], at) => {
+    const of: Record<string, unknown> = { ...this.#names };
+    this.#measures.forEach(([name, { is, empty }], at) => {
       const state = states[at];
-      return [name, partialOf(is, state === undefined ? empty : state)];
+      of[name] = partialOf(is, state === undefined ? empty : state);
     });
-    return { key, of: Object.fromEntries(of) } as GroupPart<Key, Results>;
+    return { key, of } as GroupPart<Key, Results>;
   }
 }

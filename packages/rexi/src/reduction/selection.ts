@@ -1,8 +1,9 @@
 import { ClusterError, shown } from '@muster/base';
 import type { GroupKey, GroupPart } from './groups.ts';
+import type { Partial } from './measures.ts';
 import { isNumeric, resultOf } from './measures.ts';
 import type { Ordered, SortField } from './order.ts';
-import { compareNumeric, compareOrdered, compareStrictly, kindOf, listComparatorOf, numberIn } from './order.ts';
+import { comparatorOf, compareNumeric, compareOrdered, compareStrictly, kindOf, numberIn } from './order.ts';
 
 const relations = {
   '=': (order: number): boolean => order === 0,
@@ -37,7 +38,10 @@ export interface Selection<Name extends string = string> {
   readonly limit?: number;
 }
 
-interface Finished {
+export type GroupField = SortField<string | number>;
+export type GroupOrder = (a: Finished, b: Finished) => number;
+
+export interface Finished {
   readonly key: GroupKey;
   readonly value: Readonly<Record<string, unknown>>;
 }
@@ -50,27 +54,45 @@ export function isRelation(relation: unknown): boolean {
  * Finishes complete groups, and filters, sorts and cuts them.
  * @throws ClusterError `bad_options` for a measure that the groups lack, or a value that cannot be compared with theirs
  */
-export function selected(parts: Iterable<GroupPart>, { where = [], orderBy = [], limit }: Selection): Finished[] {
-  let sample: GroupPart | undefined;
-  const groups: Finished[] = [];
+export function selected(
+  parts: Iterable<GroupPart>,
+  { where = [], orderBy = [], limit = Infinity }: Selection,
+): Finished[] {
+  let compare: GroupOrder | undefined;
+  let groups: Finished[] = [];
+  /** Groups behind this one are beyond the limit. */
+  let last: Finished | undefined;
   for (const part of parts) {
-    sample ??= part;
-    const results = Object.entries(part.of).map(([name, partial]) => [name, resultOf(partial)]);
-    const group = { key: part.key, value: Object.fromEntries(results) as Finished['value'] };
-    if (where.every((condition) => meets(group, condition, hasNumbers(part, condition[0])))) groups.push(group);
+    compare ??= orderOf(sortFieldsOf(orderBy, part));
+    const value: Record<string, unknown> = { ...part.of };
+    for (const name in value) value[name] = resultOf(value[name] as Partial);
+    const group = { key: part.key, value };
+    if (!where.every((condition) => meets(group, condition, hasNumbers(part, condition[0])))) continue;
+    if (last === undefined || compare(group, last) < 0) groups.push(group);
+    if (groups.length <= 2 * limit + 64) continue;
+    groups = groups.sort(compare).slice(0, limit);
+    last = groups.at(-1);
   }
-  if (sample === undefined || orderBy.length === 0)
-    return groups.sort((a, b) => compareStrictly(a.key, b.key)).slice(0, limit);
-  const fields = orderBy.map((each): SortField<string | number> => {
+  return groups.sort(compare).slice(0, limit);
+}
+
+/** The fields of `orderBy`, each with its comparison for groups like this one. @throws ClusterError `bad_options` */
+export function sortFieldsOf(orderBy: Selection['orderBy'] = [], sample: GroupPart): GroupField[] {
+  return orderBy.map((each): GroupField => {
     const given = typeof each === 'object' ? each : { field: each };
     return hasNumbers(sample, given.field) ? { ...given, compare: 'number' } : given;
   });
-  const compare = listComparatorOf(fields);
-  return groups
-    .map((group) => ({ group, by: fields.map(({ field }) => fieldOf(group, field)) }))
-    .sort((a, b) => compare(a.by, b.by) || compareStrictly(a.group.key, b.group.key))
-    .slice(0, limit)
-    .map(({ group }) => group);
+}
+
+/** Orders groups by these fields, and then by key. */
+export function orderOf(fields: readonly GroupField[]): GroupOrder {
+  return fields.reduceRight<GroupOrder>(
+    (next, sorting) => {
+      const [{ field }, compare] = [sorting, comparatorOf(sorting)];
+      return (a, b) => compare(fieldOf(a, field), fieldOf(b, field)) || next(a, b);
+    },
+    ({ key: a }, { key: b }) => (a.length > 0 && b.length > 0 && compareOrdered(a[0], b[0])) || compareStrictly(a, b),
+  );
 }
 
 function fieldOf({ key, value }: Finished, field: string | number): unknown {

@@ -169,7 +169,7 @@ function drawMeasure(random: Random): Measure {
 function drawQuery(random: Random): Query {
   return {
     do: 'query',
-    verb: random.weighed({ merge: 1, json: 1, token: 1, groups: 3 }),
+    verb: random.weighed({ merge: 1, json: 1, token: 1, groups: 2, streamed: 2 }),
     rows: Array.from({ length: random.int(40) }, () => random.int(10_000)),
     over: drawOver(random).over,
     direction: random.pick(['asc', 'desc'] as const),

@@ -81,8 +81,10 @@ async function querySales(query: Query, world: World): Promise<string> {
   const { verb, over, direction, nulls, limit, least = 0 } = query;
   const { options, by } = spreadOf(over);
   const args = { query, parts: partsOf(over), by };
-  if (verb === 'groups') {
+  if (verb === 'groups' || verb === 'streamed') {
     const selection = { where: [['rows', '>=', least]], orderBy: [{ field: 'revenue', direction }], limit };
+    if (verb === 'streamed')
+      return textOf(await world.groups('salesByDay', args, { ...options, ...selection }).toArray());
     return textOf(await world.reduce('salesByDay', args, { ...options, ...selection }));
   }
   const fields = [

@@ -117,6 +117,10 @@ export class PlainWorld implements World {
   }
 
   /** Only supports folds. Subclasses can add groups. */
+  groups(name: string, args: unknown, options: PlainOptions = {}): Pick<Rows, 'toArray'> {
+    return { toArray: async () => (await this.reduce(name, args, options)) as unknown[] };
+  }
+
   async reduce(name: string, args: unknown, options: PlainOptions = {}): Promise<unknown> {
     const { initial, reduce } = options as { initial: unknown; reduce: (all: unknown, row: unknown) => unknown };
     return (await this.unordered(name, args, options).toArray()).reduce(reduce, initial);

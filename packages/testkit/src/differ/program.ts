@@ -79,8 +79,8 @@ export interface Measure {
 /** Merges, pages or groups a table with the values of databases. Each number of `rows` stands for a row. */
 export interface Query {
   readonly do: 'query';
-  /** `json` and `token` read a merge page by page, and keep the position in that form. */
-  readonly verb: 'merge' | 'json' | 'token' | 'groups';
+  /** `json` and `token` read a merge page by page, and keep the position in that form. With `streamed`, the nodes combine the groups. */
+  readonly verb: 'merge' | 'json' | 'token' | 'groups' | 'streamed';
   readonly rows: readonly number[];
   readonly over: Over;
   readonly direction?: 'asc' | 'desc';

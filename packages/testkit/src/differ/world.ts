@@ -14,6 +14,7 @@ export interface World {
   merge(job: string, args: unknown, options: object): Rows;
   cover(job: string, args: unknown, options: object): Rows;
   reduce(job: string, args: unknown, options: object): Promise<unknown>;
+  groups(job: string, args: unknown, options: object): Pick<Rows, 'toArray'>;
   actor(kind: string, key: string): Talker;
 }
 

@@ -1,4 +1,4 @@
-import type { Timer } from '@muster/rexi';
+import type { ShuffleOrder, Timer } from '@muster/rexi';
 import { handOver } from '@muster/store';
 import type { Failure, Totals } from './executor.ts';
 import type { Thrown } from './failure.ts';
@@ -7,12 +7,17 @@ import { Flow } from './flow.ts';
 import { HeldRows } from './held-rows.ts';
 import type { RunOptions } from './running-task.ts';
 import { RunningTask } from './running-task.ts';
+import type * as Shuffling from './shuffle.ts';
 
 /** How long single rows wait for more while the consumer is busy, in ms. */
 const maxWaitMs = 2;
 
 /** So many batches that are full of bytes share a write, which wakes agent and coordinator. More would not fit into the socket. */
 const batchesPerTurn = 3;
+
+/** Few executors need it, and it is nearly half as large as what all of them load. */
+const loadShuffling = async (): Promise<typeof Shuffling> => import('./shuffle.ts');
+let shuffling: Promise<typeof Shuffling> | undefined;
 
 /** How a stream ends after all of its rows were sent. */
 type End = { readonly result: unknown } | { readonly failure: Failure | Thrown };
@@ -38,6 +43,7 @@ export class StreamTask extends RunningTask {
   /** Whether the end of this turn will send waiting rows. */
   #isTurnScheduled = false;
   #waitTimer: Timer | undefined;
+  #onCredit: (() => void) | undefined;
   /** When the last batch was sent. */
   #sentAt = -Infinity;
   /** Batches since the last pause that were sent because the next row had no room in them. */
@@ -62,7 +68,8 @@ export class StreamTask extends RunningTask {
     if (this.#generator !== undefined) return; // The window is larger from the next credit on.
     this.host.inside(this, () => {
       try {
-        this.#generator = this.job.run(this.args, this.context) as AsyncGenerator;
+        const { shuffle } = this.context;
+        this.#generator = shuffle === undefined ? this.#run() : this.#shuffle(shuffle);
       } catch (error) {
         return this.#onError(error); // a default value of its parameters
       }
@@ -70,10 +77,25 @@ export class StreamTask extends RunningTask {
     });
   }
 
+  #run(): AsyncGenerator {
+    return this.job.run(this.args, this.context) as AsyncGenerator;
+  }
+
+  async *#shuffle(order: ShuffleOrder): AsyncGenerator {
+    const { partitioned, reduced } = await (shuffling ??= loadShuffling());
+    if (order.do === 'reduce') return yield* reduced(this, order);
+    const keys = yield* partitioned(this, this.#run());
+    // Until the caller has read the keys, it could not drop the objects. So they stay the job's, and go with it.
+    while (this.state === 'open' && this.#flow.held + this.#flow.unacked > 0)
+      await new Promise<void>((resolve) => (this.#onCredit = resolve));
+    this.keepObjects(keys);
+  }
+
   /** @throws RangeError for rows that were never sent. */
   credit(acked: Totals): void {
     const isStuck = !this.#mayPull();
     this.#flow.credit(acked);
+    this.#onCredit?.();
     if (this.#generator === undefined || this.state !== 'open') return;
     // Waiting rows keep waiting, unless the job waits too.
     if ((isStuck && this.#flow.unacked === 0) || !this.#isScheduled) this.#flush();
@@ -93,6 +115,7 @@ export class StreamTask extends RunningTask {
   }
 
   protected unwind(): void {
+    this.#onCredit?.();
     if (this.state === 'open') return this.#endGenerator();
     this.#cancelTimer();
     const generator = this.#generator;

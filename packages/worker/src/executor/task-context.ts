@@ -1,4 +1,4 @@
-import type { Queued, QueuedPart, Trace } from '@muster/rexi';
+import type { Queued, QueuedPart, ShuffleOrder, Trace } from '@muster/rexi';
 import { ClusterError, isQueuedPart, queuedOf } from '@muster/rexi';
 import type { MessageContext } from '../actor/actor.ts';
 import type { JobContext, JobShard, JobStore } from '../job/context.ts';
@@ -15,13 +15,14 @@ interface JobPart {
   /** The row after which it resumes. */
   readonly after: unknown;
   readonly groupLevel: number | undefined;
+  readonly shuffle: ShuffleOrder | undefined;
 }
 
 function partOf(decoded: unknown): JobPart {
-  const { after, groupLevel, part, ...rest } = decoded as Partial<JobPart> & object;
+  const { after, groupLevel, part, shuffle, ...rest } = decoded as Partial<JobPart> & object;
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
-  return { after, groupLevel, part, shard };
+  return { after, groupLevel, part, shard, shuffle };
 }
 
 /**
@@ -85,6 +86,11 @@ export class TaskContext implements MessageContext<unknown> {
 
   get groupLevel(): number | undefined {
     return this.#packedShard.length === 0 ? undefined : this.#unpacked.groupLevel;
+  }
+
+  /** What the executor does for a request of `groups`. */
+  get shuffle(): ShuffleOrder | undefined {
+    return this.#packedShard.length === 0 ? undefined : this.#unpacked.shuffle;
   }
 
   /** The decoded part: the shard and its options. */

@@ -92,6 +92,11 @@ export class JobCluster implements Caller {
     return this.#rows({ verb: 'unordered', job }, args, options);
   }
 
+  /** Earlier coordinators refuse an unknown option, but end the session for an unknown verb. */
+  groups(job: string, args?: unknown, options: Options = {}): ChildStream {
+    return this.#rows({ verb: 'scatter', job }, args, isObject(options) ? { ...options, groups: true } : options);
+  }
+
   /** The actor with this kind and key, on any node. */
   actor(kind: string, key: string, { node }: { readonly node?: string } = {}): ActorHandle {
     const actor = { kind, key, node };

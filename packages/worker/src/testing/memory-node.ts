@@ -50,11 +50,18 @@ export class MemoryNode {
   readonly executors: ScriptedExecutors;
   readonly identity: Identity;
   readonly address: string;
+  readonly objects: Objects;
   readonly #listener: Listener;
   readonly #links: Set<Link>;
 
   /** Use `memoryNode`. */
-  constructor(agent: Agent, executors: ScriptedExecutors, identity: Identity, listener: Listener, links: Set<Link>) {
+  constructor(
+    agent: Agent,
+    { executors, identity, objects }: Pick<MemoryNode, 'executors' | 'identity' | 'objects'>,
+    listener: Listener,
+    links: Set<Link>,
+  ) {
+    this.objects = objects;
     this.agent = agent;
     this.executors = executors;
     this.identity = identity;
@@ -121,6 +128,6 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     ...(handOvers && { handOvers }),
   };
   const agent: Agent = new Agent({ id, incarnation, clock, constants, ...around, ...(note && { note }) });
-  const node = new MemoryNode(agent, executors, identity, listener, links);
+  const node = new MemoryNode(agent, { executors, identity, objects }, listener, links);
   return node;
 }

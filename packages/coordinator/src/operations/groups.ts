@@ -1,0 +1,217 @@
+import type { Timer } from '@muster/base';
+import { ClusterError, onAbort, pause } from '@muster/base';
+import type { Finished, ReducerOrder, ReducerRow, RowSource, Selection } from '@muster/rexi';
+import { buckets, groupsIn, mergedRuns, orderOf, RowReader } from '@muster/rexi';
+import { parseObjectKey, takeBack } from '@muster/store';
+import { checkRequest } from '../contract/check-options.ts';
+import type { GroupStreamOptions } from '../contract/options.ts';
+import type { Group } from '../contract/results.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import { valueWith } from '../request/bookmark.ts';
+import type { RequestSpec } from '../request/request-spec.ts';
+import { specOf } from '../request/request-spec.ts';
+import { Request } from '../request/request.ts';
+import type { Output } from './shard-bundles.ts';
+import { ShardBundles } from './shard-bundles.ts';
+
+// A request of `groups` from top to bottom:
+//
+//   ShardBundles    scatters the job. Each executor stores the partial groups at its node, and yields the keys
+//   #reducer        casts the same job again, whose executor combines some buckets instead, and continues elsewhere after a loss
+//   #batches        merges the pages of all reducers, or takes them as they come
+//   end             kills what is left, and drops the bundles
+
+/** A reducer is worth its cast for so many bytes of partial groups. */
+const reducerBytes = 256 * 2 ** 10;
+const maxReducers = 32;
+/** So often in a row may a reducer fail without a page. */
+const maxFailures = 6;
+
+/** The groups of a job that yields `partials`, combined by the nodes. @throws ClusterError if the request cannot be made */
+export function groups(
+  coordinator: Coordinator,
+  job: string,
+  args: unknown,
+  options: GroupStreamOptions,
+): RowReader<Group> {
+  checkRequest('groups', job, options);
+  const { placement, codec } = coordinator;
+  const { groupLevel, where = [], orderBy, limit = Infinity, race } = options;
+  const selection = codec.unpack(codec.pack({ where, orderBy, limit }, 'options')) as Selection;
+  const told = { groupLevel, shuffle: { do: 'partition' } };
+  const parts = placement.of(options).map((part) => ({ ...part, value: valueWith(part, told, codec) }));
+  const spec = specOf(coordinator, job, args, options, { parts, race, stream: true, single: false, limit: Infinity });
+  if (spec.escorts === undefined) return new RowReader(new GroupsRequest(coordinator, spec, selection));
+  for (const packed of [spec.args, ...parts.map(({ value }) => value)]) takeBack(packed);
+  const text = 'groups may run a job twice, so it takes no owned or borrowed objects; pass references.';
+  throw new ClusterError('bad_options', text, { job });
+}
+
+class GroupsRequest implements RowSource<Group> {
+  readonly job: string;
+  readonly #coordinator: Coordinator;
+  readonly #spec: RequestSpec<unknown>;
+  readonly #selection: Selection;
+  readonly #isOrdered: boolean;
+  readonly #began: number;
+  readonly #requests: Request<unknown>[] = [];
+  readonly #bundles: ShardBundles;
+  readonly #groups: AsyncGenerator<readonly Group[], void>;
+  readonly #timer: Timer | undefined;
+  readonly #unlisten: (() => void) | undefined;
+  #compare: ReturnType<typeof orderOf> | undefined;
+  #left: number;
+  /** Undefined: the request runs. */
+  #end: { readonly error: unknown } | undefined;
+  #wakeReader: (() => void) | undefined;
+
+  constructor(coordinator: Coordinator, spec: RequestSpec<unknown>, selection: Selection) {
+    const { job, trace, timeout, signal } = spec;
+    const { clock } = coordinator.current();
+    this.job = job;
+    this.#coordinator = coordinator;
+    this.#spec = spec;
+    this.#selection = selection;
+    this.#left = selection.limit ?? Infinity;
+    this.#isOrdered = selection.orderBy !== undefined || this.#left !== Infinity;
+    this.#began = clock.now();
+    this.#bundles = new ShardBundles(coordinator, job, spec.parts, (parts, partBuffer) =>
+      this.#start({ parts, partBuffer }),
+    );
+    this.#bundles.outputs.catch((error: unknown) => this.#finish(error));
+    this.#groups = this.#batches();
+    // Between two steps there is no request that would notice these.
+    const late = `The overall timeout of ${timeout} ms has passed.`;
+    if (timeout !== Infinity)
+      this.#timer = clock.after(timeout, () => this.#finish(new ClusterError('deadline', late, { job, trace })));
+    const cancel = (): void =>
+      this.#finish(new ClusterError('cancelled', 'The caller cancelled.', { job, trace, cause: signal?.reason }));
+    this.#unlisten = signal && onAbort(signal, cancel);
+  }
+
+  async pull(): Promise<readonly Group[] | undefined> {
+    if (this.#left === 0) this.end();
+    const value = await new Promise<readonly Group[] | void>((resolve) => {
+      if (this.#end !== undefined) return resolve();
+      this.#wakeReader = resolve;
+      this.#groups.next().then(
+        (next) => (next.done === true ? this.end() : resolve(next.value)),
+        (error: unknown) => this.#finish(error),
+      );
+    });
+    if (this.#end?.error !== undefined) throw this.#end.error as Error;
+    if (value === undefined) return undefined;
+    const some = value.length > this.#left ? value.slice(0, this.#left) : value;
+    this.#left -= some.length;
+    if (this.#left === 0) this.end();
+    return some;
+  }
+
+  end(): void {
+    this.#finish(undefined);
+  }
+
+  #finish(error: unknown): void {
+    if (this.#end !== undefined) return;
+    this.#end = { error };
+    this.#wakeReader?.();
+    this.#timer?.cancel();
+    this.#unlisten?.();
+    // They fail, so that none looks complete to the step that waits for it.
+    for (const request of this.#requests.splice(0)) request.fail('cancelled', 'The request is over.');
+    this.#bundles.dropAll();
+  }
+
+  #start<T>(overrides: Partial<RequestSpec<T>>): Request<T> {
+    if (this.#end !== undefined) throw new ClusterError('cancelled', 'The request is over.', { job: this.job });
+    const spec = { ...this.#spec, ...overrides } as RequestSpec<T>;
+    const request = new Request(this.#coordinator.current(), spec, { began: this.#began });
+    this.#requests.push(request as Request<unknown>);
+    return request;
+  }
+
+  async *#batches(): AsyncGenerator<readonly Group[], void> {
+    const outputs = await this.#bundles.outputs;
+    const bytes = outputs.flatMap(({ bundles }) => bundles).reduce((sum, bundle) => sum + bundle.bytes, 0);
+    // No more than there were jobs, so that the nodes have executors for all of them at once.
+    const count = Math.min(outputs.length, maxReducers, Math.ceil(bytes / reducerBytes));
+    const firstOf = (rank: number): number => Math.floor((rank * buckets) / count);
+    const reducers = Array.from({ length: count }, (_, rank) =>
+      this.#reducer(rank, firstOf(rank), firstOf(rank + 1) - 1),
+    );
+    yield* this.#isOrdered ? mergedRuns(reducers, (a, b) => this.#compare?.(a, b) ?? 0) : asTheyCome(reducers);
+  }
+
+  /** The groups of the buckets from `first` to `last`. */
+  async *#reducer(rank: number, first: number, last: number): AsyncGenerator<readonly Finished[], void> {
+    const { codec, clock } = this.#coordinator.current();
+    let from = { bucket: first, count: 0, sum: 0 };
+    for (let failures = 0; ; failures += 1) {
+      const promised = this.#bundles.outputs;
+      const request = this.#ask(await promised, { from, last }, rank + failures);
+      try {
+        for (let rows = await request.pull(); rows !== undefined; rows = await request.pull()) {
+          for (const row of rows) {
+            if ('refused' in row) throw new ClusterError(row.code, row.refused, { job: this.job });
+            if ('lost' in row) throw this.#unreachable(row.lost);
+            [from, failures] = [row.to, 0];
+            this.#compare ??= orderOf(row.fields);
+            yield groupsIn(row.page, codec);
+          }
+        }
+        return;
+      } catch (error) {
+        request.end();
+        if (!(error instanceof ClusterError && error.retryable) || failures === maxFailures) throw error;
+        if (failures > 0) await this.#coordinator.keepAlive(() => pause(50 * 2 ** failures, { clock }));
+        this.#bundles.doubt(promised);
+      }
+    }
+  }
+
+  /** Only the nodes that hold bundles are known to be able to. */
+  #ask(
+    outputs: readonly Output[],
+    { from, last }: Pick<ReducerOrder, 'from' | 'last'>,
+    turn: number,
+  ): Request<ReducerRow> {
+    const bundles = outputs
+      .flatMap((output) => output.bundles)
+      .filter((one) => one.first <= last && one.last >= from.bucket);
+    const selection = this.#selection;
+    const shuffle: ReducerOrder = { do: 'reduce', bundles, from, last, selection, isOrdered: this.#isOrdered };
+    const holders = outputs.map(({ bundles: [{ key }] }) => parseObjectKey(key).node);
+    const at = turn % holders.length;
+    const nodes = [...new Set([...holders.slice(at), ...holders.slice(0, at)])];
+    const part = { shard: undefined, value: this.#coordinator.codec.pack({ shuffle }), nodes, anywhere: true };
+    // Like requests of jobs, reducers take no place among the running requests: they would wait for each other.
+    const manner = { single: true, isChild: true, race: false, retry: undefined, messageTimeout: Infinity };
+    return this.#start({ parts: [part], ...manner });
+  }
+
+  #unreachable(why: string): ClusterError {
+    const text = `A node could not fetch the groups of another one; they must be able to reach each other. ${why}`;
+    return new ClusterError('unreachable', text, { job: this.job });
+  }
+}
+
+async function* asTheyCome<T>(sources: readonly AsyncIterator<T, void>[]): AsyncGenerator<T, void> {
+  const settled: [AsyncIterator<T, void>, Promise<IteratorResult<T, void>>][] = [];
+  let wake: (() => void) | undefined;
+  const ask = (source: AsyncIterator<T, void>): void => {
+    const next = source.next();
+    const note = (): void => (settled.push([source, next]), wake?.());
+    next.then(note, note);
+  };
+  sources.forEach(ask);
+  for (let open = sources.length; open > 0;) {
+    if (settled.length === 0) await new Promise<void>((resolve) => (wake = resolve));
+    const [source, next] = settled.shift() as (typeof settled)[number];
+    const { done, value } = await next;
+    if (done === true) open -= 1;
+    else {
+      ask(source);
+      yield value;
+    }
+  }
+}

@@ -1,0 +1,120 @@
+import { ClusterError, isObject, pause } from '@muster/base';
+import type { Bundle, BundleRow } from '@muster/rexi';
+import type { Coordinator } from '../hub/coordinator.ts';
+import type { PartSpec } from '../placement/placement.ts';
+import type { Part } from '../request/part.ts';
+import type { PartBuffer } from '../request/request-spec.ts';
+import type { Request } from '../request/request.ts';
+
+/** What the job of one part has left at its node. */
+export interface Output {
+  readonly part: PartSpec;
+  readonly bundles: readonly [Bundle, ...Bundle[]];
+}
+
+/** A node that does not answer keeps its objects for as long as its session may return. So a drop is tried so often, a second apart. */
+const drops = 10;
+
+/** The bundles of all parts of a request of `groups`. It has them made, made again when their node is lost, and dropped. */
+export class ShardBundles implements PartBuffer<Output> {
+  readonly #coordinator: Coordinator;
+  readonly #job: string;
+  readonly #parts: readonly PartSpec[];
+  readonly #ask: (parts: readonly PartSpec[], buffer: PartBuffer<Output>) => Request<Output>;
+  readonly #unfinished: Map<object, Bundle[]> = new Map();
+  /** Of all attempts. */
+  readonly #keys: Set<string> = new Set();
+  #outputs: Promise<readonly Output[]>;
+
+  constructor(
+    coordinator: Coordinator,
+    job: string,
+    parts: readonly PartSpec[],
+    ask: (parts: readonly PartSpec[], buffer: PartBuffer<Output>) => Request<Output>,
+  ) {
+    this.#coordinator = coordinator;
+    this.#job = job;
+    this.#parts = parts;
+    this.#ask = ask;
+    this.#outputs = this.#made(parts);
+  }
+
+  /** One for each part that has groups. */
+  get outputs(): Promise<readonly Output[]> {
+    return this.#outputs;
+  }
+
+  /** A reducer has failed with these outputs. Unless another one has said so before, the parts whose bundles are gone are asked again. */
+  doubt(outputs: Promise<readonly Output[]>): void {
+    if (outputs !== this.#outputs) return;
+    this.#outputs = this.#mended(outputs);
+    this.#outputs.catch(() => undefined); // A reducer gets the error, unless the request ends first.
+  }
+
+  async #mended(doubted: Promise<readonly Output[]>): Promise<readonly Output[]> {
+    const outputs = await doubted;
+    const { resolver } = this.#coordinator;
+    // The bundles of a part belong to one session, and go together.
+    const exist = await Promise.all(
+      outputs.map(async ({ bundles: [{ key }] }) => resolver.exists(key, {}).catch(() => false)),
+    );
+    if (!exist.includes(false)) return outputs;
+    // Which of several overlapping parts answer is decided for all of them together.
+    const kept = this.#parts[0]?.range === undefined ? outputs.filter((_, at) => exist[at]) : [];
+    const lost = outputs.filter((output) => !kept.includes(output));
+    for (const { bundles } of lost) for (const { key } of bundles) void this.#drop(key);
+    return [...kept, ...(await this.#made(kept.length === 0 ? this.#parts : lost.map(({ part }) => part)))];
+  }
+
+  async #made(parts: readonly PartSpec[]): Promise<Output[]> {
+    const request = this.#ask(parts, this);
+    const outputs: Output[] = [];
+    for (let some = await request.pull(); some !== undefined; some = await request.pull()) outputs.push(...some);
+    return outputs;
+  }
+
+  hold(part: object, rows: readonly unknown[]): readonly Output[] {
+    const bundles = this.#unfinished.get(part) ?? [];
+    this.#unfinished.set(part, bundles);
+    for (const row of rows as BundleRow[]) {
+      if (isObject(row) && 'refused' in row) throw new ClusterError(row.code, row.refused, { job: this.#job });
+      if (!isObject(row) || !('bundle' in row)) throw this.#tooOld(part as Part);
+      bundles.push(row.bundle);
+      this.#keys.add(row.bundle.key);
+    }
+    return [];
+  }
+
+  complete(part: object): readonly Output[] {
+    const [first, ...others] = this.#unfinished.get(part) ?? [];
+    this.forget(part);
+    return first === undefined ? [] : [{ part: (part as Part).spec, bundles: [first, ...others] }];
+  }
+
+  forget(part: object): void {
+    this.#unfinished.delete(part);
+  }
+
+  /** Call it when no request reads rows any more. */
+  dropAll(): void {
+    for (const key of this.#keys) void this.#drop(key);
+  }
+
+  async #drop(key: string): Promise<void> {
+    const { resolver, incarnation } = this.#coordinator;
+    if (!this.#keys.delete(key) || incarnation === undefined) return;
+    for (let tries = 0; tries < drops; tries += 1) {
+      try {
+        return await resolver.drop(key, {});
+      } catch (error) {
+        if ((error as { readonly code?: unknown }).code === 'closed') return;
+        await pause(1_000, { clock: incarnation.clock });
+      }
+    }
+  }
+
+  #tooOld({ attempt }: Part): ClusterError {
+    const text = 'The node runs a version of Muster that cannot combine groups; upgrade it, or use reduce.';
+    return new ClusterError('version_mismatch', text, { job: this.#job, node: attempt?.node.name });
+  }
+}

@@ -1,0 +1,113 @@
+import { ClusterError } from '@muster/base';
+import type { ValueCodec } from '../value/value-codec.ts';
+import { Groups } from './combined.ts';
+import { mergedRuns } from './runs.ts';
+import type { Finished, GroupField } from './selection.ts';
+import { orderOf, sortFieldsOf } from './selection.ts';
+import type { Bundle, PageRow, Place, ReducerOrder } from './shuffle.ts';
+import { eachPartIn, groupsIn, hashOf, pagesOf } from './shuffle.ts';
+
+export interface ReducerPort {
+  readonly job: string;
+  readonly codec: ValueCodec;
+  /** The slices of each bucket of the bundle. */
+  fetch(bundle: Bundle): Promise<readonly (readonly Uint8Array[])[]>;
+  /** Returns a promise if other work should have a turn. */
+  pause(): Promise<void> | undefined;
+}
+
+/** Groups in a page that is sent, and in one that waits for the merge, which unpacks one of each bucket. */
+const [sentGroups, keptGroups] = [2_048, 256];
+
+/** Bundles that are fetched at a time. */
+const fetches = 8;
+
+/**
+ * Combines, filters and sorts the groups of some buckets. Only one bucket is unpacked at a time. The order of its pages depends on the
+ * groups alone, so another reducer can continue at any place.
+ */
+export class Reducer {
+  readonly #order: ReducerOrder;
+  readonly #port: ReducerPort;
+  /** What was fetched of buckets that are still to come. */
+  readonly #slices: Map<number, Uint8Array[]> = new Map();
+  #fields: readonly GroupField[] | undefined;
+
+  constructor(order: ReducerOrder, port: ReducerPort) {
+    this.#order = order;
+    this.#port = port;
+  }
+
+  /** @throws ClusterError `bad_options` if the selection does not fit the groups, `incomplete` if it cannot continue at its place */
+  async *pages(): AsyncGenerator<PageRow, void> {
+    const { from, last, isOrdered } = this.#order;
+    const { codec } = this.#port;
+    const runs: Generator<Finished[], void>[] = [];
+    for (let bucket = from.bucket; bucket <= last; bucket += 1) {
+      const groups = await this.#groupsOf(bucket);
+      if (isOrdered) runs.push(unpacked([...pagesOf(groups, keptGroups, codec)], codec));
+      else yield* this.#pagesOf([groups], bucket === from.bucket ? from : { bucket, count: 0, sum: 0 });
+    }
+    if (isOrdered) yield* this.#pagesOf(mergedRuns(runs, orderOf(this.#fields ?? [])), from);
+  }
+
+  async #groupsOf(bucket: number): Promise<Finished[]> {
+    const { bundles, from, selection } = this.#order;
+    const { job, codec } = this.#port;
+    const due = bundles.filter(({ first, last }) => Math.max(first, from.bucket) === bucket && bucket <= last);
+    for (let at = 0; at < due.length; at += fetches)
+      await Promise.all(due.slice(at, at + fetches).map(async (bundle) => this.#fetch(bundle, bucket)));
+    const groups = new Groups(job, { maxGroups: Infinity }, selection);
+    for (const slice of this.#slices.get(bucket) ?? []) {
+      eachPartIn(slice, codec, (part) => {
+        this.#fields ??= sortFieldsOf(selection.orderBy, part);
+        groups.addPart(part);
+      });
+      const paused = this.#port.pause();
+      if (paused !== undefined) await paused;
+    }
+    this.#slices.delete(bucket);
+    return groups.value;
+  }
+
+  async #fetch(bundle: Bundle, from: number): Promise<void> {
+    const slices = await this.#port.fetch(bundle);
+    for (let bucket = from; bucket <= Math.min(bundle.last, this.#order.last); bucket += 1)
+      this.#slices.set(bucket, [...(this.#slices.get(bucket) ?? []), ...(slices[bucket - bundle.first] ?? [])]);
+  }
+
+  /** The pages of one run behind a place. */
+  async *#pagesOf(
+    run: Iterable<readonly Finished[]> | AsyncIterable<readonly Finished[]>,
+    from: Place,
+  ): AsyncGenerator<PageRow, void> {
+    const { limit = Infinity } = this.#order.selection;
+    let to: Place = { bucket: from.bucket, count: 0, sum: 0 };
+    for await (const groups of run) {
+      let at = Math.min(groups.length, Math.max(0, from.count - to.count));
+      to = behind(to, groups.slice(0, at));
+      if (to.count === from.count && to.sum !== from.sum) throw changed();
+      for (const [page, count] of pagesOf(groups.slice(at), sentGroups, this.#port.codec)) {
+        to = behind(to, groups.slice(at, (at += count)));
+        yield { page, fields: this.#fields ?? [], to };
+      }
+      if (to.count >= limit && to.count >= from.count) return;
+      await this.#port.pause();
+    }
+    if (to.count < from.count) throw changed();
+  }
+}
+
+function* unpacked(pages: [Uint8Array, number][], codec: ValueCodec): Generator<Finished[], void> {
+  for (let next = pages.shift(); next !== undefined; next = pages.shift()) yield groupsIn(next[0], codec);
+}
+
+function behind({ bucket, count, sum }: Place, groups: readonly Finished[]): Place {
+  return { bucket, count: count + groups.length, sum: groups.reduce((all, { key }) => (all + hashOf(key)) | 0, sum) };
+}
+
+function changed(): ClusterError {
+  const text =
+    'A node was lost, and its shards gave other groups when they were asked again, so the stream cannot continue. Repeat the request.';
+  return new ClusterError('incomplete', text);
+}

@@ -1,0 +1,240 @@
+/*
+ * What nodes and coordinator share for a request of `groups`. See PROTOCOL.md, "Groups that the nodes combine".
+ *
+ *     job of a shard ── partial groups ──> slices, by bucket ──> bundles: objects on its node
+ *     reducer <── the bundles of its buckets, from all nodes
+ *     reducer ── pages of finished groups ──> coordinator
+ */
+import { ClusterError } from '@muster/base';
+import type { ValueCodec } from '../value/value-codec.ts';
+import type { GroupKey, GroupPart } from './groups.ts';
+import { idOf } from './groups.ts';
+import type { Partial } from './measures.ts';
+import { kindOfMeasure } from './measures.ts';
+import type { Finished, GroupField, Selection } from './selection.ts';
+
+/** The hash of its key puts a group into one of so many buckets. A reducer holds the groups of one bucket at a time. */
+export const buckets = 256;
+
+/** An object with the slices of the buckets from `first` on: a list with a list of slices for each. */
+export interface Bundle {
+  readonly key: string;
+  readonly first: number;
+  readonly last: number;
+  readonly bytes: number;
+}
+
+/** How far a reducer has come: in the run that begins with `bucket`, behind `count` groups whose hashes add up to `sum`. */
+export interface Place {
+  readonly bucket: number;
+  readonly count: number;
+  readonly sum: number;
+}
+
+export interface ReducerOrder {
+  readonly do: 'reduce';
+  readonly bundles: readonly Bundle[];
+  readonly from: Place;
+  readonly last: number;
+  readonly selection: Selection;
+  /** Whether all its buckets are one run. Otherwise each is a run of its own. */
+  readonly isOrdered: boolean;
+}
+
+export type ShuffleOrder = { readonly do: 'partition' } | ReducerOrder;
+
+/** The request cannot be answered, whichever node is asked. */
+interface Refusal {
+  readonly refused: string;
+  readonly code: 'bad_options' | 'incomplete';
+}
+
+export type BundleRow = { readonly bundle: Bundle } | Refusal;
+
+export interface PageRow {
+  readonly page: Uint8Array;
+  readonly fields: readonly GroupField[];
+  /** The place behind the page. */
+  readonly to: Place;
+}
+
+/** `lost`: why a bundle could not be fetched. */
+export type ReducerRow = PageRow | { readonly lost: string } | Refusal;
+
+const bits = new Float64Array(1);
+const halves = new Uint32Array(bits.buffer);
+
+/** 32 bits. It is a part of the protocol: nodes that disagreed would return a group twice. */
+export function hashOf(key: GroupKey): number {
+  const id = idOf(key);
+  let hash = 0x81_1c_9d_c5;
+  if (typeof id === 'string') {
+    for (let at = 0; at < id.length; at += 1) hash = Math.imul(hash ^ id.charCodeAt(at), 0x01_00_01_93);
+  } else {
+    bits[0] = typeof id === 'number' ? id + 0 : Number(BigInt.asUintN(52, id)); // -0 + 0 is 0.
+    hash = Math.imul(halves[0] as number, 0x9e_37_79_b1) ^ (halves[1] as number);
+  }
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85_eb_ca_6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2_b2_ae_35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+/** What groups of one sheet have in common. `kinds` is empty for finished groups. */
+interface Heading {
+  readonly keyLength: number;
+  readonly names: readonly string[];
+  readonly kinds: readonly Partial['is'][];
+}
+
+/** Groups as one flat list: the elements of a key, then a value for each name. That takes a fraction of the time of objects to pack. */
+interface Sheet extends Heading {
+  readonly cells: readonly unknown[];
+}
+
+/** Returns one packed sheet, or more if it would exceed the limits of a value, each with its number of groups. */
+function packed(heading: Heading, cells: readonly unknown[], codec: ValueCodec): [Uint8Array, number][] {
+  const width = heading.keyLength + heading.names.length;
+  const count = width === 0 ? 1 : cells.length / width;
+  try {
+    const bytes = codec.pack({ ...heading, cells }, 'a group');
+    if (count === 1 || bytes.length < codec.limits.bytes / 2) return [[bytes, count]];
+  } catch (error) {
+    if (count === 1) throw error;
+  }
+  const half = width * (count >> 1);
+  return [cells.slice(0, half), cells.slice(half)].flatMap((some) => packed(heading, some, codec));
+}
+
+function hasNames({ keyLength, names }: Heading, key: GroupKey, fields: object): boolean {
+  let at = 0;
+  for (const name in fields) if (name !== names[at++]) return false;
+  return at === names.length && key.length === keyLength;
+}
+
+/** Calls `each` for the groups of a packed sheet. `wrap` makes the value of a field. */
+function eachOf<Field>(
+  { keyLength, names, kinds, cells }: Sheet,
+  wrap: (cell: unknown, is: Partial['is']) => Field,
+  each: (key: GroupKey, fields: Record<string, Field>) => void,
+): void {
+  const blank = Object.fromEntries(names.map((name) => [name, undefined as Field]));
+  let at = 0;
+  do {
+    const key = cells.slice(at, (at += keyLength)) as GroupKey;
+    const fields = { ...blank };
+    for (let field = 0; field < names.length; field += 1)
+      fields[names[field] as string] = wrap(cells[at++], kinds[field] as Partial['is']);
+    each(key, fields);
+  } while (at < cells.length);
+}
+
+/** So many partial groups are packed together, while they are young enough to cost the garbage collector little. */
+const sliceGroups = 16_384;
+
+/** Sorts partial groups into buckets, as packed slices. */
+export class Slicer {
+  /** Of the slices that it holds. */
+  bytes = 0;
+  readonly #codec: ValueCodec;
+  #slices: Uint8Array[][] = Array.from({ length: buckets }, () => []);
+  readonly #cells: Map<number, unknown[]> = new Map();
+  #heading: Heading | undefined;
+  #count = 0;
+
+  constructor(codec: ValueCodec) {
+    this.#codec = codec;
+  }
+
+  /** Whether the row has the measures of the one before. Otherwise it must be checked before it is added. */
+  isAlike(row: unknown): row is GroupPart {
+    const { key, of } = (row ?? {}) as { readonly key?: unknown; readonly of?: GroupPart['of'] };
+    const heading = this.#heading;
+    if (heading === undefined || !Array.isArray(key) || of === undefined || !hasNames(heading, key, of)) return false;
+    return heading.names.every((name, at) => {
+      const is = of[name]?.is;
+      return is === heading.kinds[at] || is === `${heading.kinds[at]}+`;
+    });
+  }
+
+  /** The following groups have the measures of this one. @throws ClusterError `bad_options` for a measure that no node can combine */
+  begin({ key, of }: GroupPart): void {
+    this.#pack();
+    const names = Object.keys(of);
+    const kinds = Object.values(of).map(({ is }) => kindOfMeasure(is));
+    const own = names[kinds.indexOf('own')];
+    if (own !== undefined) {
+      const text = `The nodes cannot combine "${own}", which is a measure of the job's own; use built-in measures, or reduce with combine.`;
+      throw new ClusterError('bad_options', text);
+    }
+    this.#heading = { keyLength: key.length, names, kinds };
+  }
+
+  /** @throws ClusterError `bad_options` for an invalid key, `not_serializable` */
+  add({ key, of }: GroupPart): void {
+    const bucket = hashOf(key) % buckets;
+    let cells = this.#cells.get(bucket);
+    if (cells === undefined) this.#cells.set(bucket, (cells = []));
+    for (const part of key) cells.push(part);
+    for (const name in of) cells.push((of[name] as Partial).state);
+    this.#count += 1;
+    if (this.#count === sliceGroups) this.#pack();
+  }
+
+  /** Returns the slices of each bucket, and starts again. */
+  take(): Uint8Array[][] {
+    this.#pack();
+    const slices = this.#slices;
+    this.#slices = slices.map(() => []);
+    this.bytes = 0;
+    return slices;
+  }
+
+  #pack(): void {
+    for (const [bucket, cells] of this.#cells) {
+      for (const [slice] of packed(this.#heading as Heading, cells, this.#codec)) {
+        this.#slices[bucket]?.push(slice);
+        this.bytes += slice.length;
+      }
+    }
+    this.#cells.clear();
+    this.#count = 0;
+  }
+}
+
+export function eachPartIn(slice: Uint8Array, codec: ValueCodec, each: (part: GroupPart) => void): void {
+  eachOf(
+    codec.unpack(slice) as Sheet,
+    (state, is): Partial => ({ is, state }),
+    (key, of) => each({ key, of }),
+  );
+}
+
+/** Packs finished groups into pages of at most `most`, each with its number of groups. */
+export function* pagesOf(
+  groups: readonly Finished[],
+  most: number,
+  codec: ValueCodec,
+): Generator<[Uint8Array, number]> {
+  for (let at = 0; at < groups.length;) {
+    const first = groups[at] as Finished;
+    const heading = { keyLength: first.key.length, names: Object.keys(first.value), kinds: [] };
+    const cells: unknown[] = [];
+    for (const end = Math.min(at + most, groups.length); at < end; at += 1) {
+      const { key, value } = groups[at] as Finished;
+      if (!hasNames(heading, key, value)) break;
+      for (const part of key) cells.push(part);
+      for (const name in value) cells.push(value[name]);
+    }
+    yield* packed(heading, cells, codec);
+  }
+}
+
+export function groupsIn(page: Uint8Array, codec: ValueCodec): Finished[] {
+  const groups: Finished[] = [];
+  eachOf(
+    codec.unpack(page) as Sheet,
+    (cell) => cell,
+    (key, value) => groups.push({ key, value }),
+  );
+  return groups;
+}
