@@ -35,6 +35,18 @@ function known(given: Given, done: string, before: Given = given, codeOf = print
 
 const does = (plan: ReturnType<typeof planOf>) => Object.fromEntries(plan.steps.map((step) => [step.name, step.does]));
 
+it('A date, a set, bytes and an object without a prototype stay as they were registered', () => {
+  const made = () => ({ day: new Date(0), hosts: new Set(['a']), bytes: Buffer.from('a'), flags: { on: true } });
+  const args = made();
+  Object.setPrototypeOf(args.flags, null);
+  const registrations = registered({ a: { args } });
+  args.day.setTime(1);
+  args.hosts.add('b');
+  args.bytes.fill(0);
+  args.flags.on = false;
+  expect(registrations.checkpoints()[0]?.args).toEqual(made());
+});
+
 describe('A checkpoint waits for', () => {
   it('the one registered before it', () => {
     expect(waits(registered({ a: {}, b: {}, c: {} }))).toEqual({ a: '', b: 'a', c: 'b' });

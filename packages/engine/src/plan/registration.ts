@@ -1,6 +1,7 @@
 import { anInteger, aText, checkOptions, shown, type Rule, type Rules } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import { checkPattern, overlap } from '../document/scope.ts';
+import { storedFields } from '../document/values.ts';
 
 /** One checkpoint of a run. */
 export interface CheckpointOptions {
@@ -178,15 +179,9 @@ function disturbance(one: Checkpoint, other: Checkpoint): string | undefined {
   return read === undefined ? undefined : `one reads ${read}, and the other writes it`;
 }
 
-/** Of plain objects and lists, which a loop may fill anew for each checkpoint. All else stays what it is. */
-export function copyOf<T>(value: T, copies: Map<unknown, unknown> = new Map()): T {
-  if (typeof value !== 'object' || value === null) return value;
-  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return value;
-  if (copies.has(value)) return copies.get(value) as T;
-  const copy = (Array.isArray(value) ? value.slice() : { ...value }) as Record<string, unknown>;
-  copies.set(value, copy);
-  for (const key of Object.keys(copy)) copy[key] = copyOf(copy[key], copies);
-  return copy as T;
+/** A loop may change a value anew for each checkpoint. What cannot travel stays as it is, and is refused later. */
+export function copyOf<T>(value: T): T {
+  return storedFields({ value }, { bytes: 0, items: 0, levels: 0 }, (other) => other)['value'] as T;
 }
 
 export function bad(detail: string): EngineError {
