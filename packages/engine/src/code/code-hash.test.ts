@@ -54,6 +54,11 @@ describe('The code of a checkpoint has changed with', () => {
     ['the default of a member', `const { n = «1|2» } = process.env; ${a('return n')}`],
     ['a member that is spread in', `const b = { n: «1|2» }, s = { ...b }; ${a('s.n')}`],
     ['a member that is set later', `const s = {}; s.n = «1|2»; ${a('s.n')}`],
+    ['a member that is set on an instance', `const u = new URL(base); u.pathname = '«a|b»'; ${a('f(u.href)')}`],
+    ['a part of an instance', `const u = new URL(base); u.searchParams.set('v', «1|2»); ${a('u.toString()')}`],
+    ['a member that is set on a class', `class M { static f() { g(this.n) } } M.n = «1|2»; ${a('M.f()')}`],
+    ['a member that is set for a method', `const s = { f() { g(this.n) } }; s.n = «1|2»; ${a('s.f()')}`],
+    ['an item that is set', `const l = [0]; l[1] = «1|2»; ${a('l.join()')}`],
     ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
     ['a condition', `let n = 1; if («true|false») n = 2; ${a('return n')}`],
     ['another member of a result', `const { «x|y»: n } = make(); ${a('return n')}`],
@@ -115,6 +120,10 @@ describe('The code of a checkpoint has changed with', () => {
     ['another function of a package', `import { rm, cp } from 'fs'; ${a('«rm|cp»()')}`],
     ['another global', a('«setTimeout|setInterval»(f)')],
     ['the order of two constants', `const x = 1, y = 2; ${a('f(«x, y|y, x»)')}`],
+    ['an outer variable in the place of an inner one', a('l.map((x) => m.map((«x|y») => x))')],
+    ['another of its functions', a('function f() { 1 } function g() { 2 } «f|g»()')],
+    ['another of its classes', a('class F { x } class G { y } new «F|G»()')],
+    ['another variable of an inner block', a('if (c) { var x = 1, y = 2 } f(«x|y»)')],
     ['a member with the name of a variable', `const x = 1, y = 1; ${a('f().«x|y»')}`],
     ['a constant of a block', `let n; if (c) { const k = «1|2», m = [k]; const l = m; n = l } ${a('n')}`],
     ['a variable in `try`', `try { var n = «1|2» } catch {} ${a('n')}`],
@@ -171,6 +180,15 @@ describe('The code of a checkpoint has not changed with', () => {
     [
       'a variable that has the name of one of its own',
       `«|const args = 1, x = 1, y = 1, z = 1, e = 1, l = 1, m = 1;» ${a('l: for (const [x] of args) { try { y(z.m) } catch (e) { break l } function y() { e2(x) } } if (1) { var z }')}`,
+    ],
+    ['the name of one of two parameters that had the same', a('l.map((«x|row») => «x|row».id); m.map((x) => x.n)')],
+    ['the name of the variable of one loop', a('for (const t of l) f(t); for (const «t|index» of m) f(«t|index»)')],
+    ['the name of a variable that hid another', `const n = 1; ${a('f(n); { const «n|m» = 2; f(«n|m») }')}`],
+    [
+      'the types of a class and of `this`',
+      {
+        'j.ts': `abstract class M { n«|?»: N; «|abstract g(): void; abstract k: K; f(x: 1): void;» f(«|this: M, »x) {} } ${a('M')}`,
+      },
     ],
     ['another member', `const s = { n: 1«|, m: 2» }; «|s.k = 3;» ${a('const { n } = s; return s.n')}`],
     [

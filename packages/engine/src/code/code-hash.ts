@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Origin } from './module.ts';
 import { exported, Module } from './module.ts';
 import type { Reference } from './references.ts';
-import { declaredWithin, referenceOf, referencesIn, scriptsIn } from './references.ts';
+import { referenceOf, referencesIn, scriptsIn, variablesIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, keyOf, parse, textOf } from './syntax.ts';
 
@@ -149,7 +149,9 @@ class Walk {
     }
   }
 
-  #variable(module: Module, name: string, path: Path): void {
+  #variable(module: Module, name: string, wanted: Path): void {
+    const isWhole = name !== exported && module.originsOf(name).some((origin) => sharesMembers(origin, wanted[0]));
+    const path = isWhole ? [] : wanted;
     const key = JSON.stringify([module.path, name, path[0]]);
     if (this.#open.has(key)) return;
     this.#open.add(key);
@@ -185,8 +187,7 @@ class Walk {
       calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object' ? (node.arguments ?? []) : [];
     if (frozen !== undefined) return this.#value(module, frozen, path);
     const [key, ...rest] = path;
-    const needsOthers = node.properties?.some((property) => keyOf(property) === key && usesThis(property));
-    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers === true)
+    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers(node, key))
       return (this.#add(module, node), false);
     for (const property of node.properties ?? []) {
       const name = keyOf(property);
@@ -201,11 +202,22 @@ class Walk {
     const known = this.#found.get(node);
     if (known !== undefined) return void this.#parts.push(String(known.at));
     this.#found.set(node, { at: this.#found.size, module });
-    const own = new Set(declaredWithin(node));
+    const own = new Map(variablesIn(node));
     // A global stays one, although the module sets a member of it.
-    const isDeclared = (name: string): boolean => module.originsOf(name).some(({ at }) => at.length === 0);
-    this.#parts.push(textOf(node, (name) => own.has(name) || isDeclared(name)));
+    const ofModule = ({ name = '' }: Syntax): string | undefined =>
+      module.originsOf(name).some(({ at }) => at.length === 0) ? name : undefined;
+    this.#parts.push(textOf(node, (identifier) => own.get(identifier) ?? ofModule(identifier)));
   }
+}
+
+/** Whether this member may depend on any other that the module sets, as the `href` of a URL does on its `pathname`. */
+function sharesMembers({ at, takes, value }: Origin, key: string | undefined): boolean {
+  if (at.length + takes.length > 0 || 'is' in value) return false;
+  return /^(?:New|Array|Class)[ED]/.test(value.type) || needsOthers(value, key);
+}
+
+function needsOthers({ properties = [] }: Syntax, key: string | undefined): boolean {
+  return properties.some((property) => keyOf(property) === key && usesThis(property));
 }
 
 function membersOfThis(node: Syntax): string[] {

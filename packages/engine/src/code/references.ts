@@ -110,9 +110,20 @@ export function membersOf(pattern: Syntax | undefined): ReadonlyMap<string, stri
   return members;
 }
 
-/** The variables that are declared anywhere in this code. */
-export function declaredWithin(node: Syntax): string[] {
-  return [...declaredBy(node), ...childrenOf(node).flatMap(declaredWithin)];
+/** The identifiers that mean a variable of this code. Two variables of one name have different symbols. */
+export function* variablesIn(
+  node: Syntax,
+  outer: readonly ReadonlyMap<string, symbol>[] = [],
+): Generator<readonly [Syntax, symbol]> {
+  const { type, name = '' } = node;
+  const variable = type === 'Identifier' ? outer.findLast((scope) => scope.has(name))?.get(name) : undefined;
+  if (variable !== undefined) yield [node, variable];
+  const declared = declaredBy(node);
+  // A `var`, and the name of a declared function or class, are seen outside too.
+  const wider = new Set(declared.length === 0 ? [] : [...hoisted(node), ...declaredIn(node)]);
+  const own = declared.filter((each) => !wider.has(each));
+  const scopes = own.length === 0 ? outer : [...outer, new Map(own.map((each) => [each, Symbol(each)]))];
+  for (const child of childrenOf(node)) yield* variablesIn(child, scopes);
 }
 
 /** The variables whose scope is this node. */

@@ -9,7 +9,9 @@ export interface Syntax {
   readonly kind?: string;
   readonly operator?: string;
   readonly computed?: boolean;
+  readonly abstract?: boolean;
   readonly value?: unknown;
+  readonly typeAnnotation?: unknown;
   readonly body?: Syntax | readonly Syntax[];
   readonly arguments?: readonly Syntax[];
   readonly declarations?: readonly Syntax[];
@@ -79,15 +81,22 @@ function essence(value: unknown, aliases: readonly string[]): unknown {
   if (wrappers.test(type)) return essence(node['expression'], aliases);
   if (nothing.test(type) || node['declare'] === true || [node['importKind'], node['exportKind']].includes('type'))
     return undefined;
+  if (isSignature(node as unknown as Syntax)) return undefined;
   if (type === 'Literal') return { type, value: node['regex'] ?? node['value'] };
   if (type === 'Identifier') return { type, name: node['name'] };
   if (type === 'TemplateElement') return { type, value: (node['value'] as { readonly raw: string }).raw };
   const entries = Object.keys(node)
-    .filter((key) => !ignored.has(key))
+    .filter((key) => !ignored.has(key) && (key !== 'optional' || type.endsWith('Expression')))
     .toSorted()
     .map((key) => [key, essence(node[key], aliases)] as const)
     .filter(([, part]) => (Array.isArray(part) ? part.length > 0 : Boolean(part)));
   return withoutSettings(fromLeft(Object.fromEntries(entries) as unknown as Syntax), aliases);
+}
+
+/** A member of a class, or a parameter, that exists only for its type. */
+function isSignature({ type, name, abstract, value, typeAnnotation }: Syntax): boolean {
+  if (type === 'Identifier') return name === 'this' && typeAnnotation !== undefined;
+  return type.endsWith('Definition') && (abstract === true || (value as Syntax | null)?.type === 'TSDeclareMethod');
 }
 
 /** Formatters write `a && (b && c)` without the brackets. */
@@ -146,15 +155,16 @@ export function childrenOf(node: Syntax): Syntax[] {
 }
 
 /** Variables are numbered, since bundlers give them other names when other code is added. */
-export function textOf(node: Syntax, isVariable: (name: string) => boolean): string {
-  const numbers = new Map<string, number>();
+export function textOf(node: Syntax, variableOf: (identifier: Syntax) => unknown): string {
+  const numbers = new Map<unknown, number>();
   return JSON.stringify(node, function (this: Syntax, key, value: unknown) {
     if (typeof value === 'bigint') return [String(value)];
-    const { type, name = '' } = (value ?? {}) as Partial<Syntax>;
+    const { type } = (value ?? {}) as Partial<Syntax>;
     const isKey = key === 'label' || (key === 'property' && this.computed !== true);
-    if (type !== 'Identifier' || isKey || !isVariable(name)) return value;
-    if (!numbers.has(name)) numbers.set(name, numbers.size);
-    return { variable: numbers.get(name) };
+    const variable = type === 'Identifier' && !isKey ? variableOf(value as Syntax) : undefined;
+    if (variable === undefined) return value;
+    if (!numbers.has(variable)) numbers.set(variable, numbers.size);
+    return { variable: numbers.get(variable) };
   });
 }
 
