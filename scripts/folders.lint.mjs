@@ -35,6 +35,7 @@ const mayImport = {
     hub: ['contract', 'explain', 'guardian', 'limits', 'members', 'metrics', 'placement', 'session'],
     request: ['contract', 'cover', 'explain', 'hub', 'limits', 'members', 'placement', 'session'],
     operations: ['contract', 'explain', 'hub', 'limits', 'placement', 'request', 'session'],
+    move: ['hub', 'operations', 'placement'],
     actor: ['contract', 'placement', 'request'],
     children: ['actor', 'contract', 'explain', 'type hub', 'request', 'session'],
     api: [
@@ -45,6 +46,7 @@ const mayImport = {
       'guardian',
       'hub',
       'members',
+      'move',
       'operations',
       'placement',
       'request',

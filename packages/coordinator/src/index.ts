@@ -37,6 +37,9 @@ export type { Ring, RingNode, RingOptions, RingShard } from './placement/ring.ts
 export { shardMap as checkedMap } from './hub/connect-options.ts';
 export { moveCopy, splitShard } from './placement/change-ring.ts';
 export type { CircuitState } from './session/circuit.ts';
+export { rebalance } from './placement/rebalance.ts';
+export type { MovePlan } from './placement/rebalance.ts';
+export type { MoveOptions, MoveProgress } from './move/options.ts';
 export { sharesOf } from './placement/ring.ts';
 export type { NodeShare } from './placement/ring.ts';
 export type { Bookmark } from './contract/results.ts';

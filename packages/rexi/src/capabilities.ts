@@ -19,7 +19,8 @@ export const capabilities: Readonly<
     | 'late-arguments'
     | 'escaped-keys'
     | 'idempotency-keys'
-    | 'actor-homes',
+    | 'actor-homes'
+    | 'stored-shards',
     string
   >
 > = {
@@ -34,6 +35,7 @@ export const capabilities: Readonly<
     'Reads values with the header `13`: keys that begin with U+FEFF, and `__proto__` in a Map (section 5).',
   'idempotency-keys': 'Reads `idempotencyKey` in the part of a message to an actor (section 4.5).',
   'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
+  'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -174,5 +174,7 @@ export { changeRoster, digestOfRoster, isRoster, mergeRosters } from './roster.t
 export type { Roster, RosterEntry } from './roster.ts';
 export { isQueuedPart, queuedOf, queuedPart, runsAlone } from './queued-part.ts';
 export type { Queued, QueuedPart } from './queued-part.ts';
+export { mayBeStoredPart, shardKey, shardMoved, shardPartOf, storedPart } from './stored-shards.ts';
+export type { Holdings, ShardOrder, ShardPart, StoredMap } from './stored-shards.ts';
 export { workHandler } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';

@@ -50,11 +50,14 @@ import { whenUp } from '../hub/when-up.ts';
 import type { DiscoveryInfo, NodeInfo } from '../members/node-info.ts';
 import { infoOf } from '../members/node-info.ts';
 import { isNodeSource } from '../members/node-source.ts';
+import { followShards } from '../move/follow.ts';
+import { moveShards } from '../move/move.ts';
+import type { MoveOptions, MoveResult } from '../move/options.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
 import { groups } from '../operations/groups.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
-import { Placement } from '../placement/placement.ts';
+import type { MovePlan } from '../placement/rebalance.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
 import type { RowStream } from '../request/row-stream.ts';
 import type { ClusterJobs, QueuedJobs } from './typed.ts';
@@ -195,7 +198,26 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     const { version } = coordinator.placement.map;
     if (!(next.version > version))
       throw new ClusterError('bad_options', `The shard map has version ${next.version}; there is ${version} already.`);
-    coordinator.placement = new Placement(next, coordinator.codec, () => coordinator.current().members);
+    coordinator.placement = coordinator.placementOf(next);
+  }
+
+  /**
+   * Goes over to the shard map that the nodes have stored, and follows it from now on. Returns it; while none is stored, the handle's own.
+   * @throws ClusterError `bad_options` if there is neither
+   */
+  async followShards(): Promise<ShardMap> {
+    return followShards(this.#coordinator);
+  }
+
+  /**
+   * Carries out a plan of `rebalance` with your jobs: copies replicas, stores the new map on the nodes, and drops the old replicas when nothing
+   * reads them. After a crash or an error, call it again: whole copies are kept. While another service moves shards, it waits.
+   * @example
+   * await cluster.moveShards(plan, { export: 'exportShard', import: 'importShard', drop: 'dropShard' });
+   * @throws ClusterError `bad_options` for an outdated plan, `incomplete` for a shard without a replica; what the jobs throw
+   */
+  async moveShards(plan: MovePlan, options: MoveOptions): Promise<MoveResult> {
+    return moveShards(this.#coordinator, plan, options);
   }
 
   /**

@@ -1,15 +1,5 @@
 import type { Clock, Entropy, Rule, Rules } from '@muster/base';
-import {
-  anObject,
-  anything,
-  aSwitch,
-  aText,
-  checkOptions,
-  ClusterError,
-  isInteger,
-  isObject,
-  shown,
-} from '@muster/base';
+import { anObject, anything, aSwitch, aText, checkOptions, ClusterError, isInteger, shown } from '@muster/base';
 import type { Constants, TlsOptions, Transport } from '@muster/rexi';
 import { authorityOf, isLoopback, looksLikeRoleKey } from '@muster/rexi';
 import { resolve } from 'node:path';
@@ -17,9 +7,8 @@ import { countOf, milliseconds } from '../contract/check-options.ts';
 import type { SpawnGuardian } from '../guardian/guardianship.ts';
 import type { AdmissionLimits } from '../limits/admission.ts';
 import type { NodeSource } from '../members/node-source.ts';
-import { checkedRing } from '../placement/ring.ts';
+import { checkedMapOf } from '../placement/ring.ts';
 import type { Shard, ShardMap } from '../placement/shard-map.ts';
-import { checkShard } from '../placement/shard-map.ts';
 import type { Note } from '../session/session.ts';
 
 /** Options of `connect`. */
@@ -251,19 +240,7 @@ function dialled(address: unknown): string {
 export function shardMap(shards: ShardMap | readonly Shard[] | undefined): ShardMap {
   if (shards === undefined) return { version: 0, shards: [] };
   const map = Array.isArray(shards) ? { version: 1, shards: shards as readonly Shard[] } : (shards as ShardMap);
-  if (!isObject(map) || !Array.isArray(map.shards))
-    throw bad('shards must be a list like [{ id: 1, nodes: ["a"] }], or { version, shards } with such a list.');
-  if (!isInteger(map.version, 0, Infinity))
-    throw bad(
-      `The version of a shard map must be a non-negative integer, higher than that of the previous map; got ${shown(map.version)}.`,
-    );
-  const ids = new Set<number | string>();
-  for (const shard of map.shards) {
-    checkShard(shard);
-    if (ids.has(shard.id)) throw bad(`The shard map contains shard ${shard.id} twice.`);
-    ids.add(shard.id);
-  }
-  return map.hash === undefined ? map : checkedRing(map);
+  return checkedMapOf(map);
 }
 
 function bad(what: string): ClusterError {

@@ -17,12 +17,14 @@ import type { NodeSource } from '../members/node-source.ts';
 import { isNodeSource } from '../members/node-source.ts';
 import { RequestMetrics } from '../metrics/request-metrics.ts';
 import { Placement } from '../placement/placement.ts';
+import type { ShardMap } from '../placement/shard-map.ts';
 import { NodeRequests } from '../session/node-requests.ts';
 import type { ClusterNode } from '../session/node.ts';
 import { ClusterObjects } from '../session/objects.ts';
 import type { ConnectOptions, Seams } from './connect-options.ts';
 import { checkCertificates, checkNodes, restAfter, secretBytes, shardMap } from './connect-options.ts';
 import { Incarnation } from './incarnation.ts';
+import { MapFollower } from './map-follower.ts';
 
 /** What a cluster handle emits. */
 export interface ClusterEvents {
@@ -67,6 +69,7 @@ export class Coordinator {
   /** Where lists of nodes come from; undefined: the list is fixed. */
   readonly discovery: Discovery | undefined;
   placement: Placement;
+  readonly follower: MapFollower;
   /** Undefined: it was declared dead, and nothing has begun since. */
   incarnation: Incarnation | undefined;
   readonly #seams: Seams;
@@ -109,9 +112,20 @@ export class Coordinator {
     this.readingCodec = new ValueCodec({ refs: lookingHook(refs) });
     const { connect: timeout, questions: max } = this.constants;
     this.nodeRequests = new NodeRequests({ clock, codec: this.codec, timeout, max });
-    this.placement = new Placement(shardMap(options.shards), this.codec, () => this.current().members);
+    this.follower = new MapFollower({
+      clock,
+      codec: this.codec,
+      incarnation: () => (this.#closing === undefined ? this.incarnation : undefined),
+      ask: (...request) => this.nodeRequests.ask(...request),
+      adopt: (map) => (this.placement = this.placementOf(map)),
+    });
+    this.placement = this.placementOf(shardMap(options.shards));
     this.incarnation = this.#begin();
     this.discovery = source && this.#discover(source);
+  }
+
+  placementOf(map: ShardMap): Placement {
+    return new Placement(map, this.codec, () => this.current().members, this.follower);
   }
 
   /** The key of page tokens. All services of a cluster have the same. */
@@ -148,6 +162,7 @@ export class Coordinator {
 
   close(): Promise<void> {
     this.#closing ??= this.keepAlive(async () => {
+      this.follower.close();
       this.nodeRequests.close();
       this.discovery?.stop();
       try {

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { placeOf, rendezvous } from '@muster/rexi';
+import { placeOf, rendezvous, storedPart } from '@muster/rexi';
 import { handOver, takeBack } from '@muster/store';
 import type { AllOptions, CallOptions, Preference, ScatterOptions } from '../contract/options.ts';
 import type { Range } from '../cover/filling.ts';
@@ -32,6 +32,20 @@ export interface PartSpec {
    * the target does not move.
    */
   readonly follow?: (error: ClusterError) => Promise<string | undefined>;
+  /** Where to learn that the shard has moved. Absent: the part has no shard, or is meant for one replica. */
+  readonly maps?: MapSource | undefined;
+  /** The map that `nodes` are from. */
+  readonly map?: ShardMap;
+}
+
+/** The shard maps that nodes have stored. */
+export interface MapSource {
+  /** Whether there is reason to ask nodes for one. */
+  readonly isFollowing: boolean;
+  /** The newest that is known. */
+  readonly map: ShardMap | undefined;
+  /** Asks the nodes for a newer one, and follows from now on. Never rejects. */
+  look(): Promise<void>;
 }
 
 const none = new Uint8Array();
@@ -53,17 +67,21 @@ export class Placement {
   readonly #ring: Ring | undefined;
   /** Whether shards of the ring overlap. */
   readonly #overlap: boolean;
+  readonly #maps: MapSource | undefined;
   #turn = 0;
   /** Cached nodes by key, for this version of the node list. */
   readonly #keys: Map<string, readonly string[]> = new Map();
   #keysVersion = 0;
 
   /** @throws ClusterError `not_serializable` for a range that cannot be sent. */
-  constructor(map: ShardMap, codec: ValueCodec, nodes: () => KnownNodes) {
+  constructor(map: ShardMap, codec: ValueCodec, nodes: () => KnownNodes, maps?: MapSource) {
+    this.#maps = maps;
     this.map = map;
     this.#ring = map.hash === undefined ? undefined : (map as Ring);
     this.#overlap = this.#ring !== undefined && overlaps(this.#ring);
-    const pack = ({ id, range }: Shard): Uint8Array => codec.pack({ id, range }, `shard ${id}`);
+    const isStored = maps?.map === map;
+    const pack = ({ id, range }: Shard): Uint8Array =>
+      codec.pack(isStored ? storedPart(id, range) : { id, range }, `shard ${id}`);
     this.#shards = new Map(map.shards.map((shard) => [shard.id, { nodes: shard.nodes, value: pack(shard) }]));
     this.#nodes = nodes;
     this.#codec = codec;
@@ -98,7 +116,7 @@ export class Placement {
   /** Places a call once per replica, or at the `max` best replicas. */
   replicas(target: Target, max: number = Infinity): PartSpec[] {
     const part = max <= maxCandidates ? this.single(target) : this.#one(target, () => this.#nodes().all);
-    return part.nodes.slice(0, max).map((node) => ({ ...part, nodes: [node] }));
+    return part.nodes.slice(0, max).map((node) => ({ ...part, nodes: [node], maps: undefined }));
   }
 
   /**
@@ -189,7 +207,7 @@ export class Placement {
     const shard = this.#shards.get(id);
     if (shard === undefined)
       throw new ClusterError('bad_options', `Unknown shard ${id} in the shard map.`, { shard: id });
-    return { shard: id, value: shard.value, nodes: standings.planned(shard.nodes) };
+    return { shard: id, value: shard.value, nodes: standings.planned(shard.nodes), maps: this.#maps, map: this.map };
   }
 
   /** The nodes for a key by rendezvous hashing, which has to compare all nodes, so the result is cached. */

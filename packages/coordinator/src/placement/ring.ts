@@ -1,5 +1,15 @@
-import type { Rules } from '@muster/base';
-import { anInteger, anObject, anything, aText, checkOptions, ClusterError, isInteger, isObject } from '@muster/base';
+import type { Rule, Rules } from '@muster/base';
+import {
+  anInteger,
+  anObject,
+  anything,
+  aText,
+  checkOptions,
+  ClusterError,
+  isInteger,
+  isObject,
+  shown,
+} from '@muster/base';
 import { placeOf, rendezvous, ringSize } from '@muster/rexi';
 import { fill, overlap } from '../cover/filling.ts';
 import type { Shard, ShardMap } from './shard-map.ts';
@@ -45,14 +55,16 @@ export interface RingOptions {
 
 const maxShards = 4_096;
 
+export const someNodes: Rule = {
+  holds: (value) => Array.isArray(value) && value.every((node) => aText.holds(isObject(node) ? nameOf(node) : node)),
+  is: 'a list of names, or of nodes like { name: "a", labels: { zone: "north" } }',
+};
+
 /** `check` validates the counts. */
 const rules: Rules<RingOptions> = {
   shards: anything,
   replicas: anything,
-  nodes: {
-    holds: (value) => Array.isArray(value) && value.every((node) => aText.holds(isObject(node) ? nameOf(node) : node)),
-    is: 'a list of names, or of nodes like { name: "a", labels: { zone: "north" } }',
-  },
+  nodes: someNodes,
   spread: aText,
   overrides: anObject,
 };
@@ -126,6 +138,23 @@ export function overlaps({ shards }: Ring): boolean {
 /** The default id of a range, e.g. `00000000-3fffffff`. */
 export function idOf([first, last]: readonly [number, number]): string {
   return `${hex(first)}-${hex(last)}`;
+}
+
+/** @throws ClusterError `bad_options` for an invalid map, a repeated shard, or an invalid node name. */
+export function checkedMapOf(map: ShardMap): ShardMap {
+  if (!isObject(map) || !Array.isArray(map.shards))
+    throw bad('shards must be a list like [{ id: 1, nodes: ["a"] }], or { version, shards } with such a list.');
+  if (!isInteger(map.version, 0, Infinity))
+    throw bad(
+      `The version of a shard map must be a non-negative integer, higher than that of the previous map; got ${shown(map.version)}.`,
+    );
+  const ids = new Set<number | string>();
+  for (const shard of map.shards) {
+    checkShard(shard);
+    if (ids.has(shard.id)) throw bad(`The shard map contains shard ${shard.id} twice.`);
+    ids.add(shard.id);
+  }
+  return map.hash === undefined ? map : checkedRing(map);
 }
 
 /**
@@ -221,7 +250,7 @@ function check({ count, replicas, nodes }: Wanted): void {
 }
 
 /** With an unknown label, all replicas could silently end up close to each other. */
-function checkSpread(spread: string, nodes: readonly RingNode[]): void {
+export function checkSpread(spread: string, nodes: readonly RingNode[]): void {
   const known = [...new Set(nodes.flatMap(({ labels = {} }) => Object.keys(labels)))].sort();
   if (known.includes(spread)) return;
   const there = known.length === 0 ? 'they have no labels' : `their labels: ${known.join(', ')}`;

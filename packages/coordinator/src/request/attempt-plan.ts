@@ -15,6 +15,8 @@ export type PlanEffect =
   | { readonly do: 'rest'; readonly retry: number }
   /** Find out where the actor lives now, then call `followed`. */
   | { readonly do: 'follow'; readonly error: ClusterError }
+  /** Find out whether a newer shard map has other replicas, then call `looked`. */
+  | { readonly do: 'look'; readonly error: ClusterError; readonly ordinal: number }
   /** Call `reached` when one of these nodes is up, or when the time for that is over. `again`: waiting begins anew after progress. */
   | { readonly do: 'await'; readonly nodes: readonly string[]; readonly error: ClusterError; readonly again: boolean }
   /** Call `late` if no first message arrives in time. */
@@ -46,6 +48,8 @@ export interface AttemptPlanOptions {
   readonly sharded?: boolean;
   /** The target is an actor, which may have moved to another node. Default: no. */
   readonly moves?: boolean;
+  /** While it follows stored maps, the shard may have moved to other nodes. */
+  readonly maps?: { readonly isFollowing: boolean } | undefined;
   /** Wait a moment for a replica whose node is away. Default: yes. */
   readonly waits?: boolean;
 }
@@ -69,6 +73,8 @@ export class AttemptPlan {
   readonly #options: AttemptPlanOptions;
   /** Nodes to ask next, in order. */
   readonly #untried: string[];
+  /** The nodes with a replica, by the newest map that the part has seen. */
+  #replicas: readonly string[];
   /** The node of each attempt. */
   #nodes: readonly string[] = none;
   /** Attempts that have neither failed nor been cancelled. */
@@ -92,6 +98,7 @@ export class AttemptPlan {
 
   constructor(options: AttemptPlanOptions) {
     this.#options = options;
+    this.#replicas = options.nodes;
     this.#untried = options.nodes.slice();
   }
 
@@ -154,7 +161,7 @@ export class AttemptPlan {
   /** Whether this error of the chosen attempt would end the part. */
   wouldEndWith(error: ClusterError): boolean {
     if (this.#isFinal(error) || (this.#handed && !this.#resumable) || this.#hasLostObjects(error)) return true;
-    if (this.#mayWait && away.has(error.code)) return false;
+    if ((this.#mayWait && away.has(error.code)) || this.#mayHaveMoved(error)) return false;
     const isAlone = this.#live.length === 1 && this.#untried.length === 0 && this.#away.length === 0;
     // After progress, every replica may be asked to resume.
     return isAlone && !this.#progress && !this.#mayRetry(error);
@@ -194,6 +201,17 @@ export class AttemptPlan {
     return this.#castNext();
   }
 
+  /** The replicas of a newer map; none: there is no such map. */
+  looked(nodes: readonly string[], error: ClusterError, ordinal: number): PlanEffect[] {
+    if (this.#over) return [];
+    if (nodes.length === 0) return this.#lastResort(error, ordinal);
+    this.#replicas = nodes;
+    this.#away = none;
+    this.#cause = undefined;
+    this.#untried.push(...nodes);
+    return this.#castNext();
+  }
+
   /** The first message is late: ask one more replica, and keep the first attempt. */
   late(): PlanEffect[] {
     return this.#chosen === undefined && !this.#over ? this.#castNext() : [];
@@ -224,6 +242,15 @@ export class AttemptPlan {
     if (next.length > 0) return next;
     const follows = this.#options.moves === true && hasNotBegun(error);
     if (follows) return this.#retry(error, ordinal) ?? [{ do: 'follow', error }];
+    return this.#mayHaveMoved(error) ? [{ do: 'look', error, ordinal }] : this.#lastResort(error, ordinal);
+  }
+
+  /** A job that has thrown is not run again because of a new map. */
+  #mayHaveMoved({ code }: ClusterError): boolean {
+    return this.#options.maps?.isFollowing === true && code !== 'job_failed';
+  }
+
+  #lastResort(error: ClusterError, ordinal: number): PlanEffect[] {
     return this.#retry(error, ordinal) ?? this.#await(error) ?? this.#fail(this.#cause ?? error);
   }
 
@@ -251,7 +278,7 @@ export class AttemptPlan {
     if (!this.#progress) return;
     this.#progress = this.#waited = false;
     const failed = this.#nodes[ordinal];
-    const tried = this.#options.nodes.filter((node) => node !== failed && !this.#untried.includes(node));
+    const tried = this.#replicas.filter((node) => node !== failed && !this.#untried.includes(node));
     this.#untried.push(...tried, ...(failed === undefined ? [] : [failed]));
   }
 
@@ -261,7 +288,7 @@ export class AttemptPlan {
     const retry = (this.#retried?.[code] ?? 0) + 1;
     this.#retried = { ...this.#retried, [code]: retry };
     // All replicas again; the one that failed comes last.
-    this.#untried.push(...this.#options.nodes.filter((other) => other !== node), node);
+    this.#untried.push(...this.#replicas.filter((other) => other !== node), node);
     return [{ do: 'rest', retry: Object.values(this.#retried).reduce((sum, n) => sum + n, 0) }];
   }
 

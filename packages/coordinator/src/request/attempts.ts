@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, fitting, traceOf } from '@muster/rexi';
+import { backoff, castTrace, chance, fitting, shardMoved, traceOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
@@ -121,6 +121,7 @@ export class Attempts {
       else if (effect.do === 'rest') this.#backOff(part, effect.retry);
       else if (effect.do === 'await') void this.#await(part, effect);
       else if (effect.do === 'follow') void this.#follow(part, effect.error);
+      else if (effect.do === 'look') void this.#look(part, effect);
       else this.options.events.partFailed(part, effect.error, effect.isFinal);
     }
     if (!this.#over) this.#sendKills();
@@ -227,6 +228,16 @@ export class Attempts {
       return undefined;
     });
     if (!this.#over) this.perform(part, part.plan.followed(node, failure));
+  }
+
+  async #look(part: Part, { error, ordinal }: Extract<PlanEffect, { do: 'look' }>): Promise<void> {
+    const { maps, shard } = part.spec;
+    part.hedge?.cancel();
+    if (maps?.map === undefined || maps.map === part.map) await maps?.look();
+    const map = maps?.map === part.map ? undefined : maps?.map;
+    part.map = map ?? part.map;
+    const nodes = map?.shards.find(({ id }) => id === shard)?.nodes ?? [];
+    if (!this.#over && !part.over) this.perform(part, part.plan.looked(nodes, error, ordinal));
   }
 
   /** Every phase of a request gives a lost replica the same time to return. */
@@ -381,7 +392,8 @@ export class Attempts {
     if (!part.attempts.includes(attempt)) return;
     part.failed = attempt;
     part.remove(attempt);
-    attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
+    if (error.detail === shardMoved) void part.spec.maps?.look();
+    else attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
     this.#record?.ended(attempt, error.code);
     this.options.events.lost(part, attempt);
     // The next attempt gets its own time.

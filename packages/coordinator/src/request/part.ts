@@ -51,6 +51,8 @@ export class Part {
   attempts: readonly PartAttempt[] = none;
   /** The attempt whose rows are read. */
   attempt: PartAttempt | undefined;
+  /** The shard map whose replicas it has asked. */
+  map: PartSpec['map'];
   /** The part is over. */
   over = false;
   /** Starts the next attempt when it is due. */
@@ -84,6 +86,7 @@ export class Part {
 
   constructor(part: PartSpec, rank: number, spec: AttemptRules, cover?: Strand) {
     this.spec = part;
+    this.map = part.map;
     this.rank = rank;
     this.strand = cover?.strand ?? rank;
     this.counts = cover === undefined;
@@ -105,6 +108,7 @@ export class Part {
       escorts: this.escorts,
       retry,
       moves,
+      maps: part.maps,
       // Overlapping parts continue for each other instead.
       waits: cover === undefined,
     });

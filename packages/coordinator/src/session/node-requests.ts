@@ -26,9 +26,9 @@ export class NodeRequests {
    * @throws ClusterError `timeout`, `down` if the session ends before the answer, `closed` if the handle is closed,
    * `bad_options` if the node rejects the request.
    */
-  async ask(node: ClusterNode, name: string): Promise<unknown> {
+  async ask(node: ClusterNode, name: string, question?: unknown): Promise<unknown> {
     const { codec } = this.#options;
-    const { ok, value } = await this.#answer(node, name);
+    const { ok, value } = await this.#answer(node, name, question);
     if (!ok) throw new ClusterError('bad_options', String(codec.unpack(value)), { node: node.name });
     return codec.unpack(value);
   }
@@ -50,12 +50,12 @@ export class NodeRequests {
     }
   }
 
-  #answer(node: ClusterNode, name: string): Promise<Response> {
+  #answer(node: ClusterNode, name: string, question: unknown): Promise<Response> {
     const { clock, codec, timeout } = this.#options;
     return this.#questionsFor(node).answerTo({
       clock,
       timeout,
-      send: (id) => node.session.send({ type: 'request', id, name, value: codec.pack(undefined) }),
+      send: (id) => node.session.send({ type: 'request', id, name, value: codec.pack(question) }),
       late: () => new ClusterError('timeout', `No answer to "${name}" within ${timeout} ms.`, { node: node.name }),
     });
   }

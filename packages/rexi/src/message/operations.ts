@@ -64,6 +64,21 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
     takes: '`{max?}`: default 16',
     answers: '`{due, nextIn}`: a list of `{kind, key, isLive}`, and the ms until the next one',
   },
+  'shard-map': {
+    from: ['coordinator'],
+    changes: false,
+    says: 'The stored shard map, if a later term than `after` has stored it (section 4.8).',
+    takes: '`{after?}`',
+    answers: '`{term, map?}`: the term of the last claim, and `{term, bytes}`',
+  },
+  'shard-order': {
+    from: ['coordinator'],
+    changes: true,
+    says: 'An order of a mover of shards (section 4.8).',
+    takes: '`{do, term, shards?, map?}`',
+    answers:
+      'nothing if it is the turn of another mover. For `claim`: `{term, map?, held?, stale}`; for `readers`: a number; otherwise `true`',
+  },
   'node-info': {
     from: people,
     changes: false,
@@ -181,7 +196,7 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
 };
 
 /** What a coordinator may ask about itself, or say. */
-type OwnQuestion = 'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due';
+type OwnQuestion = 'stats' | 'jobs' | 'errors' | 'circuit' | 'actors-due' | 'shard-map' | 'shard-order';
 export type OperationName = OwnQuestion | keyof OperationTakes;
 
 /** Whether there is such an operation, and the role may ask it. */

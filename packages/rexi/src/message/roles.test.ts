@@ -107,6 +107,8 @@ const askable: Readonly<Record<OperationName, string>> = {
   errors: 'c.p...',
   circuit: 'c.p...',
   'actors-due': 'c.p...',
+  'shard-map': 'c.....',
+  'shard-order': 'c.....',
   'node-info': '....ob',
   'node-sessions': '....ob',
   'node-jobs': '....ob',
@@ -137,9 +139,9 @@ describe('A request', () => {
     expect(operationsOf(role).includes(name as OperationName)).toBe(may);
   });
 
-  it('from an observer changes nothing, and only operators may send the others', () => {
-    for (const { changes, from } of Object.values(operations)) {
-      if (changes) expect(from).toEqual(['operator']);
+  it('from an observer changes nothing, and only operators may send the others, but services move their shards', () => {
+    for (const [name, { changes, from }] of Object.entries(operations)) {
+      if (changes) expect(from).toEqual([name === 'shard-order' ? 'coordinator' : 'operator']);
     }
     expect(operationsOf('observer').some((name) => operations[name].changes)).toBe(false);
   });

@@ -19,7 +19,7 @@ interface JobPart {
 }
 
 function partOf(decoded: unknown): JobPart {
-  const { after, groupLevel, part, shuffle, ...rest } = decoded as Partial<JobPart> & object;
+  const { after, groupLevel, part, shuffle, term: _, ...rest } = decoded as Partial<JobPart> & { term?: number };
   // A part without a shard only has options.
   const shard = 'id' in rest && rest.id !== undefined ? (rest as JobShard) : undefined;
   return { after, groupLevel, part, shard, shuffle };

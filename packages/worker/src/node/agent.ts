@@ -39,7 +39,7 @@ import type { RequestedNode, Shell } from './requests/requested-node.ts';
 import { answer } from './requests/requests.ts';
 import type { LinkId, Session, SessionEffect } from './sessions.ts';
 
-export interface AgentOptions extends Pick<JobsOptions, 'wallClock' | 'snapshots' | 'logs'> {
+export interface AgentOptions extends Pick<JobsOptions, 'wallClock' | 'snapshots' | 'logs' | 'holdings'> {
   readonly id: string;
   /** The node's incarnation, as its links have proved it. */
   readonly incarnation: string;

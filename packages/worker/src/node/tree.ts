@@ -51,6 +51,7 @@ import type { NodeOptions } from './options.ts';
 import { Refusals } from './record.ts';
 import { QueueRunner } from './queue-runner.ts';
 import type { Shell } from './requests/requested-node.ts';
+import { holdingsFile } from './shards/holdings-file.ts';
 import { PoolWatch } from './health/pool-watch.ts';
 
 /** If a part of a node fails, restarting it would not help. The node ends and reports the reason. */
@@ -327,6 +328,7 @@ export class NodeTree {
 
   async #startSessions(): Promise<{ stop(): unknown }> {
     const { note, labels } = this.#options;
+    const holdings = await holdingsFile(this.#options.dataDir);
     const snapshots = await this.#openSnapshots();
     const logs = this.#actorLogs();
     const descriptors = new Descriptors(this.#clock);
@@ -343,6 +345,7 @@ export class NodeTree {
       polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
       snapshots,
       logs,
+      holdings,
       objects,
       ...(labels && { labels }),
       shell: this.#shell(),

@@ -17,6 +17,7 @@ import { liveJobs, scriptsOf } from './live-jobs.ts';
 import type { Script } from './script.ts';
 import type { ScriptedExecutorsOptions } from './scripted-executors.ts';
 import { ScriptedExecutors } from './scripted-executors.ts';
+import type { HoldingsStore } from '../node/shards/holdings-file.ts';
 
 export interface MemoryNodeOptions {
   readonly id: string;
@@ -41,6 +42,8 @@ export interface MemoryNodeOptions {
   readonly memory?: StoreMemory;
   /** Where other actors keep their snapshots. Default: in the memory of this node. */
   readonly snapshots?: Snapshots;
+  /** Where it keeps what it knows of its shards. Default: in the memory of this node. */
+  readonly holdings?: HoldingsStore;
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -124,6 +127,7 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     log,
     ...(options.logs && { logs: new ActorLogs(id, options.logs, { memory: options.memory, entropy }) }),
     ...(options.snapshots && { snapshots: options.snapshots }),
+    ...(options.holdings && { holdings: options.holdings }),
     ...(labels && { labels }),
     ...(handOvers && { handOvers }),
   };

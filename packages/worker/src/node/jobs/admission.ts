@@ -1,5 +1,5 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, traceOf } from '@muster/rexi';
+import { ClusterError, formatRef, shardMoved, traceOf } from '@muster/rexi';
 import type { JobEntry } from '../../executor/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
@@ -87,6 +87,8 @@ export class Admission {
     if (this.draining && entry?.actor?.order === undefined)
       return this.#refuse(arrival, part, 'maintenance', 'The node is draining.');
     if (entry === undefined) return this.#refuse(arrival, part, 'unknown_job', `The node has no job "${name}".`);
+    const moved = entry.actor === undefined ? this.#jobs.replicas.refusal(shard) : undefined;
+    if (moved !== undefined) return this.#refuse(arrival, part, 'unavailable', moved, shardMoved);
     const poison = this.#jobs.limiter.refusal({ job: name, args, shard });
     if (poison !== undefined) return this.#refuse(arrival, part, 'poisoned', poison);
     if (down !== undefined) return this.#refuse(arrival, part, 'unavailable', down, 'lane');

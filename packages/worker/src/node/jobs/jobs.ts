@@ -16,6 +16,8 @@ import type { Lanes } from '../lanes/lanes.ts';
 import { JobMetrics } from '../metrics/job-metrics.ts';
 import { recordLines } from '../record.ts';
 import type { Session } from '../sessions.ts';
+import type { HoldingsStore } from '../shards/holdings-file.ts';
+import { Replicas } from '../shards/replicas.ts';
 import type { Arrival } from './admission.ts';
 import { Admission } from './admission.ts';
 import { Backpressure, maxWaiting } from './backpressure.ts';
@@ -48,6 +50,8 @@ export interface JobsOptions {
   readonly snapshots?: Snapshots;
   /** Where the state of durable actors is. Default: in memory. */
   readonly logs?: ActorLogs;
+  /** Where the node keeps what it knows of its shards. Default: in memory. */
+  readonly holdings?: HoldingsStore;
   /** Milliseconds since the epoch. Default: the machine's. */
   readonly wallClock?: () => number;
   readonly port: JobsPort;
@@ -84,6 +88,7 @@ export class Jobs {
   readonly exits: Exits;
   readonly parents: Parents = new Parents(this);
   readonly actors: Actors;
+  readonly replicas: Replicas;
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly #polling: Polling | undefined;
@@ -98,6 +103,8 @@ export class Jobs {
     this.lanes = options.lanes;
     this.port = port;
     this.admission = new Admission(this, options);
+    const parts = (): Uint8Array[] => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : [task.shard]));
+    this.replicas = new Replicas(parts, options.holdings);
     this.limiter = new Limiter(this);
     this.exits = new Exits(clock, port);
     this.history = new History(clock);

@@ -236,9 +236,8 @@ describe('an observer', () => {
       };
       const before = codec.pack({ ...((await observer.ask('node-info')) as object), uptime: 0 });
       const said = await observer.ask(name, values[name as keyof typeof values]);
-      expect(said).toMatch(
-        new RegExp(`^no: The role "observer" may not send the request "${name}": it is only for operators`),
-      );
+      const whose = name === 'shard-order' ? ';' : ': it is only for operators';
+      expect(said).toMatch(new RegExp(`^no: The role "observer" may not send the request "${name}"${whose}`));
       await world.clock.pass(2_000);
       expect(observer.ended).toBeUndefined();
       expect(exits(coordinator)).toEqual([]);
@@ -421,7 +420,7 @@ describe('a coordinator', () => {
     const victim = await world.coordinator('victim', 'hang', 1);
     const coordinator = await world.coordinator('c', 'hang', 1);
     expect(await coordinator.ask(name, { coordinator: victim.incarnation })).toMatch(
-      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit, actors-due\./,
+      /"coordinator" may not send .*; allowed requests: ping, stats, jobs, errors, circuit, actors-due, shard-map, shard-order\./,
     );
     expect([exits(victim), coordinator.ended]).toEqual([[], undefined]);
   });

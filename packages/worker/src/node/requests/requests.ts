@@ -5,6 +5,7 @@ import { aSwitch, fieldsOf, whole } from './question.ts';
 import { actorFacts, events, executorFacts, failureGroups, objectFacts, partFacts } from './observations.ts';
 import { errorFacts, jobFacts, nodeFacts, noHolds, sessionFacts } from './reports.ts';
 import type { RequestedNode } from './requested-node.ts';
+import { shardOrder, storedMap } from './shard-orders.ts';
 
 /** The peer that made a request, and the way to answer it. */
 export interface Requester {
@@ -37,6 +38,8 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
     agent.jobs.exits.failures.list.filter(({ ref }) => ref.startsWith(incarnation)),
   circuit,
   'actors-due': ({ agent }, _peer, read) => agent.jobs.actors.due(fieldsOf(read(), { max: whole(1, 1_000) }).max ?? 16),
+  'shard-map': (node, _peer, read) => storedMap(node, read()),
+  'shard-order': (node, peer, read) => shardOrder(node, peer, read()),
   'node-info': nodeFacts,
   'node-sessions': (node, _peer, read) => sessionFacts(node, read()),
   'node-jobs': (node, _peer, read) => jobFacts(node, read()),

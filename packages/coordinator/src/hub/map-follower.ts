@@ -1,0 +1,139 @@
+import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import type { Clock, Timer } from '@muster/base';
+import { ClusterError } from '@muster/base';
+import type { StoredMap, ValueCodec } from '@muster/rexi';
+import type { MapSource } from '../placement/placement.ts';
+import { checkedMapOf } from '../placement/ring.ts';
+import type { ShardMap } from '../placement/shard-map.ts';
+import type { ClusterNode } from '../session/node.ts';
+import type { Incarnation } from './incarnation.ts';
+
+export interface MapFollowerOptions {
+  readonly clock: Clock;
+  readonly codec: ValueCodec;
+  /** Undefined: there is none now. */
+  readonly incarnation: () => Incarnation | undefined;
+  readonly ask: (node: ClusterNode, name: string, value: unknown) => Promise<unknown>;
+  /** The service goes over to this map. */
+  readonly adopt: (map: ShardMap) => void;
+}
+
+/** The answer to the request `shard-map`. */
+export interface MapAnswer {
+  readonly term: number;
+  readonly map: StoredMap | undefined;
+}
+
+/** Milliseconds between two questions for a newer map. Each goes to one node. */
+const interval = 1_000;
+const maxUnpacked = 2 ** 24;
+
+export function packMap(map: ShardMap, codec: ValueCodec): Uint8Array {
+  return deflateRawSync(codec.pack(map, 'the shard map'));
+}
+
+export function unpackMap({ bytes }: StoredMap, codec: ValueCodec): ShardMap {
+  return checkedMapOf(codec.unpack(inflateRawSync(bytes, { maxOutputLength: maxUnpacked })) as ShardMap);
+}
+
+export function keepsMaps({ state, session }: ClusterNode): boolean {
+  return (state === 'up' || state === 'draining') && session.supports('stored-shards');
+}
+
+/** Keeps a service on the newest map that nodes have stored. Only speed depends on it: nodes refuse what an old map gets wrong. */
+export class MapFollower implements MapSource {
+  /** The stored map that the service has. Undefined: none yet. */
+  map: ShardMap | undefined;
+  readonly #options: MapFollowerOptions;
+  #term = 0;
+  #timer: Timer | undefined;
+  #turn = 0;
+  #isClosed = false;
+  /** The look that is under way, and the one that waits for it. */
+  #looking: Promise<void> = Promise.resolve();
+  #next: Promise<void> | undefined;
+
+  constructor(options: MapFollowerOptions) {
+    this.#options = options;
+  }
+
+  get isFollowing(): boolean {
+    return this.#timer !== undefined;
+  }
+
+  follow(): void {
+    if (this.#timer === undefined && !this.#isClosed) this.#poll();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  /** Resolves when a node has a newer map, or none has. A look that is under way may have begun too early, so callers share the next. */
+  look(): Promise<void> {
+    this.follow();
+    return (this.#next ??= this.#looking.then(() => {
+      this.#next = undefined;
+      return (this.#looking = this.#firstNews());
+    }));
+  }
+
+  /** Asks all nodes, and waits for each. @throws ClusterError if none answers */
+  async read(): Promise<void> {
+    const nodes = await this.nodes();
+    const answers = await Promise.allSettled(nodes.filter(keepsMaps).map((node) => this.#ask(node)));
+    if (answers.some(({ status }) => status === 'fulfilled')) return;
+    if (answers[0]?.status === 'rejected') throw answers[0].reason;
+    if (nodes.some(({ state }) => state === 'up'))
+      throw new ClusterError('version_mismatch', 'No node that is up can keep a shard map. Upgrade the nodes.');
+    throw new ClusterError('unreachable', 'No node is up that could say which shard map is stored.');
+  }
+
+  /** All nodes, after those that rest or are dialled for the first time have had their time. */
+  async nodes(): Promise<readonly ClusterNode[]> {
+    const incarnation = this.#options.incarnation();
+    if (incarnation === undefined) return [];
+    for (const node of incarnation.nodes) node.wake();
+    const isSettled = ({ state, trouble }: ClusterNode): boolean =>
+      (state !== 'dialling' && state !== 'opening') || trouble !== undefined;
+    await incarnation.until(() => incarnation.nodes.every(isSettled), incarnation.constants.connect);
+    return incarnation.nodes;
+  }
+
+  /** Returns whether the map was newer. */
+  offer(stored: StoredMap | undefined): boolean {
+    if (stored === undefined || stored.term <= this.#term) return false;
+    this.map = unpackMap(stored, this.#options.codec);
+    this.#term = stored.term;
+    this.#options.adopt(this.map);
+    return true;
+  }
+
+  async #firstNews(): Promise<void> {
+    const term = this.#term;
+    const news = async (node: ClusterNode): Promise<void> => {
+      await this.#ask(node);
+      if (this.#term === term) throw new Error('no news');
+    };
+    const among = (nodes: readonly ClusterNode[]): Promise<void> => Promise.any(nodes.filter(keepsMaps).map(news));
+    const nodes = this.#options.incarnation()?.nodes ?? [];
+    const others = nodes.filter((node) => !keepsMaps(node));
+    await among(nodes)
+      .catch(async () => (await this.nodes(), among(others)))
+      .catch(() => undefined);
+  }
+
+  async #ask(node: ClusterNode): Promise<void> {
+    this.offer(((await this.#options.ask(node, 'shard-map', { after: this.#term })) as MapAnswer).map);
+  }
+
+  #poll(): void {
+    this.#timer = this.#options.clock.after(interval, () => {
+      const nodes = this.#options.incarnation()?.nodes.filter(keepsMaps) ?? [];
+      const node = nodes[(this.#turn += 1) % nodes.length];
+      if (node !== undefined) this.#ask(node).catch(() => undefined); // The next node is asked soon.
+      this.#poll();
+    });
+  }
+}

@@ -1,0 +1,89 @@
+import { ClusterError } from '@muster/base';
+import type { Holdings, ShardOrder } from '@muster/rexi';
+import type { Coordinator } from '../hub/coordinator.ts';
+import type { MapAnswer } from '../hub/map-follower.ts';
+import { keepsMaps } from '../hub/map-follower.ts';
+import type { MovePlan } from '../placement/rebalance.ts';
+
+const what = 'moveShards';
+
+/** The nodes that obey one mover. They refuse whatever a mover with a smaller term still sends. */
+export class Claim {
+  readonly holdings: Map<string, Holdings> = new Map();
+  /** Nodes of the plan, or with replicas, that do not take part. The new map has none of them. */
+  readonly absent: Set<string> = new Set();
+  term = 0;
+  readonly #coordinator: Coordinator;
+  readonly #needed: ReadonlySet<string>;
+  readonly #named: ReadonlySet<string>;
+  readonly #asked: string[] = [];
+
+  constructor(coordinator: Coordinator, { from, map }: Pick<MovePlan, 'from' | 'map'>) {
+    this.#coordinator = coordinator;
+    this.#needed = new Set(map.shards.flatMap(({ nodes }) => nodes));
+    this.#named = new Set([...this.#needed, ...from.shards.flatMap(({ nodes }) => nodes)]);
+  }
+
+  /** False: another mover has a node. All take them in the same order, so one of them gets all. */
+  async take(): Promise<boolean> {
+    const terms = await this.#terms();
+    this.term = Math.max(0, ...terms.values()) + 1;
+    for (const node of [...terms.keys()].sort()) {
+      this.#asked.push(node);
+      const answer = await this.ifThere(node, () => this.#ask(node, 'shard-order', { do: 'claim', term: this.term }));
+      if (answer !== undefined) this.holdings.set(node, answer as Holdings);
+      else if (!this.absent.has(node)) return false;
+    }
+    return true;
+  }
+
+  /** A node that does not hear it has lost the session, which frees it too. */
+  async release(): Promise<void> {
+    await Promise.allSettled(this.#asked.map((node) => this.order(node, { do: 'release' })));
+  }
+
+  /** @throws ClusterError `cancelled` if another mover has the node now */
+  async order(node: string, order: ShardOrder): Promise<unknown> {
+    const answer = await this.#ask(node, 'shard-order', { ...order, term: this.term });
+    if (answer !== undefined) return answer;
+    throw new ClusterError('cancelled', 'Another call of moveShards has taken over.', { node, detail: 'mover' });
+  }
+
+  /** The move goes on without a node that is away, unless the new map has it. */
+  async ifThere<T>(node: string, work: () => Promise<T>): Promise<T | undefined> {
+    if (this.absent.has(node)) return undefined;
+    try {
+      return await work();
+    } catch (error) {
+      const isAway = error instanceof ClusterError && (error.retryable || error.code === 'timeout');
+      if (!isAway || this.#needed.has(node)) throw error;
+      this.absent.add(node);
+      return undefined;
+    }
+  }
+
+  /** The last term of each node that takes part: those of the plan, and those that have taken part before. */
+  async #terms(): Promise<Map<string, number>> {
+    const nodes = await this.#coordinator.follower.nodes();
+    const incarnation = this.#coordinator.current();
+    const terms = new Map<string, number>();
+    const names = new Set([...this.#named, ...nodes.filter(keepsMaps).map(({ name }) => name)]);
+    const asking = [...names].map(async (name) => {
+      const node = incarnation.node(name);
+      if (node === undefined && !this.#needed.has(name)) return void this.absent.add(name);
+      if (node?.state === 'up' && !keepsMaps(node)) {
+        const text = 'The node runs a version that cannot refuse requests for a shard that has moved. Upgrade it.';
+        throw new ClusterError('version_mismatch', text, { node: name });
+      }
+      const answer = await this.ifThere(name, () => this.#ask(name, 'shard-map', { after: Number.MAX_SAFE_INTEGER }));
+      const { term } = (answer ?? {}) as Partial<MapAnswer>;
+      if (term !== undefined && (term > 0 || this.#named.has(name))) terms.set(name, term);
+    });
+    await Promise.all(asking);
+    return terms;
+  }
+
+  async #ask(node: string, name: string, value: unknown): Promise<unknown> {
+    return this.#coordinator.nodeRequests.ask(await this.#coordinator.current().reach(node, what), name, value);
+  }
+}

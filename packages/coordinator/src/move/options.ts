@@ -1,0 +1,86 @@
+import type { Rules } from '@muster/base';
+import { aFunction, anInteger, aText, checkOptions, ClusterError, isObject } from '@muster/base';
+import type { ValueCodec } from '@muster/rexi';
+import { mostListed, shardPartOf } from '@muster/rexi';
+import { packMap } from '../hub/map-follower.ts';
+import type { MovePlan } from '../placement/rebalance.ts';
+import { movable } from '../placement/rebalance.ts';
+import { keyOf } from './steps.ts';
+
+/** The names of your jobs, which find their shard in `ctx.shard`, and how the move runs. */
+export interface MoveOptions {
+  /** A generator that yields the data of a replica. */
+  readonly export: string;
+  /** Gets `{ rows, last }`, one call after the other. The last call has no rows; when it returns, the replica must be durable. */
+  readonly import: string;
+  /** Removes a replica, also half of one or none. It runs before each import too. */
+  readonly drop: string;
+  /** How many replicas are copied at a time. Default: 2. */
+  readonly concurrency?: number;
+  /** Shards that you have loaded yourself at all their nodes of the new map. They are not copied. */
+  readonly loaded?: readonly (number | string)[];
+  readonly onProgress?: (progress: MoveProgress) => void;
+  readonly signal?: AbortSignal;
+}
+
+export interface MoveProgress {
+  /** `wait`: for another mover, or for jobs that still read a retired replica at `node`. */
+  readonly step: 'wait' | 'copy' | 'switch' | 'drop';
+  readonly shard?: number | string;
+  readonly node?: string;
+  /** How many rows of this copy were imported. */
+  readonly rows?: number;
+  /** Copies and drops of this call. */
+  readonly done: number;
+  readonly total: number;
+}
+
+export interface MoveResult {
+  readonly copied: number;
+  readonly dropped: number;
+  /** Nodes that were away. Their old replicas stay until a later call reaches them. */
+  readonly left: readonly string[];
+}
+
+const rules: Rules<MoveOptions> = {
+  export: aText,
+  import: aText,
+  drop: aText,
+  concurrency: anInteger(1, 64),
+  loaded: { holds: Array.isArray, is: 'a list of shard ids' },
+  onProgress: aFunction,
+  signal: { holds: (value) => value instanceof AbortSignal, is: 'an AbortSignal' },
+};
+
+/** What a request to a node can carry. */
+const maxBytes = 250_000;
+const maxKey = 1_024;
+
+/** Returns the checked maps of the plan. @throws ClusterError `bad_options`, `limit` */
+export function checkMove(plan: MovePlan, options: MoveOptions, codec: ValueCodec): Pick<MovePlan, 'from' | 'map'> {
+  checkOptions(options, rules, { of: 'moveShards' });
+  const lacking = (['export', 'import', 'drop'] as const).find((name) => options[name] === undefined);
+  if (lacking !== undefined) throw bad(`moveShards needs the option ${lacking}: the name of a job.`);
+  if (!isObject(plan) || !isObject(plan.from) || !isObject(plan.map))
+    throw bad('moveShards needs a plan with the maps `from` and `map`, as rebalance returns it.');
+  const [from, map] = [movable(plan.from), movable(plan.map)];
+  const keys = map.shards.map(keyOf);
+  if (from.shards.map(keyOf).sort().join() !== keys.toSorted().join())
+    throw bad('Both maps of a plan must have the same shards; split shards before you plan.');
+  const unknown = options.loaded?.find((id) => !map.shards.some((shard) => shard.id === id));
+  if (unknown !== undefined) throw bad(`loaded names the unknown shard ${unknown}.`);
+  const odd = map.shards.find(
+    ({ id }, i) => shardPartOf(codec.pack({ id }))?.key !== keys[i] || String(keys[i]).length > maxKey,
+  );
+  if (odd !== undefined) throw bad(`The id of shard ${keyOf(odd).slice(0, 60)} is too long, or no well-formed text.`);
+  const bytes = Math.max(packMap(map, codec).length, codec.pack(keys).length);
+  if (keys.length > mostListed || bytes > maxBytes) {
+    const text = `Nodes keep a map of at most ${mostListed} shards and ${maxBytes} bytes; got ${keys.length} and ${bytes}.`;
+    throw new ClusterError('limit', text);
+  }
+  return { from, map };
+}
+
+function bad(what: string): ClusterError {
+  return new ClusterError('bad_options', what);
+}

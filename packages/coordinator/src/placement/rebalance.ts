@@ -1,0 +1,109 @@
+import type { Rules } from '@muster/base';
+import { aText, checkOptions, ClusterError } from '@muster/base';
+import { evenOut } from './even-out.ts';
+import type { Ring, RingNode } from './ring.ts';
+import { checkedMapOf, checkSpread, overlaps, someNodes } from './ring.ts';
+import type { Shard, ShardMap } from './shard-map.ts';
+import { checkShard } from './shard-map.ts';
+
+/** How to get from one shard map to the next. It is plain data. */
+export interface MovePlan<Given extends ShardMap = ShardMap> {
+  readonly from: Given;
+  /** The next version; without moves, the same. */
+  readonly map: Given;
+  /** The replicas that change their node. Their data is read from any node that has it. */
+  readonly moves: readonly { readonly shard: number | string; readonly from: string; readonly to: string }[];
+}
+
+export interface RebalanceOptions {
+  /** Spreads the replicas of a shard over nodes with different values of this label. Default: `zone`, if nodes have it. */
+  readonly spread?: string;
+  /** Nodes whose data is gone. They get no replicas, and a shard that only they have is an error. */
+  readonly lost?: readonly string[];
+}
+
+const rules: Rules<RebalanceOptions> = {
+  spread: aText,
+  lost: { holds: (value) => Array.isArray(value) && value.every(aText.holds), is: 'a list of names' },
+};
+
+/**
+ * Plans where the replicas go if exactly these nodes shall have them. Each shard keeps its number of replicas, and spreads them over zones as
+ * far as possible. Within that, the nodes get as equal numbers as possible, with the fewest moves. The same input gives the same plan.
+ * @example
+ * const plan = rebalance(await cluster.followShards(), ['a', 'b', 'c', 'd']);
+ * @throws ClusterError `bad_options`; `incomplete` for a shard whose replicas are all lost
+ */
+export function rebalance<Given extends ShardMap>(
+  map: Given,
+  nodes: readonly (string | RingNode)[],
+  options: RebalanceOptions = {},
+): MovePlan<Given> {
+  checkOptions(options, rules, { of: 'rebalance' });
+  checkOptions({ nodes: nodes ?? null }, { nodes: someNodes }, { of: 'rebalance' });
+  const { spread, lost = [] } = options;
+  const from = movable(map) as Given;
+  const staying = nodes
+    .map((node) => (typeof node === 'string' ? { name: node } : node))
+    .filter(({ name }) => !lost.includes(name))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  const names = staying.map(({ name }) => name);
+  if (spread !== undefined) checkSpread(spread, staying);
+  check(from, names, lost);
+  const places = new Map(names.map((name, i) => [name, i]));
+  const chosen = evenOut(
+    from.shards.map((shard) => ({
+      replicas: shard.nodes.length,
+      at: shard.nodes.flatMap((name) => places.get(name) ?? []),
+    })),
+    staying.map(({ labels }: RingNode) => labels?.[spread ?? 'zone']),
+  );
+  const shards = from.shards.map((shard, i) =>
+    placed(
+      shard,
+      names.filter((_, node) => chosen[i]?.includes(node)),
+    ),
+  );
+  const moves = from.shards.flatMap(({ id, nodes: before }, i) =>
+    before.flatMap((name, k) => {
+      const to = shards[i]?.nodes[k] ?? name;
+      return to === name ? [] : { shard: id, from: name, to };
+    }),
+  );
+  return { from, map: moves.length === 0 ? from : { ...from, version: from.version + 1, shards }, moves };
+}
+
+/** Checks a map whose replicas are to move. @throws ClusterError `bad_options` */
+export function movable(given: ShardMap): ShardMap {
+  const map = checkedMapOf(given);
+  if (map.shards.length === 0) throw bad('The shard map has no shards.');
+  if (map.hash !== undefined && overlaps(map as Ring))
+    throw bad('Shards of the ring overlap, so they may share their data; finish the split before replicas move.');
+  return map;
+}
+
+/** A new node takes the place of the one that it replaces. */
+function placed(shard: Shard, chosen: readonly string[]): Shard {
+  const fresh = chosen.filter((name) => !shard.nodes.includes(name));
+  return { ...shard, nodes: shard.nodes.map((name) => (chosen.includes(name) ? name : (fresh.shift() as string))) };
+}
+
+function check({ shards }: ShardMap, names: readonly string[], lost: readonly string[]): void {
+  const twice = names.find((name, i) => name === names[i - 1]);
+  if (twice !== undefined) throw bad(`nodes lists ${twice} twice.`);
+  for (const { id, nodes } of shards) {
+    if (nodes.every((name) => lost.includes(name))) throw noReplica(id, `its nodes are lost: ${nodes.join(', ')}`);
+    if (nodes.length > names.length)
+      throw bad(`Shard ${id} has ${nodes.length} replicas, but only ${names.length} nodes are left; add a node.`);
+  }
+  checkShard({ id: shards[0]?.id ?? 0, nodes: names });
+}
+
+export function noReplica(shard: number | string, why: string): ClusterError {
+  const todo = 'Bring a node back, or load the shard again and name it in the option `loaded` of moveShards';
+  return new ClusterError('incomplete', `No replica of shard ${shard} is left to copy; ${why}. ${todo}.`, { shard });
+}
+
+function bad(what: string): ClusterError {
+  return new ClusterError('bad_options', what);
+}

@@ -1,0 +1,323 @@
+import type { MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
+import { Cluster, rebalance, ring, splitShard } from '@muster/coordinator';
+import { SimulatedGuardians } from '@muster/coordinator/testing';
+import type { Holdings, Link, Transport } from '@muster/rexi';
+import { ClusterError, memoryNetwork } from '@muster/rexi';
+import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
+import type { JobContext } from '@muster/worker/jobs';
+import type { MemoryNode } from '@muster/worker/testing';
+import { memoryNode } from '@muster/worker/testing';
+import assert from 'node:assert/strict';
+import { describe, expect, it } from 'vitest';
+import { Random } from './simulation/random.ts';
+
+const names = ['a', 'b', 'c', 'd'];
+const secret = 'a secret of some length';
+const jobs: MoveOptions = { export: 'read', import: 'append', drop: 'drop' };
+const first = ring({ shards: 3, replicas: 2, nodes: ['a', 'b'] });
+const rowsOf = (id: unknown): string[] => [0, 1, 2].map((row) => `${String(id)}/${row}`);
+const everything = first.shards.flatMap(({ id }) => rowsOf(id));
+
+interface Service {
+  readonly cluster: Cluster;
+  crash(): void;
+}
+
+/** Real agents and coordinators under virtual time. The jobs are careless: a replica that is absent or half there just has fewer rows. */
+class Stage {
+  readonly clock = virtualClock();
+  readonly random: Random;
+  /** Rows by node and shard. */
+  readonly disks = new Map(names.map((name) => [name, new Map<unknown, string[]>()]));
+  readonly nodes = new Map<string, MemoryNode>();
+  /** Called before and after each write of a node, and of a job. */
+  onStep: () => void = () => undefined;
+  readonly #holdings = new Map<string, Holdings>();
+  readonly #seams;
+
+  constructor(seed: number) {
+    const { clock } = this;
+    const entropy = seededEntropy(`moves ${seed}`);
+    this.random = new Random(seed);
+    this.#seams = { clock, entropy, transport: memoryNetwork({ clock, entropy }) };
+  }
+
+  static async open(seed = 0, map: ShardMap = first): Promise<Stage> {
+    const stage = new Stage(seed);
+    for (const { id, nodes } of map.shards) for (const node of nodes) stage.disks.get(node)?.set(id, rowsOf(id));
+    for (const name of names) await stage.start(name);
+    return stage;
+  }
+
+  async start(id: string): Promise<void> {
+    const write = (next: Holdings): Promise<void> =>
+      this.#write(() => this.nodes.get(id) === node && this.#holdings.set(id, next));
+    const own = { id, listen: `ws://${id}.test:1`, holdings: { found: this.#holdings.get(id), write } };
+    const node: MemoryNode = await memoryNode({
+      ...this.#seams,
+      ...own,
+      secret: Buffer.from(secret),
+      scripts: {},
+      module: this.#jobs(id, () => node),
+    });
+    this.nodes.set(id, node);
+  }
+
+  async kill(id: string, { wipe = false } = {}): Promise<void> {
+    const node = this.nodes.get(id);
+    this.nodes.delete(id);
+    if (wipe) this.#holdings.delete(id);
+    if (wipe) this.disks.get(id)?.clear();
+    await node?.crash();
+  }
+
+  async service(shards?: ShardMap): Promise<Service> {
+    const guardians = new SimulatedGuardians(this.#seams);
+    const network = this.#seams.transport;
+    const links: Link[] = [];
+    let isDead = false;
+    const dial: Transport['dial'] = async (...to) => {
+      const link = isDead ? await new Promise<never>(() => undefined) : await network.dial(...to);
+      links.push(link);
+      return link;
+    };
+    const seams = { ...this.#seams, transport: { dial, listen: network.listen.bind(network) }, spawn: guardians.spawn };
+    const nodes = names.map((id) => `ws://${id}.test:1`);
+    const cluster = new Cluster({ nodes, secret, ...(shards && { shards }) }, seams, () => () => undefined);
+    await this.run(cluster.whenUp(this.nodes.size));
+    const crash = (): void => {
+      isDead = true;
+      for (const link of links) link.abort('crashed');
+      for (const guardian of guardians.alive) guardian.coordinatorDied();
+    };
+    return { cluster, crash };
+  }
+
+  async run<T>(work: Promise<T>): Promise<T> {
+    const state = { isOver: false };
+    void Promise.allSettled([work]).then(() => (state.isOver = true));
+    for (const end = this.clock.now() + 60_000; !state.isOver; await this.clock.pass(20))
+      assert.ok(this.clock.now() < end, 'It hangs.');
+    return work;
+  }
+
+  /** What a service does after each start. */
+  async moveTo({ cluster }: Service, nodes: readonly string[], more: Partial<MoveOptions> = {}) {
+    const plan = rebalance(await cluster.followShards(), nodes);
+    return { plan, ...(await cluster.moveShards(plan, { ...jobs, ...more })) };
+  }
+
+  expectDisks({ map }: MovePlan): void {
+    for (const [node, disk] of this.disks) {
+      const own = map.shards.filter(({ nodes }) => nodes.includes(node));
+      assert.deepEqual(disk, new Map(own.map(({ id }) => [id, rowsOf(id)])));
+    }
+  }
+
+  wait(most: number): Promise<void> {
+    return new Promise((resolve) => this.clock.after(this.random.int(most), resolve));
+  }
+
+  async #write(change: () => unknown): Promise<void> {
+    this.onStep();
+    await this.wait(4);
+    change();
+    this.onStep();
+  }
+
+  #jobs(id: string, life: () => MemoryNode): object {
+    const disk = this.disks.get(id) as Map<unknown, string[]>;
+    const write = (change: () => unknown): Promise<void> =>
+      this.#write(() => this.nodes.get(id) === life() && change());
+    const wait = (): Promise<void> => this.wait(12);
+    return {
+      async *read(_: unknown, { shard }: JobContext) {
+        for (let at = 0; at < (disk.get(shard?.id)?.length ?? 0); at += 1) {
+          yield disk.get(shard?.id)?.[at];
+          await wait();
+        }
+      },
+      async count(_: unknown, { shard }: JobContext) {
+        await wait();
+        return disk.get(shard?.id)?.length ?? 0;
+      },
+      append: ({ rows }: { rows: string[] }, { shard }: JobContext) =>
+        write(() => disk.set(shard?.id, [...(disk.get(shard?.id) ?? []), ...rows])),
+      drop: (_: unknown, { shard }: JobContext) => write(() => disk.delete(shard?.id)),
+    };
+  }
+}
+
+async function read({ cluster }: Service): Promise<string[]> {
+  return (await cluster.scatter<string>('read').toArray()).sort();
+}
+
+/** The mover crashes at this step, and two others go on at once. Returns whether there was such a step. */
+async function crashAt(step: number, seed: number, alsoNodes: boolean): Promise<boolean> {
+  const stage = await Stage.open(seed);
+  const { random } = stage;
+  const [mover, reader, sleeper] = [await stage.service(first), await stage.service(first), await stage.service(first)];
+  const target = random.pick([
+    ['c', 'd'],
+    ['b', 'c', 'd'],
+  ]);
+  const state = { steps: 0, isOver: false };
+  const crashed = new Promise<void>((resolve) => {
+    stage.onStep = () => {
+      for (const { id } of first.shards)
+        assert.ok([...stage.disks.values()].some((disk) => disk.get(id)?.length === 3));
+      if ((state.steps += 1) === step) resolve(mover.crash());
+    };
+  });
+  const query = async (): Promise<void> => {
+    if (random.chance(0.5)) return assert.deepEqual(await read(reader), everything);
+    assert.deepEqual(
+      (await reader.cluster.all('count')).map(({ value }) => value),
+      [3, 3, 3],
+    );
+  };
+  const reading = (async () => {
+    while (!state.isOver) {
+      await query().catch((error: unknown) => assert.ok(alsoNodes && error instanceof ClusterError, error as Error));
+      await stage.wait(alsoNodes ? 200 : 40);
+    }
+  })();
+  reading.catch(() => undefined);
+  await stage.run(Promise.race([crashed, stage.moveTo(mover, target)]));
+  const hasCrashed = state.steps >= step;
+  if (alsoNodes) {
+    const victim = random.pick(names);
+    await stage.kill(victim);
+    await stage.start(victim);
+  }
+  const others = [await stage.service(first), await stage.service(first)];
+  const goals = [target, random.pick([target, ['a', 'd']])];
+  const ends = await stage.run(Promise.allSettled(others.map((other, i) => stage.moveTo(other, goals[i] ?? []))));
+  for (const end of ends)
+    if (end.status === 'rejected') assert.equal((end.reason as ClusterError).detail, 'outdated', end.reason as Error);
+  const last = await stage.run(stage.moveTo(others[0] as Service, target));
+  state.isOver = true;
+  await stage.run(reading);
+  stage.expectDisks(last.plan);
+  if (alsoNodes) await stage.run(sleeper.cluster.whenUp(names.length));
+  assert.deepEqual(await stage.run(read(sleeper)), everything);
+  return hasCrashed;
+}
+
+describe('Shards that move', () => {
+  it('give whole answers whenever the mover crashes, and other movers finish its work', async () => {
+    const stride = rounds(1) > 1 ? 1 : 13; // The long run tries every step.
+    let step = 1;
+    while (await crashAt(step, step, false)) step += stride;
+    expect(step).toBeGreaterThan(60);
+  }, 600_000);
+
+  it('give whole answers or errors if a node crashes with the mover', async () => {
+    for (let seed = 0; seed < rounds(3); seed += 1)
+      await expect(crashAt(1 + ((seed * 23) % 60), seed, true)).resolves.toBe(true);
+  }, 120_000);
+
+  it('are not dropped under a reader that pauses', async () => {
+    const stage = await Stage.open();
+    const [mover, reader] = [await stage.service(first), await stage.service(first)];
+    const rows = reader.cluster.scatter<string>('read');
+    const slow = new Promise<void>((resolve) => stage.clock.after(2_000, resolve));
+    const wait = stage.wait.bind(stage);
+    let held = 0;
+    stage.wait = (most) => ((held += 1) === 1 ? slow : wait(most));
+    await stage.clock.pass(50);
+    const steps = new Set<string>();
+    await stage.run(stage.moveTo(mover, ['c', 'd'], { onProgress: ({ step }) => steps.add(step) }));
+    expect((await stage.run(rows.toArray())).sort()).toEqual(everything);
+    expect(steps).toEqual(new Set(['copy', 'switch', 'wait', 'drop']));
+  });
+
+  it('keep whole copies after an abort', async () => {
+    const stage = await Stage.open();
+    const [mover, abort] = [await stage.service(first), new AbortController()];
+    const more = {
+      concurrency: 1,
+      signal: abort.signal,
+      onProgress: ({ done }: { done: number }) => done === 4 && abort.abort(),
+    };
+    await expect(stage.run(stage.moveTo(mover, ['c', 'd'], more))).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await stage.run(stage.moveTo(mover, ['c', 'd']))).toMatchObject({ copied: 2, dropped: 6, left: [] });
+  });
+
+  it('replace a lost node, and leave it when it returns', async () => {
+    const stage = await Stage.open();
+    const [mover, follower] = [await stage.service(first), await stage.service(first)];
+    await stage.run(follower.cluster.followShards());
+    await stage.run(stage.moveTo(mover, ['a', 'b']));
+    await stage.kill('a');
+    const { plan, ...result } = await stage.run(stage.moveTo(mover, ['b', 'c']));
+    expect(result).toEqual({ copied: 3, dropped: 0, left: ['a'] });
+    await stage.clock.pass(3_000);
+    expect(follower.cluster.shards).toEqual(plan.map.shards);
+    await stage.start('a');
+    const late = await stage.service();
+    expect(await stage.run(stage.moveTo(late, ['b', 'c']))).toMatchObject({ copied: 0, dropped: 3 });
+    stage.expectDisks(plan);
+  });
+
+  it('are not read from a node that has come back empty, and return to it', async () => {
+    const stage = await Stage.open();
+    await stage.run(stage.moveTo(await stage.service(first), ['a', 'b']));
+    await stage.kill('a', { wipe: true });
+    await stage.start('a');
+    const service = await stage.service();
+    await stage.run(service.cluster.followShards());
+    expect(await stage.run(read(service))).toEqual(everything);
+    stage.expectDisks((await stage.run(stage.moveTo(service, ['a', 'b']))).plan);
+  });
+
+  it('are an error without a replica, until they are loaded again', async () => {
+    const map = {
+      version: 1,
+      shards: [
+        { id: 1, nodes: ['a'] },
+        { id: '1', nodes: ['b'] },
+      ],
+    };
+    const stage = await Stage.open(0, map);
+    const mover = await stage.service(map);
+    await stage.run(stage.moveTo(mover, ['a', 'b']));
+    await stage.kill('a', { wipe: true });
+    await expect(stage.run(stage.moveTo(mover, ['b', 'c']))).rejects.toMatchObject({ code: 'incomplete', shard: 1 });
+    stage.disks.get('c')?.set(1, rowsOf(1));
+    stage.expectDisks((await stage.run(stage.moveTo(mover, ['b', 'c'], { loaded: [1] }))).plan);
+    expect(await stage.run(mover.cluster.call('count', undefined, { shard: 1 }))).toBe(3);
+  });
+
+  it('begin again with another source if one fails in the middle', async () => {
+    const stage = await Stage.open();
+    const onProgress = ({ rows = 0 }): void => void (rows > 0 && stage.kill('a', { wipe: true }));
+    const { plan, left } = await stage.run(stage.moveTo(await stage.service(first), ['c', 'd'], { onProgress }));
+    stage.expectDisks(plan);
+    expect(left).toEqual(['a']);
+  });
+
+  it('may be split, after which an old map gives an error once', async () => {
+    const stage = await Stage.open();
+    const [mover, old] = [await stage.service(first), await stage.service(first)];
+    await stage.run(stage.moveTo(mover, ['a', 'b']));
+    const split = splitShard(first, first.shards[0]?.id ?? '');
+    for (const node of ['a', 'b']) for (const { id } of split.shards) stage.disks.get(node)?.set(id, rowsOf(id));
+    await stage.run(mover.cluster.moveShards(rebalance(split, names), jobs));
+    await expect(stage.run(read(old))).rejects.toThrow(/no whole replica/);
+    expect(await stage.run(read(old))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
+  });
+
+  it('need a map, a current plan, known jobs and all nodes of the new map', async () => {
+    const stage = await Stage.open();
+    const { cluster } = await stage.service();
+    const move = (nodes: string[], more = {}) =>
+      stage.run(cluster.moveShards(rebalance(first, nodes), { ...jobs, ...more }));
+    await expect(stage.run(cluster.followShards())).rejects.toThrow(/pass `shards` to connect/);
+    await expect(move(names, { drop: undefined })).rejects.toThrow(/needs the option drop/);
+    await expect(move(names, { import: 'apend' })).rejects.toMatchObject({ code: 'unknown_job' });
+    await expect(move(['a', 'z'])).rejects.toThrow(/no node "z"/);
+    await move(['a', 'c']);
+    await expect(move(['a', 'd'])).rejects.toThrow(/Plan again/);
+  });
+});

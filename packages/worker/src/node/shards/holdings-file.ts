@@ -1,0 +1,50 @@
+import { existsSync } from 'node:fs';
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { flush, whenFree } from '@muster/backends';
+import { ClusterError } from '@muster/base';
+import type { Holdings } from '@muster/rexi';
+
+/** Where a node keeps the shard map, and what it knows of its replicas. */
+export interface HoldingsStore {
+  /** What was written last before the node started. Undefined: nothing. */
+  readonly found: Holdings | undefined;
+  /** Resolves when it is durable. */
+  write(holdings: Holdings): Promise<void>;
+}
+
+interface Written extends Omit<Holdings, 'map'> {
+  readonly version: number;
+  readonly map: { readonly term: number; readonly base64: string } | undefined;
+}
+
+/** The file `muster-shards` of the data directory. @throws ClusterError `unavailable` if it cannot be understood */
+export async function holdingsFile(dataDir: string): Promise<HoldingsStore> {
+  const path = join(dataDir, 'muster-shards');
+  return {
+    found: existsSync(path) ? parse(path, await readFile(path, 'utf8')) : undefined,
+    async write({ map, ...rest }) {
+      const written: Written = {
+        version: 1,
+        ...rest,
+        map: map && { term: map.term, base64: Buffer.from(map.bytes).toString('base64') },
+      };
+      await writeFile(`${path}.new`, JSON.stringify(written), { mode: 0o600, flush: true });
+      await whenFree(() => rename(`${path}.new`, path));
+      await flush(dataDir);
+    },
+  };
+}
+
+function parse(path: string, text: string): Holdings {
+  let cause: unknown;
+  try {
+    const { version, term, map, held, stale } = JSON.parse(text) as Written;
+    if (version === 1 && Number.isInteger(term) && Array.isArray(held ?? []) && Array.isArray(stale))
+      return { term, held, stale, map: map && { term: map.term, bytes: Buffer.from(map.base64, 'base64') } };
+  } catch (error) {
+    cause = error;
+  }
+  const todo = 'Upgrade the node, or replace it like a lost one';
+  throw new ClusterError('unavailable', `${path} is damaged, or of a later version. ${todo}.`, { cause });
+}

@@ -1,0 +1,17 @@
+import type { Holdings, ShardOrder } from '@muster/rexi';
+
+export const noHoldings: Holdings = { term: 0, map: undefined, held: undefined, stale: [] };
+
+/** What a node knows after an order of the mover with this term. */
+export function holdingsAfter(before: Holdings, order: ShardOrder, term: number): Holdings {
+  if (order.do === 'claim') return { ...before, term };
+  if (order.do === 'store') return { ...before, map: { term, bytes: order.map } };
+  if (!('shards' in order)) return before;
+  const named = new Set(order.shards);
+  const others = (keys: readonly string[] = []): string[] => keys.filter((key) => !named.has(key));
+  return {
+    ...before,
+    held: [...others(before.held), ...(order.do === 'hold' ? named : [])],
+    stale: [...others(before.stale), ...(order.do === 'retire' ? named : [])],
+  };
+}

@@ -1,0 +1,89 @@
+import { ClusterError } from '@muster/base';
+import type { Holdings, ShardOrder, ShardPart } from '@muster/rexi';
+import { mayBeStoredPart, shardPartOf } from '@muster/rexi';
+import type { HoldingsStore } from './holdings-file.ts';
+import { holdingsAfter, noHoldings } from './holdings.ts';
+
+/** Who gives an order. */
+export interface Mover {
+  readonly incarnation: string;
+  readonly term: number;
+  /** Whether the session in which it gave the order still lasts. */
+  readonly isThere: () => boolean;
+}
+
+const inMemory: HoldingsStore = { found: undefined, write: async () => undefined };
+
+/**
+ * The replicas of shards at a node. The node itself refuses jobs for a replica that is not whole, so no answer depends on how old the
+ * map of a service is. It follows one mover at a time, and never an earlier one again.
+ */
+export class Replicas {
+  readonly #store: HoldingsStore;
+  /** The packed parts of the node's jobs. */
+  readonly #running: () => Uint8Array[];
+  #holdings: Holdings;
+  #held: ReadonlySet<string> | undefined;
+  /** Undefined: the last mover has finished, or the node has started since. */
+  #mover: Mover | undefined;
+  #orders: Promise<unknown> = Promise.resolve();
+
+  constructor(running: () => Uint8Array[], store: HoldingsStore = inMemory) {
+    this.#store = store;
+    this.#running = running;
+    this.#holdings = store.found ?? noHoldings;
+    this.#held = this.#holdings.held && new Set(this.#holdings.held);
+  }
+
+  get holdings(): Holdings {
+    return this.#holdings;
+  }
+
+  /** Why no job may begin for this packed part. Undefined: one may. */
+  refusal(packed: Uint8Array): string | undefined {
+    const part = this.#held !== undefined || mayBeStoredPart(packed) ? shardPartOf(packed) : undefined;
+    if (part === undefined || this.#allows(part)) return undefined;
+    if (part.term) return 'Another call of moveShards has taken over.';
+    return `The node has no whole replica of shard ${part.key}: it has moved, was lost, or is not in the stored shard map.`;
+  }
+
+  /**
+   * Carries out orders one after the other. Answers `readers` with a number, and the others with the holdings once they are durable.
+   * Undefined: it is another mover's turn.
+   * @throws ClusterError `unavailable` if the holdings cannot be written
+   */
+  obey(order: ShardOrder, mover: Mover): Promise<Holdings | number | undefined> {
+    const answer = this.#orders.then(() => this.#obey(order, mover));
+    this.#orders = answer.catch(() => undefined);
+    return answer;
+  }
+
+  async #obey(order: ShardOrder, mover: Mover): Promise<Holdings | number | undefined> {
+    const isOther = this.#mover !== undefined && this.#mover.incarnation !== mover.incarnation && this.#mover.isThere();
+    const { term } = this.#holdings;
+    if (isOther || (order.do === 'claim' ? mover.term <= term : mover.term !== term)) return undefined;
+    if (order.do === 'readers') return this.#readers();
+    if (order.do !== 'release') await this.#write(holdingsAfter(this.#holdings, order, mover.term));
+    this.#mover = order.do === 'release' ? undefined : mover;
+    return this.#holdings;
+  }
+
+  async #write(next: Holdings): Promise<void> {
+    await this.#store.write(next).catch((cause: unknown) => {
+      throw new ClusterError('unavailable', `The node cannot record its shards: ${String(cause)}`, { cause });
+    });
+    this.#holdings = next;
+    this.#held = next.held && new Set(next.held);
+  }
+
+  /** Jobs that would be refused now: readers of retired replicas, and what earlier movers have left running. */
+  #readers(): number {
+    return this.#running().filter((packed) => this.refusal(packed) !== undefined).length;
+  }
+
+  /** Whole replicas are only read. The others are only touched by the present mover. */
+  #allows({ key, term }: ShardPart): boolean {
+    const isHeld = this.#held?.has(key) === true;
+    return !term ? isHeld : term === this.#holdings.term && !isHeld;
+  }
+}
