@@ -92,7 +92,7 @@ export type {
 } from './message/observations.ts';
 export { fitting } from './fitting.ts';
 export { plainCopy } from './reduction/keep.ts';
-export { defaultMaxGroups, Groups, isPart } from './reduction/combined.ts';
+export { defaultMaxGroups, Groups } from './reduction/combined.ts';
 export {
   comparatorOf,
   hasNullsFirst,

@@ -7,6 +7,7 @@
  */
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '../value/value-codec.ts';
+import { isPart } from './combined.ts';
 import type { GroupKey, GroupPart } from './groups.ts';
 import { idOf } from './groups.ts';
 import type { Partial } from './measures.ts';
@@ -145,8 +146,8 @@ export class Slicer {
     this.#codec = codec;
   }
 
-  /** Whether the row has the measures of the one before. Otherwise it must be checked before it is added. */
-  isAlike(row: unknown): row is GroupPart {
+  /** Whether the row has the measures of the one before. */
+  #isAlike(row: unknown): boolean {
     const { key, of } = (row ?? {}) as { readonly key?: unknown; readonly of?: GroupPart['of'] };
     const heading = this.#heading;
     if (heading === undefined || !Array.isArray(key) || of === undefined || !hasNames(heading, key, of)) return false;
@@ -156,8 +157,11 @@ export class Slicer {
     });
   }
 
-  /** The following groups have the measures of this one. @throws ClusterError `bad_options` for a measure that no node can combine */
-  begin({ key, of }: GroupPart): void {
+  /** The following groups have the measures of this one. */
+  #begin(row: unknown): void {
+    if (!isPart(row) || !Array.isArray(row.key))
+      throw new ClusterError('bad_options', 'groups needs the rows of partials(); for other rows use scatter.');
+    const { key, of } = row;
     this.#pack();
     const names = Object.keys(of);
     const kinds = Object.values(of).map(({ is }) => kindOfMeasure(is));
@@ -169,8 +173,10 @@ export class Slicer {
     this.#heading = { keyLength: key.length, names, kinds };
   }
 
-  /** @throws ClusterError `bad_options` for an invalid key, `not_serializable` */
-  add({ key, of }: GroupPart): void {
+  /** @throws ClusterError `bad_options` for what is no partial group, or none that a node can combine; `not_serializable` */
+  add(row: unknown): void {
+    if (!this.#isAlike(row)) this.#begin(row);
+    const { key, of } = row as GroupPart;
     const bucket = hashOf(key) % buckets;
     let cells = this.#cells.get(bucket);
     if (cells === undefined) this.#cells.set(bucket, (cells = []));

@@ -1,7 +1,8 @@
 // What an executor does for a request of `groups`: in place of sending a job's rows, and in place of the job itself.
 import type { Bundle, BundleRow, PageRow, ReducerOrder, ReducerRow } from '@muster/rexi';
-import { ClusterError, isPart, Reducer, Slicer } from '@muster/rexi';
+import { ClusterError, Reducer, Slicer } from '@muster/rexi';
 import { StoreError } from '@muster/store';
+import { many } from '../job/partials.ts';
 import type { RunningTask } from './running-task.ts';
 
 /** Slices are stored when there are so many bytes of them, in bundles of about the other size. */
@@ -18,13 +19,17 @@ export async function* partitioned(task: RunningTask, rows: AsyncGenerator): Asy
       yield { bundle: { key, ...about } };
     }
   }
-  for await (const row of rows) {
-    const refusal = slicer.isAlike(row) ? undefined : begin(slicer, row);
+  const asked: AsyncIterableIterator<unknown> = {
+    next: () => rows.next(many),
+    return: () => rows.return(undefined),
+    [Symbol.asyncIterator]: () => asked,
+  };
+  for await (const given of asked) {
+    const refusal = add(slicer, (given as { readonly [many]?: unknown[] } | undefined)?.[many] ?? [given]);
     if (refusal !== undefined) {
       yield refusal;
       return [];
     }
-    slicer.add(row as Parameters<Slicer['add']>[0]);
     task.notices.ping(); // The caller's `messageTimeout` counts rows.
     if (slicer.bytes >= heldBytes) yield* stored();
     const paused = pause(task);
@@ -34,11 +39,9 @@ export async function* partitioned(task: RunningTask, rows: AsyncGenerator): Asy
   return keys;
 }
 
-function begin(slicer: Slicer, row: unknown): BundleRow | undefined {
-  if (!isPart(row) || !Array.isArray(row.key))
-    return { code: 'bad_options', refused: 'groups needs the rows of partials(); for other rows use scatter.' };
+function add(slicer: Slicer, rows: readonly unknown[]): BundleRow | undefined {
   try {
-    slicer.begin(row);
+    for (const row of rows) slicer.add(row);
     return undefined;
   } catch (error) {
     return refusalOf(error);

@@ -11,6 +11,12 @@ const rowsPerCheck = 1_024;
 const maxTurnMs = 4;
 
 /**
+ * What an executor passes to `next()` if it takes a list of groups in place of one, as `{ [many]: groups }`. That saves several promises for
+ * each group. Only `yield*` passes the argument on, so a job that looks at its groups still gets them one by one.
+ */
+export const many: unique symbol = Symbol.for('muster.groups');
+
+/**
  * Groups and aggregates rows in the job: it yields one row per group, and `reduce` combines the groups of all parts for
  * the caller. The caller decides how many elements of the keys are used, which `ctx` contains.
  *
@@ -38,17 +44,25 @@ export async function* partials<Row, const Key extends GroupKey, Results>(
   if (Symbol.asyncIterator in rows) {
     for await (const row of rows) {
       table.add(row);
-      if (table.size >= maxGroups) yield* table.take();
+      if (table.size >= maxGroups) yield* handedOver(table.take());
     }
   } else {
     for (const row of rows) {
       table.add(row);
-      if (table.size >= maxGroups) yield* table.take();
+      if (table.size >= maxGroups) yield* handedOver(table.take());
       const paused = pause();
       if (paused !== undefined) await paused;
     }
   }
-  yield* table.take();
+  yield* handedOver(table.take());
+}
+
+function* handedOver<Part>(parts: readonly Part[]): Generator<Part, void, unknown> {
+  for (const [at, part] of parts.entries()) {
+    if ((yield part) !== many) continue;
+    yield { [many]: parts.slice(at + 1) } as Part;
+    return;
+  }
 }
 
 /** Returns a promise if the job should pause before the next row. */
