@@ -1,0 +1,87 @@
+// The ways in which a query asks the shards. Each takes SQL, and `values` for its $1, $2, …
+
+function withoutNumber(numbered) {
+  const { '#': _, ...row } = numbered;
+  return row;
+}
+
+/** A field to sort by, as DuckDB does it: null last, decimals by value although they travel as texts, and texts by their bytes. */
+function sorting(order, typeOf) {
+  const given = typeof order === 'string' ? { field: order } : order;
+  const type = typeOf(given.field);
+  const compare = type.startsWith('DECIMAL') ? 'number' : type === 'VARCHAR' ? 'codepoint' : undefined;
+  return { nulls: 'last', ...(compare && { compare }), ...given };
+}
+
+export function databaseOf(cluster) {
+  const { grouped, rows } = cluster.jobs;
+  const described = new Map();
+
+  /** Returns a function that tells the type of a column of the query. One shard is asked, once for each SQL text. */
+  async function describe(sql, values) {
+    if (described.has(sql)) return described.get(sql);
+    const columns = await rows.scatter({ sql: `DESCRIBE ${sql}`, values }, { over: [cluster.shards[0].id] }).toArray();
+    const types = new Map(columns.map(({ column_name, column_type }) => [column_name, column_type]));
+    const typeOf = (name) => {
+      if (!types.has(name)) throw new Error(`The query has no column ${name}; it has ${[...types.keys()].join(', ')}.`);
+      return types.get(name);
+    };
+    if (described.size >= 1_000) described.clear();
+    described.set(sql, typeOf);
+    return typeOf;
+  }
+
+  /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. */
+  async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }) {
+    const typeOf = await describe(sql, values);
+    for (const name of by) typeOf(name);
+    // Muster knows the elements of a key by their index.
+    const place = (name) => (by.includes(name) ? by.indexOf(name) : name);
+    options.where = where.map(([name, ...condition]) => [place(name), ...condition]);
+    if (orderBy !== undefined)
+      options.orderBy = orderBy
+        .map((order) => sorting(order, typeOf))
+        .map((order) => ({ ...order, field: place(order.field) }));
+    // A sum of no values is the number 0 in Muster, and null in SQL. Sums of decimals and bigints are never numbers otherwise.
+    const measured = Object.keys(of).map((name) => ({
+      name,
+      none: /DECIMAL|BIGINT|HUGEINT/.test(typeOf(name)) ? 0 : null,
+    }));
+    function rowOf({ key, value }) {
+      const row = {};
+      for (let at = 0; at < by.length; at++) row[by[at]] = key[at];
+      for (const { name, none } of measured) row[name] = value[name] === none ? null : (value[name] ?? null);
+      return row;
+    }
+    return { args: { sql, values, by, of }, options, rowOf };
+  }
+
+  return {
+    /**
+     * Combines the groups of all shards. `by` names the columns of the key, and `of` says how each other column is combined: 'sum',
+     * 'min' or 'max'. Other options are those of `reduce`, with the names of columns as fields.
+     */
+    async grouped(sql, given) {
+      const { args, options, rowOf } = await grouping(sql, { orderBy: given.by, ...given });
+      return (await grouped.reduce(args, options)).map(rowOf);
+    },
+
+    /** The same for any number of groups: the nodes combine them, and this yields them in batches. */
+    async *streamed(sql, given) {
+      const { args, options, rowOf } = await grouping(sql, given);
+      for await (const groups of grouped.groups(args, options).batches()) yield groups.map(rowOf);
+    },
+
+    /** Merges the rows of all shards. The SQL must sort them by `orderBy` and leave no ties, so that all replicas agree. */
+    async merged(sql, { values, orderBy, ...options }) {
+      const typeOf = await describe(sql, values);
+      const by = orderBy.map((order) => sorting(order, typeOf));
+      return (await rows.merge({ sql, values }, { by, ...options }).toArray()).map(withoutNumber);
+    },
+
+    /** Asks any one node. For SQL that reads only small tables. */
+    async small(sql, { values, ...options } = {}) {
+      return (await rows.scatter({ sql, values }, { parts: [0], ...options }).toArray()).map(withoutNumber);
+    },
+  };
+}

@@ -1,0 +1,94 @@
+// What runs on the nodes. Each has the file small.duckdb, and one file for each of its shards.
+import { randomUUID } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { appendFile, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { job } from 'muster/jobs';
+import { max, min, partials, sum } from 'muster/reduce';
+import { connected, execute, openDuckDb, quoted, tableOf } from './duckdb.js';
+
+const fileOf = ({ dataDir }, name) => join(dataDir, `${name}.duckdb`);
+
+/**
+ * Attaches a file once in each process, and returns its name in SQL. Several processes of a node open the same file, which DuckDB
+ * allows only for reading. A file that was replaced is attached anew, and one that is gone is an error.
+ */
+async function attached(ctx, duckDb, name) {
+  const file = fileOf(ctx, name);
+  const { ino } = await stat(file);
+  const run = (sql) => connected(duckDb, (connection) => connection.run(sql));
+  const attach = async () => {
+    const alias = `"${randomUUID()}"`;
+    await run(`ATTACH ${quoted(file)} AS ${alias} (READ_ONLY)`);
+    return { alias, ino };
+  };
+  const options = { valid: (kept) => kept.ino === ino, close: (kept) => run(`DETACH ${kept.alias}`) };
+  return (await ctx.local(file, attach, options)).alias;
+}
+
+/** Runs SQL on the small tables, and on the job's shard if it has one. */
+async function select({ sql, values }, ctx) {
+  const duckDb = await ctx.local('duckdb', openDuckDb);
+  const names = ctx.shard === undefined ? ['small'] : ['small', ctx.shard.id];
+  const aliases = await Promise.all(names.map((name) => attached(ctx, duckDb, name)));
+  return connected(duckDb, async (connection) => {
+    await connection.run(`SET search_path = ${quoted(aliases.map((alias) => `${alias}.main`).join())}`);
+    ctx.signal.throwIfAborted();
+    const interrupt = () => connection.interrupt();
+    ctx.signal.addEventListener('abort', interrupt);
+    try {
+      return await tableOf(await execute(connection, sql, values));
+    } finally {
+      ctx.signal.removeEventListener('abort', interrupt);
+    }
+  });
+}
+
+/** Yields the rows of a query, each with its number as `#`. If a node dies, the other replica goes on after the last number. */
+export const rows = job({
+  resumable: true,
+  async *run(query, ctx) {
+    const last = ctx.startAfter?.['#'] ?? 0;
+    let number = 0;
+    for (const row of (await select(query, ctx)).rows) if (++number > last) yield { ...row, '#': number };
+  },
+});
+
+const measures = { sum, min, max };
+
+/** Yields the rows of a query as groups. The columns in `by` are the key, and those in `of` are measured. */
+export async function* grouped({ by, of, ...query }, ctx) {
+  const { decimals, rows } = await select(query, ctx);
+  const measureOf = (name, kind) => {
+    if (!Object.hasOwn(measures, kind))
+      throw new Error(`Combine ${name} with 'sum', 'min' or 'max', not with ${kind}.`);
+    return measures[kind]((row) => row[name], decimals.includes(name) ? { compare: 'number' } : {});
+  };
+  yield* partials(ctx, rows, {
+    by: (row) => by.map((name) => row[name]),
+    of: Object.fromEntries(Object.entries(of).map(([name, kind]) => [name, measureOf(name, kind)])),
+  });
+}
+
+/** Receives a file in pieces. It gets its name with the last one, so no query sees half a file. */
+export async function receive({ name, pieces, first = false, last = false }, ctx) {
+  const file = fileOf(ctx, name);
+  if (first) await rm(`${file}.part`, { force: true });
+  await appendFile(`${file}.part`, Buffer.concat(pieces), { flush: last });
+  if (last) await rename(`${file}.part`, file);
+}
+
+// With these three jobs, Muster moves shards.
+
+export async function* exportShard(_, ctx) {
+  yield* createReadStream(fileOf(ctx, ctx.shard.id), { highWaterMark: 2 ** 19 });
+}
+
+export function importShard({ rows: pieces, last }, ctx) {
+  return receive({ name: ctx.shard.id, pieces, last }, ctx);
+}
+
+export async function dropShard(_, ctx) {
+  const file = fileOf(ctx, ctx.shard.id);
+  for (const each of [file, `${file}.part`]) await rm(each, { force: true });
+}

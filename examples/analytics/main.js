@@ -1,0 +1,34 @@
+import { Cluster, ring } from 'muster';
+import { databaseOf } from './database.js';
+import { load } from './load.js';
+import * as exported from './queries.js';
+import { differenceOf, generate, officialAnswers } from './tpch.js';
+
+const { SCALE: scale = '0.1' } = process.env;
+const queries = new Map(Object.entries(exported));
+const chosen = process.argv.slice(2);
+const names = [...queries.keys()].sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+const unknown = chosen.find((name) => !queries.has(name));
+if (unknown !== undefined) throw new Error(`queries.js has no ${unknown}; it has ${names.join(', ')}.`);
+
+// The fourth node has no shards yet.
+const nodes = ['n1', 'n2', 'n3', 'n4'];
+const map = ring({ shards: 4, replicas: 2, nodes: nodes.slice(0, 3).map((name) => ({ name })) });
+const [folder, official] = await Promise.all([generate(scale, map), officialAnswers(scale)]);
+const cluster = await Cluster.local({ jobs: new URL('jobs.js', import.meta.url), nodes: nodes.length, shards: map });
+await load(cluster, folder, nodes);
+const db = databaseOf(cluster);
+
+async function run(name) {
+  const began = performance.now();
+  const rows = await queries.get(name)(db);
+  const time = `${Math.round(performance.now() - began)} ms`;
+  if (chosen.length > 0) console.table(rows);
+  if (official[name] === undefined) return console.log(`${name}: ${time}`);
+  const difference = differenceOf(rows, official[name]);
+  console.log(`${name}: ${difference ?? 'the official answer'}, ${time}`);
+  if (difference !== undefined) process.exitCode = 1;
+}
+
+for (const name of chosen.length > 0 ? chosen : names) await run(name);
+await cluster.close();

@@ -1,0 +1,41 @@
+// @ts-check
+import { execFileSync } from 'node:child_process';
+import { cpSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { repeat } from './figures.mjs';
+
+/** There the example finds the workspace's Muster, and keeps DuckDB and its data for the next run. */
+const copy = new URL('../node_modules/.cache/analytics/', import.meta.url);
+
+export function installExample() {
+  const example = fileURLToPath(new URL('../../../examples/analytics', import.meta.url));
+  const filter = (/** @type {string} */ path) => path === example || /\.js$|package\.json$/.test(path);
+  cpSync(example, copy, { recursive: true, filter });
+  execFileSync('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund'], { cwd: copy, stdio: 'pipe' });
+}
+
+/** A module of `examples/analytics`. @param {string} name @returns {Promise<any>} */
+export function fromExample(name) {
+  return import(new URL(name, copy).href);
+}
+
+/**
+ * The verb that repeats a query of the example on `db`, and checks its answer.
+ * @param {object} db
+ * @param {number} scale
+ * @returns {Promise<(order: { query: string, ms: number }) => Promise<Record<string, number>>>}
+ */
+export async function measurer(db, scale) {
+  const [queries, { differenceOf, officialAnswers }] = await Promise.all([
+    fromExample('queries.js'),
+    fromExample('tpch.js'),
+  ]);
+  const official = await officialAnswers(scale);
+  return async ({ query, ms }) => {
+    let rows;
+    const figures = await repeat(ms, 1, async () => (rows = await queries[query](db)));
+    const difference = differenceOf(rows, official[query]);
+    if (difference !== undefined) throw new Error(`${query} is wrong: ${difference}.`);
+    return figures;
+  };
+}

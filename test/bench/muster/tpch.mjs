@@ -1,0 +1,31 @@
+// @ts-check
+import { fromExample, measurer } from '../harness/analytics.mjs';
+import { connectTo } from './connect.mjs';
+import { nameOf } from './node.mjs';
+
+export { serve } from './node.mjs';
+
+/** @param {{ addresses: string[], secret: string }} options @returns {Promise<import('../harness/child.mjs').Role>} */
+export async function client({ addresses, secret }) {
+  const cluster = await connectTo({ addresses, secret });
+  const [{ databaseOf }, { load }] = await Promise.all([fromExample('database.js'), fromExample('load.js')]);
+  /** @type {Awaited<ReturnType<typeof measurer>>} */
+  let measure;
+  return {
+    verbs: {
+      async load(
+        /** @type {{ scale: number, map: import('muster').ShardMap, folder: string }} */ { scale, map, folder },
+      ) {
+        cluster.reshard({ ...map, version: map.version + 1 });
+        await load(
+          cluster,
+          folder,
+          addresses.map((_, at) => nameOf(at)),
+        );
+        measure = await measurer(databaseOf(cluster), scale);
+      },
+      measure: (order) => measure(order),
+    },
+    close: () => cluster.close(),
+  };
+}

@@ -1,0 +1,134 @@
+import type { Cluster } from '@muster/coordinator';
+import { ring } from 'muster';
+import { execFile, spawn } from 'node:child_process';
+import { cpSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Child } from '../harness/child.ts';
+import { installMuster } from '../harness/installed.ts';
+import { Lab, withoutSpares } from '../harness/lab.ts';
+import { root } from '../harness/root.ts';
+import { until, within } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
+
+type Rows = readonly Record<string, unknown>[];
+type Database = Record<'grouped' | 'merged' | 'small', (sql: string, options?: object) => Promise<Rows>>;
+
+interface Example {
+  readonly databaseOf: (cluster: Cluster) => Database;
+  readonly load: (cluster: Cluster, folder: string, nodes: readonly string[]) => Promise<void>;
+  readonly generate: (scale: number, map: object) => Promise<string>;
+  readonly officialAnswers: (scale: number) => Promise<Record<string, Rows>>;
+  readonly differenceOf: (rows: Rows, official: Rows | undefined) => string | undefined;
+}
+
+const lab = new Lab({ spares: 0 });
+const project = join(lab.dir, 'analytics');
+const programs: Child[] = [];
+const ten = [1, 3, 5, 6, 10, 12, 13, 14, 18, 19].map((number) => `q${number}`);
+
+// DuckDB has 55 MB, so the workspace does not install it.
+beforeAll(async () => {
+  const filter = (path: string): boolean => !['data', 'node_modules'].includes(basename(path));
+  cpSync(join(root, 'examples/analytics'), project, { recursive: true, filter });
+  installMuster(lab.dir);
+  const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', '--ignore-scripts'];
+  await promisify(execFile)('npm', words, { cwd: project });
+}, 1_800_000);
+afterAll(() => {
+  for (const program of programs) program.signal('SIGKILL');
+  return lab.close();
+});
+
+it('The example analytics prints that all its queries give the official answers', async () => {
+  const program = new Child(
+    spawn(process.execPath, ['main.js'], { cwd: project, env: { ...lab.env, NODE_OPTIONS: withoutSpares } }),
+  );
+  programs.push(program);
+  const { code } = await within('the program has ended', 600_000, program.ended);
+  expect([program.errors, code], program.output).toEqual(['', 0]);
+  for (const name of ten) expect(program.output).toContain(`${name}: the official answer`);
+});
+
+describe('The example analytics, on nodes of their own,', () => {
+  const names = ['n1', 'n2', 'n3', 'n4'];
+  const map = ring({ shards: 4, replicas: 2, nodes: names.slice(0, 3).map((name) => ({ name })) });
+  let nodes: Worker[];
+  let cluster: Cluster;
+  let db: Database;
+  /** What is wrong in the answers to the ten queries, which are all asked at once. */
+  let wrongAnswers: () => Promise<string[]>;
+
+  beforeAll(async () => {
+    const from = (file: string): Promise<object> => import(pathToFileURL(join(project, file)).href) as Promise<object>;
+    const example = Object.assign(
+      {},
+      ...(await Promise.all(['database.js', 'load.js', 'tpch.js'].map(from))),
+    ) as Example;
+    const queries = (await from('queries.js')) as Record<string, (db: Database) => Promise<Rows>>;
+    const official = await example.officialAnswers(0.1);
+    nodes = await lab.nodes(names, { jobs: join(project, 'jobs.js') });
+    cluster = await lab.cluster(
+      nodes.map(({ address }) => address),
+      { shards: map },
+    );
+    await example.load(cluster, await example.generate(0.1, map), names);
+    db = example.databaseOf(cluster);
+    const check = async (name: string): Promise<string[]> => {
+      const difference = example.differenceOf((await queries[name]?.(db)) ?? [], official[name]);
+      return difference === undefined ? [] : [`${name}: ${difference}`];
+    };
+    wrongAnswers = async () => (await Promise.all(ten.map(check))).flat();
+  }, 600_000);
+
+  it('has an order on the shard of its key', async () => {
+    const args = { sql: 'SELECT o_orderkey FROM orders WHERE o_orderkey = 7' };
+    expect(await cluster.stream('rows', args, { key: '7' }).toArray()).toMatchObject([{ o_orderkey: 7n }]);
+  });
+
+  it('passes values in and out without loss', async () => {
+    const sql = `SELECT -0.05 AS cents, 12345678901234567890.12 AS wide, DATE '1960-01-02' AS day, [1.5, NULL] AS list,
+      $1 AS large, $2::DATE AS missing, $3::DATE AS given, $4::JSON::BIGINT[] AS ids`;
+    const day = new Date('1960-01-02');
+    const ids = [2n ** 60n + 1n, null];
+    expect(await db.small(sql, { values: [2 ** 40, null, day, ids] })).toEqual([
+      {
+        cents: '-0.05',
+        wide: '12345678901234567890.12',
+        day,
+        list: ['1.5', null],
+        large: 2n ** 40n,
+        missing: null,
+        given: day,
+        ids,
+      },
+    ]);
+  });
+
+  it('sorts decimal keys and nulls, and sums no values, as SQL does', async () => {
+    const sql = `SELECT nullif(l_quantity, 8) AS size, sum(l_tax) FILTER (l_quantity = 0) AS tax, min(l_shipdate) AS first
+      FROM lineitem WHERE l_quantity BETWEEN 8 AND 10 GROUP BY ALL`;
+    expect(await db.grouped(sql, { by: ['size'], of: { tax: 'sum', first: 'min' } })).toEqual(
+      ['9.00', '10.00', null].map((size) => ({ size, tax: null, first: expect.any(Date) as Date })),
+    );
+  });
+
+  it('gives the official answers, and each row of a merge once, although a node is killed meanwhile', async () => {
+    const sql = 'SELECT o_orderkey, o_comment FROM orders ORDER BY o_orderkey';
+    const merge = cluster.scatter('rows', { sql }, { merge: { by: 'o_orderkey' } });
+    await merge.next();
+    const loads = new Map(cluster.nodes().map(({ name, load }) => [name, load]));
+    const killed = async (): Promise<void> => {
+      const busy = () =>
+        cluster.nodes().find(({ name, load }) => loads.get(name) !== 0 && load > (loads.get(name) ?? 0));
+      let name: string | undefined;
+      await until('a node works on the merge and on a query', () => (name = busy()?.name) !== undefined, 60_000);
+      nodes[names.indexOf(name ?? '')]?.signal('SIGKILL');
+    };
+    const [wrong] = await Promise.all([wrongAnswers(), killed()]);
+    expect(wrong).toEqual([]);
+    expect(await merge.toArray()).toHaveLength(150_000 - 1);
+  });
+});
