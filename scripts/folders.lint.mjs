@@ -101,6 +101,7 @@ const mayImport = {
     deprecated: [],
     failpoint: [],
     handshake: [],
+    map: [],
     reduction: ['type value'],
     build: ['transport'], // upward: transport
     value: [],

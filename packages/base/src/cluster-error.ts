@@ -72,6 +72,9 @@ export class ClusterError extends MusterError<ErrorCode> {
   readonly trace: Trace | undefined;
   /** Milliseconds after which another try is worth it, where that is known: a coordinator that is overloaded says so. */
   readonly retryAfter: number | undefined;
+  /** In a `map`: the item that has failed, and its index from 0. */
+  declare readonly index?: number;
+  declare readonly item?: unknown;
   readonly #text: string;
 
   constructor(code: ErrorCode, message: string, context: ErrorContext = {}) {

@@ -18,6 +18,7 @@ export type {
   FoldOptions,
   GroupsOptions,
   HedgedOptions,
+  MapOptions,
   MergeOptions,
   InlineUpTo,
   NodeQuestion,
@@ -52,7 +53,8 @@ export type { GatherStats } from './request/request-spec.ts';
 export { QuorumError } from './operations/quorum-error.ts';
 export type { QuorumResult } from './contract/results.ts';
 export type { Group, PartialResult } from './contract/results.ts';
-export type { BroadcastResult, PartOutcome, PartReply } from './contract/results.ts';
+export type { MapStream } from '@muster/rexi';
+export type { BroadcastResult, MapOutcome, PartOutcome, PartReply } from './contract/results.ts';
 export { ScatterError } from './request/exit-error.ts';
 export type { MissingPart } from './contract/results.ts';
 export type { ClusterJobs, QueuedJobs } from './api/typed.ts';

@@ -14,7 +14,8 @@ type Verb =
   | 'merge'
   | 'unordered'
   | 'groups'
-  | 'reduce';
+  | 'reduce'
+  | 'map';
 
 /** A job's handle on its own cluster, `ctx.cluster`: what a coordinator's handle does with jobs and actors. */
 export interface JobHandle<Jobs> extends Pick<Cluster, Verb> {

@@ -20,7 +20,8 @@ export const capabilities: Readonly<
     | 'escaped-keys'
     | 'idempotency-keys'
     | 'actor-homes'
-    | 'stored-shards',
+    | 'stored-shards'
+    | 'batches',
     string
   >
 > = {
@@ -36,6 +37,7 @@ export const capabilities: Readonly<
   'idempotency-keys': 'Reads `idempotencyKey` in the part of a message to an actor (section 4.5).',
   'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
   'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
+  batches: 'Runs a function for each item of a batch (section 4.9).',
 };
 
 export type Capability = keyof typeof capabilities;

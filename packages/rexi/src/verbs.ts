@@ -18,7 +18,9 @@ const verbs = [
 type Ask = (job: string, args: unknown, options: never) => unknown;
 
 /** An object that can run any job by its name. */
-export type Caller = { readonly [Verb in 'call' | (typeof verbs)[number]]: Ask };
+export type Caller = { readonly [Verb in 'call' | (typeof verbs)[number]]: Ask } & {
+  readonly map?: (job: string, items: never, options: never) => unknown;
+};
 
 type Verbs = ((args?: unknown, options?: never) => unknown) & Record<string, unknown>;
 
@@ -47,5 +49,6 @@ function verbsOfJob(caller: Caller, job: string): Verbs {
     verb,
     (args?: unknown, options?: never) => caller[verb](job, args, options as never),
   ]);
-  return Object.assign(one, { one }, Object.fromEntries(others)) as Verbs;
+  const map = (items?: unknown, options?: never): unknown => caller.map?.(job, items as never, options as never);
+  return Object.assign(one, { one, map }, Object.fromEntries(others)) as Verbs;
 }

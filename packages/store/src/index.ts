@@ -20,7 +20,7 @@ export { UnresolvedRefs } from './lazy/unresolved.ts';
 export { Owners } from './owned/owners.ts';
 export { holdingHook, isHolding, lookingHook } from './owned/arrived.ts';
 export { Escort, forOneJob } from './owned/escort.ts';
-export { escortOf, forwardHolds, handOver, repack, takeBack } from './owned/handover.ts';
+export { escortOf, forwardHolds, handOver, repack, repeatable, takeBack } from './owned/handover.ts';
 export type { Owned, BorrowOptions, OwnOptions } from './owned/owned.ts';
 export type { Borrowed } from './owned/borrowed.ts';
 export type { Future } from './owned/future.ts';

@@ -1,5 +1,4 @@
 // @ts-check
-import { pMapIterable } from 'p-map';
 import { timeMap } from '../harness/items.mjs';
 import { connectTo } from './connect.mjs';
 
@@ -10,9 +9,8 @@ export async function client(options) {
   const cluster = await connectTo(options);
   return {
     verbs: {
-      /** @param {{ job: string, count: number }} order */
-      measure: ({ job, count }) =>
-        timeMap(count, (items) => pMapIterable(items, (item) => cluster.call(job, item), { concurrency: 64 })),
+      /** @param {{ job: string, count: number, options?: import('@muster/coordinator').MapOptions }} order */
+      measure: ({ job, count, options: given }) => timeMap(count, (items) => cluster.map(job, items, given)),
     },
     close: () => cluster.close(),
   };

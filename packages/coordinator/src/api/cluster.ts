@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/base';
 import { MetricsSnapshot, shared } from '@muster/metrics';
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import { Queues } from '@muster/queue/client';
-import type { RowReader } from '@muster/rexi';
+import type { MapStream, RowReader } from '@muster/rexi';
 import { parseRef, verbsOf } from '@muster/rexi';
 import type { KeyLike } from '@muster/store';
 import { keyOf, ObjectRef } from '@muster/store';
@@ -24,6 +24,7 @@ import type {
   GroupsOptions,
   GroupStreamOptions,
   HedgedOptions,
+  MapOptions,
   MergeBy,
   MergeOptions,
   NodeQuestion,
@@ -35,6 +36,7 @@ import type {
 import type {
   BroadcastResult,
   Group,
+  MapOutcome,
   PartialResult,
   PartOutcome,
   PartReply,
@@ -55,6 +57,7 @@ import { moveShards } from '../move/move.ts';
 import type { MoveOptions, MoveResult } from '../move/options.ts';
 import { call, callAt, hedged } from '../operations/call.ts';
 import { groups } from '../operations/groups.ts';
+import { mapItems } from '../operations/map.ts';
 import { all, broadcast, quorum } from '../operations/replies.ts';
 import { cover, reduce, scatter, stream, streamAt } from '../operations/scatter.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
@@ -286,6 +289,25 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
     options: BroadcastOptions = {},
   ): Promise<BroadcastResult<Value>> {
     return broadcast(this.#coordinator, job, args, options);
+  }
+
+  /**
+   * Runs a job for each item of a list, a stream or any other iterable, and returns the values. `cluster.jobs.thumbnail.map(…)` does the same, with types.
+   * @example
+   * for await (const thumbnail of cluster.map('thumbnail', files, { concurrency: 8 })) console.log(thumbnail);
+   */
+  map<Value = unknown, Item = unknown>(
+    job: string,
+    items: Iterable<Item | Promise<Item>> | AsyncIterable<Item>,
+    options: MapOptions & { readonly partial: true },
+  ): MapStream<MapOutcome<Item, Value>>;
+  map<Value = unknown>(
+    job: string,
+    items: Iterable<unknown> | AsyncIterable<unknown>,
+    options?: MapOptions,
+  ): MapStream<Value>;
+  map(job: string, items: unknown, options: MapOptions = {}): MapStream<unknown> {
+    return mapItems(this.#coordinator, job, items, options);
   }
 
   /**

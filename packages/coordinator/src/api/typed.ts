@@ -1,5 +1,5 @@
 import type { QueuedJob } from '@muster/queue/client';
-import type { ReservedName, RowReader } from '@muster/rexi';
+import type { MapStream, ReservedName, RowReader } from '@muster/rexi';
 import type { GroupKey, GroupPart } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
 import type {
@@ -12,6 +12,7 @@ import type {
   GroupStreamOptions,
   HedgedOptions,
   InlineUpTo,
+  MapOptions,
   MergeOptions,
   QuorumOptions,
   ScatterOptions,
@@ -21,6 +22,7 @@ import type {
 import type {
   BroadcastResult,
   Group,
+  MapOutcome,
   PartialResult,
   PartOutcome,
   PartReply,
@@ -87,6 +89,28 @@ interface AllVerb<Args, Value> {
    * for (const { node, value } of await cluster.jobs.freeSpace.all(undefined, { over: 'nodes' })) console.log(node, value);
    */
   (...given: Given<Args, AllOptions>): Promise<PartReply<Value>[]>;
+}
+
+type Items<Item> = Iterable<Item | Promise<Item>> | AsyncIterable<Item>;
+
+interface MapVerb<Args, Value> {
+  /**
+   * Runs the job for each item, and returns each item with its `value` or its `error`.
+   * @example
+   * for await (const { item, error } of cluster.jobs.thumbnail.map(files, { partial: true })) if (error) console.log(item);
+   */
+  <Item extends Sendable<Args>>(
+    items: Items<Item>,
+    options: MapOptions & { readonly partial: true },
+  ): MapStream<MapOutcome<Item, Value>>;
+  /**
+   * Runs the job for each item of a list, a stream or any other iterable, and returns the values.
+   * @example
+   * for await (const thumbnail of cluster.jobs.thumbnail.map(files, { concurrency: 8 })) console.log(thumbnail);
+   */
+  (items: Items<Sendable<Args>>, options?: MapOptions & { readonly partial?: false }): MapStream<Value>;
+  /** Values or outcomes, as `partial` says. */
+  (items: Items<Sendable<Args>>, options: MapOptions): MapStream<Value | MapOutcome<Sendable<Args>, Value>>;
 }
 
 /** With `partial`, the result also says what is missing. */
@@ -160,6 +184,12 @@ export interface FunctionVerbs<Args, Value> {
    * for (const { node, value } of await cluster.jobs.freeSpace.all(undefined, { over: 'nodes' })) console.log(node, value);
    */
   readonly all: AllVerb<Args, Value>;
+  /**
+   * Runs the job for each item of a list, a stream or any other iterable, also an endless one. Leaving the loop stops everything.
+   * @example
+   * for await (const thumbnail of cluster.jobs.thumbnail.map(files, { concurrency: 8 })) console.log(thumbnail);
+   */
+  readonly map: MapVerb<Args, Value>;
   /**
    * Runs the job on every node, and counts the answers.
    * @example

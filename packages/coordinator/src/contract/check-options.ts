@@ -14,7 +14,15 @@ import {
   shown,
 } from '@muster/base';
 import type { SortField } from '@muster/rexi';
-import { isCorrelationId, isOrdered, isRelation, isTraceparent, isTracestate, valueLimits } from '@muster/rexi';
+import {
+  isCorrelationId,
+  isOrdered,
+  isRelation,
+  isTraceparent,
+  isTracestate,
+  mapRules,
+  valueLimits,
+} from '@muster/rexi';
 import type {
   ActorCallOptions,
   ActorStreamOptions,
@@ -25,6 +33,7 @@ import type {
   GroupsOptions,
   HedgedOptions,
   InlineUpTo,
+  MapOptions,
   MergeBy,
   MergeOptions,
   QuorumOptions,
@@ -146,6 +155,8 @@ const hedged: Rules<HedgedOptions> = {
   },
   after: milliseconds,
 };
+const { explain: ___, ...ofItems } = request;
+const map: Rules<MapOptions> = { ...ofItems, ...mapRules, node: aText, prefer };
 const copies = countOf('replicas', 1);
 const quorum: Rules<QuorumOptions<unknown>> = {
   ...request,
@@ -219,7 +230,7 @@ const sortField: Rules<SortField> = {
 const merge: Rules<MergeOptions<unknown>> = { ...unordered, ...mergeBy };
 
 type Verb = 'call' | 'hedged' | 'quorum' | 'all' | 'broadcast' | 'stream' | 'scatter' | 'cover' | 'merge' | 'unordered';
-type RequestKind = Verb | 'actor call' | 'actor stream' | 'reduce' | 'reduce with a function' | 'groups';
+type RequestKind = Verb | 'actor call' | 'actor stream' | 'reduce' | 'reduce with a function' | 'groups' | 'map';
 
 const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
   call,
@@ -232,6 +243,7 @@ const rulesOf: Readonly<Record<RequestKind, Readonly<Record<string, Rule>>>> = {
   cover,
   merge,
   unordered,
+  map,
   'actor call': actorCall,
   'actor stream': actorStream,
   reduce: groups,

@@ -1,5 +1,5 @@
 import type { ErrorCode, Trace } from '@muster/base';
-import type { Selection, SortField, Sorting } from '@muster/rexi';
+import type { MapManner, Selection, SortField, Sorting } from '@muster/rexi';
 import type { RequestPlan } from '../explain/request-plan.ts';
 import type { Bookmark, PartReply, QuorumResult } from './results.ts';
 
@@ -131,6 +131,16 @@ export type CallOptions = RequestOptions &
      */
     readonly result?: 'value' | 'key' | 'auto' | InlineUpTo;
   };
+
+/**
+ * Options of `map`. `timeout`, `retry` and the others of a request are for each item; `signal` ends the whole map.
+ * @example
+ * cluster.jobs.thumbnail.map(files, { concurrency: 8, ordered: false, retry: { job_failed: 2 } });
+ */
+export interface MapOptions extends MapManner, Omit<RequestOptions, 'explain'>, Preferring {
+  /** Runs all items on this node. Default: each on the node that is expected to finish it first. */
+  readonly node?: string;
+}
 
 /** Options of `hedged`. */
 export type HedgedOptions = CallOptions & {

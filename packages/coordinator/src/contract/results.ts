@@ -21,6 +21,11 @@ export interface PartReply<Value> {
 /** A part's reply, or its error. */
 export type PartOutcome<Value> = PartReply<Value> | MissingPart;
 
+/** An item of a map with its value, or with its error. `index` counts the items from 0. */
+export type MapOutcome<Item, Value> = { readonly index: number; readonly item: Item } & (
+  { readonly value: Value; readonly error?: undefined } | { readonly error: ClusterError; readonly value?: undefined }
+);
+
 /** The result of a broadcast. */
 export interface BroadcastResult<Value> {
   /** Number of asked nodes. */

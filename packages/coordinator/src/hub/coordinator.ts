@@ -139,6 +139,11 @@ export class Coordinator {
     return (this.incarnation ??= this.#begin());
   }
 
+  /** Keeps the process alive until the returned function is called. */
+  hold(): () => void {
+    return this.#owner.hold();
+  }
+
   /** Keeps the process alive during the work. */
   async keepAlive<T>(work: () => Promise<T>): Promise<T> {
     const release = this.#owner.hold();

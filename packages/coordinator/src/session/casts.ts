@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/base';
 import type { Capability, Cast, CastTrace, Exit, Peer, Rows } from '@muster/rexi';
-import { hasEscapedKeys, tooOld, SerialMap } from '@muster/rexi';
+import { hasEscapedKeys, isBatchPart, tooOld, SerialMap } from '@muster/rexi';
 
 export interface CastSpec {
   readonly job: string;
@@ -148,6 +148,12 @@ export class Casts {
 export function checkIdempotency(peer: Peer | undefined, { isKeyed }: CastSpec): void {
   if (isKeyed === true && peer?.supports('idempotency-keys') === false)
     throw tooOld(peer, 'does not know the option idempotencyKey');
+}
+
+/** @throws ClusterError `version_mismatch` if the node would take a batch for the arguments of one call */
+export function checkBatch(peer: Peer | undefined, [part]: readonly { readonly shard: Uint8Array }[]): void {
+  if (part !== undefined && isBatchPart(part.shard) && peer?.supports('batches') === false)
+    throw tooOld(peer, 'does not know batches');
 }
 
 /** @throws ClusterError `version_mismatch` if the node could not read the arguments or the value of a part */

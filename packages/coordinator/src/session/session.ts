@@ -7,7 +7,7 @@ import type { GuardedNode } from '../guardian/guarded-node.ts';
 import type { Guardianship } from '../guardian/guardianship.ts';
 import { cutWhenSilent } from '../limits/silence.ts';
 import type { CastHandler, CastSpec } from './casts.ts';
-import { argsFollow, castMessage, Casts, checkIdempotency, checkKeys } from './casts.ts';
+import { argsFollow, castMessage, Casts, checkBatch, checkIdempotency, checkKeys } from './casts.ts';
 import { Kills } from './kills.ts';
 import type { LostSession } from './surely-dead.ts';
 import { SurelyDead } from './surely-dead.ts';
@@ -92,6 +92,7 @@ export class Session {
     const { channel } = this.#state;
     checkKeys(channel?.peer, spec.args, parts);
     checkIdempotency(channel?.peer, spec);
+    checkBatch(channel?.peer, parts);
     this.uses += 1;
     failpoint('before-cast');
     const counted = parts.map(({ shard }) => ({ counter: guardian.take(), shard }));

@@ -64,6 +64,18 @@ export function takeBack(message: object, fate: Fate = 'keep'): void {
   if (all !== undefined && inMessages?.delete(message) === true) restore(all, fate);
 }
 
+/** Encodes a message that may be sent several times. Undefined: it has owned or borrowed objects, or cannot travel. @internal */
+export function repeatable<T extends object>(encode: () => T): T | undefined {
+  try {
+    const message = handOver(encode);
+    if (escortOf(message) === undefined) return message;
+    takeBack(message);
+  } catch {
+    // Whoever sends it meets the same error.
+  }
+  return undefined;
+}
+
 /** The escort of a result of `handOver`. Undefined: it has no owned or borrowed object. @internal */
 export function escortOf(message: object): Escort | undefined {
   return inMessages?.get(message)?.escort;

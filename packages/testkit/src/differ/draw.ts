@@ -4,6 +4,7 @@ import type {
   Ask,
   Follow,
   Keep,
+  MapOver,
   Measure,
   Message,
   Over,
@@ -179,6 +180,37 @@ function drawQuery(random: Random): Query {
   };
 }
 
+function drawMap(random: Random, crowd: boolean): MapOver {
+  const failing = random.pick([0, 0.03, 0.3]);
+  const stuck = (): Spec => [random.pick(immobileKinds), 0];
+  const items = Array.from({ length: random.int(40) }, () => ({
+    sale: random.int(10_000),
+    ms: random.chance(0.2) ? random.int(6) : 0,
+    ...(random.chance(0.2) && { value: drawValue(random, crowd) }),
+    ...(random.chance(0.1) && { give: drawValue(random, crowd) }),
+    ...(random.chance(failing) && random.pick([{ fail: drawError(random) }, { value: stuck() }, { give: stuck() }])),
+  }));
+  // Without an order, it depends on timing which results come before the end.
+  const ordered = random.chance(0.7);
+  const options = {
+    ordered,
+    partial: !ordered || random.chance(0.5),
+    concurrency: 1 + random.int(crowd ? 2 : 6),
+    ...(random.chance(0.6) && { batch: 1 + random.int(12) }),
+    ...(random.chance(0.3) && { buffer: random.int(5) }),
+    ...(random.chance(0.1) && { retry: { job_failed: 1 } }),
+  };
+  return {
+    do: 'map',
+    job: random.weighed({ mapped: 3, sharedMapped: 3, inlineMapped: 1 }),
+    items,
+    source: random.pick(['plain', 'reusing', 'slow', 'stream'] as const),
+    options,
+    ...(random.chance(0.1) && { breaks: true }),
+    ...(ordered && random.chance(0.2) && { leave: 1 + random.int(20) }),
+  };
+}
+
 function drawTalk(random: Random, crowd: boolean): Talk {
   const kind = random.pick(['ledger', 'fragile'] as const);
   // An actor that crashes more than three times within five seconds ends for good.
@@ -217,6 +249,7 @@ const drawers = {
   read: drawRead,
   measure: drawMeasure,
   query: drawQuery,
+  map: drawMap,
   talk: drawTalk,
   keep: drawKeep,
   shelve: drawShelve,
@@ -229,6 +262,7 @@ const weights: Readonly<Record<keyof typeof drawers, number>> = {
   read: 9,
   measure: 1,
   query: 2,
+  map: 2,
   talk: 2,
   keep: 1.5,
   shelve: 1,

@@ -3,6 +3,7 @@ import type { Actor, JobContext } from '@muster/worker/jobs';
 import { actor, job, partials } from '@muster/worker/jobs';
 import { average, count, distinct, frequent, max, min, quantiles, sum, top } from '@muster/rexi/reduction';
 import type { ObjectRef } from '@muster/store';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Query, Script } from './program.ts';
 import type { Sale } from './sales.ts';
 import { salesOf, salesOrder } from './sales.ts';
@@ -108,6 +109,23 @@ export async function* salesByDay(args: Queried, ctx: JobContext): AsyncGenerato
     },
   });
 }
+
+export interface MapItem {
+  readonly given?: unknown;
+  readonly ms?: number;
+  readonly fail?: Spec | undefined;
+  readonly give?: Spec | undefined;
+}
+
+async function runItem({ given, ms = 0, fail, give }: MapItem): Promise<unknown> {
+  if (ms > 0) await sleep(ms);
+  if (fail !== undefined) throw make(fail);
+  return give === undefined ? { given } : make(give);
+}
+
+export const mapped: Made = job({ idempotent: true, run: runItem });
+export const sharedMapped: Made = job({ idempotent: true, isolation: 'shared', run: runItem });
+export const inlineMapped: Made = job({ idempotent: true, isolation: 'inline', run: runItem });
 
 interface Inside {
   readonly refs: readonly ObjectRef[];

@@ -1,6 +1,7 @@
 import type { ObjectRef } from '@muster/store';
 import { isObjectRef } from '@muster/store';
 import type { Action, Ask, Follow, Keep, Measure, Program, Query, Shelve, Talk } from './program.ts';
+import { mapItems } from './map-items.ts';
 import { read } from './read.ts';
 import { textOfError } from './outcome.ts';
 import type { Scene } from './scene.ts';
@@ -27,6 +28,8 @@ async function performOne(action: Action, scene: Scene): Promise<string[]> {
       return [await scene.patience.settle(() => measure(action, scene.world))];
     case 'query':
       return [await scene.patience.settle(() => querySales(action, scene.world))];
+    case 'map':
+      return mapItems(action, scene);
     case 'talk':
       return talk(action, scene);
     case 'keep':

@@ -126,6 +126,24 @@ export class PlainWorld implements World {
     return (await this.unordered(name, args, options).toArray()).reduce(reduce, initial);
   }
 
+  /** Maps one item after the other. */
+  async *map(
+    name: string,
+    items: Iterable<unknown> | AsyncIterable<unknown>,
+    { partial }: PlainOptions = {},
+  ): AsyncGenerator<unknown> {
+    let index = 0;
+    for await (const item of items) {
+      const outcome: Outcome = await this.call(name, item).then(
+        (value) => ({ value }),
+        (error: Error) => ({ error: Object.assign(error, { index }) }),
+      );
+      if (partial !== true && outcome.error !== undefined) throw outcome.error;
+      yield partial === true ? { index, item, ...outcome } : outcome.value;
+      index += 1;
+    }
+  }
+
   actor(kind: string, key: string): Talker {
     const name = `${kind}/${key}`;
     const talker = this.#actors.get(name) ?? new PlainActor(this.#jobs[kind] as Actor, key);

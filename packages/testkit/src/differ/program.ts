@@ -91,6 +91,34 @@ export interface Query {
   readonly least?: number;
 }
 
+/** Runs a job for each item. An item has a `value`, or else the row of a database with the number `sale`. */
+export interface MapOver {
+  readonly do: 'map';
+  readonly job: 'mapped' | 'sharedMapped' | 'inlineMapped';
+  readonly items: readonly {
+    readonly sale: number;
+    readonly value?: Spec;
+    /** What the job waits, throws, or returns instead. */
+    readonly ms?: number;
+    readonly fail?: Spec;
+    readonly give?: Spec;
+  }[];
+  /** `reusing` yields one object again and again. */
+  readonly source: 'plain' | 'reusing' | 'slow' | 'stream';
+  /** The source throws after its last item. */
+  readonly breaks?: boolean;
+  readonly options: {
+    readonly concurrency?: number;
+    readonly batch?: number;
+    readonly buffer?: number;
+    readonly ordered?: boolean;
+    readonly partial?: boolean;
+    readonly retry?: { readonly job_failed: number };
+  };
+  /** Leaves the loop after this number of results. */
+  readonly leave?: number;
+}
+
 /** A message to an actor. The answer depends on all earlier messages. */
 export type Message =
   | { readonly say: 'add'; readonly value: Spec }
@@ -140,6 +168,7 @@ export type Action =
   | Read
   | Measure
   | Query
+  | MapOver
   | Talk
   | Keep
   | Shelve

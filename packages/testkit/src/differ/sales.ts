@@ -19,7 +19,7 @@ const textOfCents = (cents: bigint): string => `${cents / 100n}.${String(cents %
 const centsOf = (price: string): bigint => BigInt(price.replace('.', ''));
 const compare = (a: bigint | number, b: bigint | number): number => Number(a > b) - Number(a < b);
 
-export function salesOf({ rows }: Query): Sale[] {
+export function salesOf({ rows }: Pick<Query, 'rows'>): Sale[] {
   return rows.map((n, at) => ({
     id: String(large + BigInt(at)),
     day: new Date((n % 3) * 86_400_000),

@@ -26,4 +26,4 @@ export const shards: ShardMap = {
 };
 
 /** Actions that only need jobs. */
-export const jobActions: readonly Action['do'][] = ['ask', 'read', 'measure', 'query'];
+export const jobActions: readonly Action['do'][] = ['ask', 'read', 'measure', 'query', 'map'];

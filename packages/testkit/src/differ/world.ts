@@ -15,6 +15,7 @@ export interface World {
   cover(job: string, args: unknown, options: object): Rows;
   reduce(job: string, args: unknown, options: object): Promise<unknown>;
   groups(job: string, args: unknown, options: object): Pick<Rows, 'toArray'>;
+  map(job: string, items: Iterable<unknown> | AsyncIterable<unknown>, options: object): AsyncIterable<unknown>;
   actor(kind: string, key: string): Talker;
 }
 

@@ -203,14 +203,14 @@ export abstract class RunningTask implements HostedTask {
 
   #sendResult(type: 'reply' | 'last', value: unknown): void {
     try {
-      const { keys, value: packed } = this.#pack(value);
+      const { keys, value: packed } = this.pack(value);
       this.finish({ type, task: this.id, keys, value: packed });
     } catch (error) {
       this.fail(notSerializable(error));
     }
   }
 
-  #pack(value: unknown): Packed {
+  protected pack(value: unknown): Packed {
     const { codec } = this.host;
     const plain = codec.packPlain(value);
     if (plain !== undefined) return { keys: none, value: plain };
@@ -230,7 +230,7 @@ export abstract class RunningTask implements HostedTask {
   /** The packed value if it is small enough, or has objects that no stored value can have. A value too large for any message may still fit into the store. */
   #packed(value: unknown, most: number): Packed | undefined {
     try {
-      const packed = this.#pack(value);
+      const packed = this.pack(value);
       return packed.value.length <= most || escortOf(packed) !== undefined ? packed : undefined;
     } catch {
       return undefined; // The store reports the error, if any.

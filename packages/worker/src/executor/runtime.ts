@@ -1,5 +1,5 @@
 import type { Clock } from '@muster/rexi';
-import { SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
+import { isBatchPart, SerialMap, ValueCodec, valueLimits } from '@muster/rexi';
 import { holdingHook, lazy, onGivenAway, Store, storeCodec, swapRefs } from '@muster/store';
 import type { LoadedJob } from '../job/load.ts';
 import { lackedValues } from '../job/load.ts';
@@ -9,6 +9,7 @@ import { ActorTask } from './actor-task.ts';
 import { agentConnector } from './agent-connector.ts';
 import type { Holder, Owner } from './job-contexts.ts';
 import { JobContexts, noJob } from './job-contexts.ts';
+import { BatchTask } from './batch-task.ts';
 import type { Blame } from './blame.ts';
 import { blaming } from './blame.ts';
 import type { Crowd } from './busy-signs.ts';
@@ -346,8 +347,21 @@ export class Runtime implements Host, Tenants, Crowd {
     } catch (error) {
       return this.#refuse(message, failure('protocol_error', `The arguments cannot be decoded: ${String(error)}`));
     }
-    if (job.schema === undefined) this.#take({ host: this, message, job, args, part });
+    if (isBatchPart(message.shard) && !job.stream && job.message === undefined)
+      this.#startBatch({ host: this, message, job, args });
+    else if (job.schema === undefined) this.#take({ host: this, message, job, args, part });
     else void this.#check({ host: this, message, job, args, part });
+  }
+
+  #startBatch(order: RunOptions): void {
+    const { message, job } = order;
+    const task = new BatchTask(order, (packed) => {
+      const item = this.plainCodec.unpack(packed);
+      const value = job.refs === 'lazy' ? this.#withPlaceholders(message, item) : item;
+      return job.schema === undefined ? { value } : this.#validated(job, value);
+    });
+    this.#tasks.set(task.id, task);
+    this.#begin(task);
   }
 
   /** Replaces references by placeholders. If the job has its own executor, they block on first use. */

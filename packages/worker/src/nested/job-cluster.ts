@@ -1,7 +1,19 @@
 import type { Queue, QueueHandleOptions } from '@muster/queue/client';
 import { Queues } from '@muster/queue/client';
 import type { Caller, ChildVerb } from '@muster/rexi';
-import { ClusterError, isObject, onAbort, systemClock, systemEntropy, verbsOf } from '@muster/rexi';
+import {
+  checkOptions,
+  ClusterError,
+  isObject,
+  mapRules,
+  MapStream,
+  noticesOf,
+  onAbort,
+  systemClock,
+  systemEntropy,
+  verbsOf,
+} from '@muster/rexi';
+import { repeatable } from '@muster/store';
 import type { ChildPort, Options, ChildTarget } from './child-call.ts';
 import { ChildCall } from './child-call.ts';
 import { ChildRows, ChildStream } from './child-rows.ts';
@@ -16,6 +28,9 @@ interface ActorHandle {
 }
 
 const noop = (): void => undefined;
+
+/** A job does not know the size of its cluster. */
+const mapConcurrency = 16;
 
 type Fold = (result: unknown, row: unknown) => unknown;
 
@@ -95,6 +110,22 @@ export class JobCluster implements Caller {
   /** Earlier coordinators refuse an unknown option, but end the session for an unknown verb. */
   groups(job: string, args?: unknown, options: Options = {}): ChildStream {
     return this.#rows({ verb: 'scatter', job }, args, isObject(options) ? { ...options, groups: true } : options);
+  }
+
+  /** Each item is a request of its own, also with `batch`. */
+  map(job: string, items: unknown, options: Options = {}): MapStream<unknown> {
+    if (!isObject(options)) throw new ClusterError('bad_options', 'The options of map must be an object.', { job });
+    const isOwn = ([name]: readonly [string, unknown]): boolean => Object.hasOwn(mapRules, name);
+    checkOptions(Object.fromEntries(Object.entries(options).filter(isOwn)), mapRules, { of: 'map', context: { job } });
+    const ofCalls = Object.fromEntries(Object.entries(options).filter((option) => !isOwn(option)));
+    return new MapStream(job, items, options, {
+      clock: systemClock,
+      concurrency: () => mapConcurrency,
+      call: async (item, index, signal, retry) =>
+        this.call(job, item, { ...ofCalls, ...noticesOf(ofCalls, index), signal, retry }),
+      pack: (item) => repeatable(() => this.#port.argsCodec.pack(item, 'args')),
+      unpack: (item) => this.#port.argsCodec.unpack(item),
+    });
   }
 
   /** The actor with this kind and key, on any node. */

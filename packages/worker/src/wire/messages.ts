@@ -17,7 +17,7 @@ import type { Notice } from './notice.ts';
  * and never changes its meaning.
  */
 const capabilities: Readonly<
-  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray', string>
+  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray' | 'batches', string>
 > = {
   heard: 'The executor answers an abort with `heard` if the task has not ended at once.',
   counts:
@@ -28,6 +28,7 @@ const capabilities: Readonly<
   'idempotency-keys':
     'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
+  batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
 };
 
 export type Capability = keyof typeof capabilities;

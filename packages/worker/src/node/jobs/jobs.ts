@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
 import type { Cast, CastArgs, Clock, Constants, Last, Message, Reply } from '@muster/rexi';
-import { ClusterError, isQueuedPart, ValueCodec } from '@muster/rexi';
+import { ClusterError, isBatchPart, isQueuedPart, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import type { Turn } from '../../actor/live-actor.ts';
@@ -208,7 +208,7 @@ export class Jobs {
     if (job.state !== 'placing') return this.executors.release(executor);
     // The executor may have been killed for another job in the meantime.
     if (executor.ending) return this.#acquire(job);
-    const refusal = this.admission.recheck(job);
+    const refusal = this.admission.recheck(job) ?? refusalOfBatch(job, executor);
     if (refusal === undefined) return this.#run(job, executor);
     this.executors.release(executor);
     throw refusal;
@@ -345,4 +345,10 @@ export class Jobs {
     this.limiter.over(job);
     releaseSlot(job);
   }
+}
+
+function refusalOfBatch({ task }: Job, executor: Executor): ClusterError | undefined {
+  if (!isBatchPart(task.shard) || executor.understands?.('batches') !== false) return undefined;
+  const text = 'The executors of the node run an older version without batches; install the version of the node.';
+  return new ClusterError('version_mismatch', text);
 }

@@ -1,0 +1,82 @@
+import { ClusterError } from '@muster/base';
+import type { BatchReply, MapPort, Settled } from '@muster/rexi';
+import { batchPart, MapStream, noticesOf } from '@muster/rexi';
+import { repeatable } from '@muster/store';
+import { checkRequest } from '../contract/check-options.ts';
+import type { MapOptions, RetryPolicy } from '../contract/options.ts';
+import type { Coordinator } from '../hub/coordinator.ts';
+import { asClusterError, exitError } from '../request/exit-error.ts';
+import { callAt } from './call.ts';
+
+// `Mapping` of rexi decides what is called when. Here, its items and batches become calls.
+
+/** The default of `concurrency`. A node's processes stay busy if a few calls wait for each. */
+const callsPerNode = 16;
+const maxCalls = 1_024;
+
+/** Runs a job for each item. @throws ClusterError `bad_options` */
+export function mapItems(
+  coordinator: Coordinator,
+  job: string,
+  items: unknown,
+  options: MapOptions,
+): MapStream<unknown> {
+  checkRequest('map', job, options);
+  const { retry: _, ...ofCalls } = options;
+  const hasListeners = (options.onProgress ?? options.onLog) !== undefined;
+  const call = (
+    args: unknown,
+    index: number,
+    signal: AbortSignal,
+    retry?: RetryPolicy,
+    value?: Uint8Array,
+  ): Promise<unknown> => {
+    try {
+      const part = coordinator.placement.single(options);
+      const given = { ...ofCalls, ...(hasListeners && noticesOf(options, index)), signal, ...(retry && { retry }) };
+      return callAt(coordinator, job, args, given, { parts: [value === undefined ? part : { ...part, value }] });
+    } catch (error) {
+      return Promise.reject(asClusterError(error, job));
+    }
+  };
+  const port: MapPort = {
+    clock: coordinator.current().clock,
+    concurrency: () => {
+      const nodes = options.node === undefined ? (coordinator.incarnation?.nodes.length ?? 1) : 1;
+      return Math.min(maxCalls, callsPerNode * Math.max(1, nodes));
+    },
+    call,
+    async batch(all, index, signal, retry) {
+      const reply = await call(all, index, signal, retry, batchPart);
+      return outcomesOf(coordinator, { job, trace: options.trace }, reply, all.length);
+    },
+    pack: (item) => repeatable(() => coordinator.codec.pack(item, 'args')),
+    unpack: (item) => coordinator.codec.unpack(item),
+    hold: () => coordinator.hold(),
+    release: coordinator.unread.release,
+  };
+  return new MapStream(job, items, options, port);
+}
+
+/** @throws ClusterError `protocol_error`: the node has not checked what is inside the reply */
+function outcomesOf(
+  { codec }: Coordinator,
+  about: Pick<ClusterError, 'job' | 'trace'>,
+  reply: unknown,
+  items: number,
+): Settled[] {
+  try {
+    if (!Array.isArray(reply) || reply.length === 0 || reply.length > items)
+      throw new Error('it is no list of outcomes');
+    return (reply as BatchReply).map((one) =>
+      one instanceof Uint8Array
+        ? { value: codec.unpack(one) }
+        : { error: exitError(one, { ...about, node: one.node, ref: one.ref }, { codec, known: [] }) },
+    );
+  } catch (cause) {
+    throw new ClusterError('protocol_error', `The reply to a batch cannot be read: ${String(cause)}`, {
+      ...about,
+      cause,
+    });
+  }
+}

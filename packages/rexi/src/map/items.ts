@@ -1,0 +1,78 @@
+import { ClusterError, shown } from '@muster/base';
+
+type Step = IteratorResult<unknown>;
+
+/** What a source may have besides its iterator. */
+interface Source extends Partial<Iterable<unknown>>, Partial<AsyncIterable<unknown>> {
+  /** A stream of Node. */
+  readonly destroy?: unknown;
+  readonly pipe?: unknown;
+  /** A stream of the web. */
+  readonly getReader?: () => ReadableStreamDefaultReader<unknown>;
+}
+
+const nothing = (): void => undefined;
+
+/** Reads the items of a map like `for await`, but without a promise for an item that is there. */
+export class Items {
+  readonly #source: Source;
+  #iterator: Iterator<unknown> | AsyncIterator<unknown> | undefined;
+  #state: 'idle' | 'waiting' | 'over' = 'idle';
+
+  /** @throws ClusterError `bad_options` */
+  constructor(job: string, items: unknown) {
+    const source = (this.#source = Object(items) as Source);
+    if (typeof items === 'string' || typeof (source[Symbol.asyncIterator] ?? source[Symbol.iterator]) !== 'function') {
+      const text = `The items of map must be a list, a stream or another iterable object; got ${shown(items)}.`;
+      throw new ClusterError('bad_options', text, { job });
+    }
+  }
+
+  /** Must not be called while it waits. @throws what the source throws, or rejects with it */
+  next(): Step | Promise<Step> {
+    const step = (this.#iterator ??= iteratorOf(this.#source)).next();
+    if (this.#source[Symbol.asyncIterator] !== undefined) return this.#await(step);
+    const { done, value } = step as Step;
+    if (done === true) this.#state = 'over';
+    else if (value instanceof Promise) return this.#await(value.then((item: unknown) => ({ value: item })));
+    return step as Step;
+  }
+
+  /**
+   * Closes the source, once. An iterator that is asked for an item hears of this only after that, maybe never. So then nobody waits
+   * for it, and streams are ended directly.
+   */
+  async close(): Promise<void> {
+    const state = this.#state;
+    if (state === 'over') return;
+    this.#state = 'over';
+    const source = this.#source;
+    if (typeof source.destroy === 'function' && typeof source.pipe === 'function') source.destroy();
+    // Later, because the source itself may have ended the map, and a running generator cannot be closed.
+    const closed = Promise.resolve()
+      .then(() => (this.#iterator ?? iteratorOf(source)).return?.())
+      .catch(nothing);
+    if (state === 'idle') await closed;
+  }
+
+  async #await(coming: Step | Promise<Step>): Promise<Step> {
+    this.#state = 'waiting';
+    try {
+      const step = await coming;
+      if (step.done === true) this.#state = 'over';
+      return step;
+    } finally {
+      if (this.#state === 'waiting') this.#state = 'idle';
+    }
+  }
+}
+
+function iteratorOf(source: Source): Iterator<unknown> | AsyncIterator<unknown> {
+  if (typeof source.getReader !== 'function')
+    return source[Symbol.asyncIterator]?.() ?? (source as Iterable<unknown>)[Symbol.iterator]();
+  const reader = source.getReader();
+  return {
+    next: async () => (await reader.read()) as Step,
+    return: async () => ({ done: true, value: await reader.cancel() }),
+  };
+}

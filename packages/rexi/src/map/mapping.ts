@@ -1,0 +1,328 @@
+import type { Clock, ErrorCode } from '@muster/base';
+import { backoffDelay, ClusterError, JobError, onAbort } from '@muster/base';
+import type { RowSource } from '../row-reader.ts';
+import { Items } from './items.ts';
+import { Line } from './line.ts';
+import type { MapManner } from './map-options.ts';
+import type { Retries } from './retries.ts';
+import { retriesOf } from './retries.ts';
+
+// A map from top to bottom:
+//
+//   pull      the reader is done with its results, and wants more
+//   #advance  after every event: starts calls while there are places, takes items while there is room, and wakes the reader
+//   #add      puts an item into the open batch, or makes it a call of its own
+//   #start    makes the call. It replaces lost nodes by itself
+//   #settle   puts the outcome of an item in line, or queues it again after a pause
+//
+// What is left of a batch goes back to the front of the queue: items that have not run together, and others one by one.
+
+/** The value of an item, or why it has none. */
+export type Settled = { readonly value: unknown; readonly error?: undefined } | { readonly error: ClusterError };
+
+/** What a map needs of a cluster. `index`: of the first item, for progress. Calls reject with a `ClusterError`, and never throw. */
+export interface MapPort {
+  readonly clock: Clock;
+  /** The default, which may change. */
+  concurrency(): number;
+  call(item: unknown, index: number, signal: AbortSignal, retry: Retries | undefined): Promise<unknown>;
+  /** Returns the outcomes of the first items, at least one. Absent: each item travels alone. */
+  readonly batch?: (
+    items: readonly Uint8Array[],
+    index: number,
+    signal: AbortSignal,
+    retry: Retries,
+  ) => Promise<readonly Settled[]>;
+  /** Undefined: this item must travel alone, and only once. */
+  pack(item: unknown): Uint8Array | undefined;
+  unpack(packed: Uint8Array): unknown;
+  /** Keeps the process alive until the returned function is called. */
+  hold?(): () => void;
+  /** Nobody will read these results. */
+  release?(rows: readonly unknown[]): void;
+}
+
+/** The options that a map reads itself. */
+export type MappingOptions = MapManner & { readonly signal?: AbortSignal; readonly retry?: Retries };
+
+/** What a map has done so far. */
+export interface MapStats {
+  /** Items that were taken from the source. */
+  readonly taken: number;
+  /** Items that have a value, and items that have failed for good. */
+  readonly done: number;
+  readonly failed: number;
+  /** Items that were sent again one by one, because their batch has failed as a whole. */
+  readonly repeated: number;
+}
+
+interface Entry {
+  readonly index: number;
+  readonly item: unknown;
+  /** A copy from when it was taken, since a source may use its objects again. Only for batches and retries. */
+  readonly packed: Uint8Array | undefined;
+  /** How often its job has thrown. */
+  readonly failures: number;
+}
+
+/** A batch with so many bytes is full. */
+const batchBytes = 2 ** 20;
+
+const pauses = { first: 50, max: 500 };
+
+/** No later item would fare better, so these errors end a map also with `partial`. */
+const fatal: ReadonlySet<ErrorCode> = new Set(['closed', 'cancelled', 'bad_options', 'unknown_job']);
+
+/** Runs a job for each item of a source. It begins when it is first read. */
+export class Mapping<Result> implements RowSource<Result> {
+  readonly job: string;
+  /** Resolves when the source is closed, as far as one can wait for that. */
+  closed: Promise<void> | undefined;
+  readonly #items: Items;
+  readonly #options: MappingOptions;
+  readonly #port: MapPort;
+  readonly #retries: ReturnType<typeof retriesOf>;
+  readonly #line: Line<unknown>;
+  readonly #stop: AbortController = new AbortController();
+  readonly #counts = { done: 0, failed: 0, repeated: 0 };
+  /** `draining`: it takes no more items. `over`: nothing runs, and only ready results are left. */
+  #state: 'new' | 'taking' | 'draining' | 'over' = 'new';
+  /** What is thrown after the last result. */
+  #failure: { readonly error: unknown } | undefined;
+  #batch: number;
+  #open: Entry[] = [];
+  #openBytes = 0;
+  #stopWaiting: (() => void) | undefined;
+  /** Calls that wait for a place. */
+  readonly #queue: (readonly Entry[])[] = [];
+  #running = 0;
+  /** Whether it waits for the source. */
+  #isAsking = false;
+  #wake: (() => void) | undefined;
+  #unlisten: (() => void) | undefined;
+
+  /** The options must be valid. @throws ClusterError `bad_options` if the items are not iterable */
+  constructor(job: string, items: unknown, options: MappingOptions, port: MapPort) {
+    this.job = job;
+    this.#items = new Items(job, items);
+    this.#options = options;
+    this.#port = port;
+    this.#line = new Line(options.ordered !== false);
+    this.#batch = port.batch === undefined ? 1 : (options.batch ?? 1);
+    this.#retries = retriesOf(options.retry);
+  }
+
+  get stats(): MapStats {
+    return { taken: this.#line.taken, ...this.#counts };
+  }
+
+  async pull(): Promise<readonly Result[] | undefined> {
+    const line = this.#line;
+    if (this.#state === 'new') this.#begin();
+    line.release();
+    this.#advance();
+    if (!line.hasReady && this.#state !== 'over') await new Promise<void>((resolve) => (this.#wake = resolve));
+    // Results count as held until the next pull. If the reader had all, nothing would run while it works.
+    if (line.hasReady) return line.take(Math.ceil(this.#room() / 4)) as Result[];
+    await this.closed;
+    const failure = this.#failure;
+    this.end();
+    if (failure !== undefined) throw failure.error;
+    return undefined;
+  }
+
+  end(unread: readonly unknown[] = []): void {
+    this.#unlisten?.();
+    this.#port.release?.([...unread, ...this.#line.take(Infinity)]);
+    this.#finish(undefined);
+  }
+
+  #begin(): void {
+    this.#state = 'taking';
+    const { signal } = this.#options;
+    if (signal === undefined) return;
+    const cancel = (): void => {
+      this.end();
+      const error = new ClusterError('cancelled', 'The caller cancelled.', { job: this.job, cause: signal.reason });
+      this.#failure = { error };
+    };
+    if (signal.aborted) cancel();
+    else this.#unlisten = onAbort(signal, cancel);
+  }
+
+  #concurrency(): number {
+    return this.#options.concurrency ?? this.#port.concurrency();
+  }
+
+  /** The most items that it may hold. */
+  #room(): number {
+    const busy = this.#concurrency() * this.#batch;
+    return busy + (this.#options.buffer ?? 3 * busy);
+  }
+
+  #advance(): void {
+    const [line, concurrency, room] = [this.#line, this.#concurrency(), this.#room()];
+    while (this.#state !== 'over' && this.#running < concurrency) {
+      const entries = this.#queue.shift();
+      if (entries !== undefined) this.#start(entries);
+      else if (this.#state === 'taking' && line.held < room && !this.#isAsking) this.#take();
+      else break;
+    }
+    if (this.#open.length > 0)
+      this.#stopWaiting ??= this.#after(this.#options.batchWait ?? 10, () => this.#closeBatch());
+    if (this.#state === 'draining' && line.isComplete) this.#finish(this.#failure);
+    if (line.hasReady) this.#wakeReader();
+  }
+
+  #take(): void {
+    try {
+      const step = this.#items.next();
+      if (!(step instanceof Promise)) return this.#add(step);
+      void this.#await(step);
+    } catch (error) {
+      this.#drain({ error });
+    }
+  }
+
+  async #await(step: Promise<IteratorResult<unknown>>): Promise<void> {
+    this.#isAsking = true;
+    try {
+      this.#add(await step);
+    } catch (error) {
+      this.#drain({ error });
+    }
+    this.#isAsking = false;
+    this.#advance();
+  }
+
+  #add({ done, value: item }: IteratorResult<unknown>): void {
+    if (this.#state !== 'taking') return;
+    if (done === true) return this.#drain(undefined);
+    const packed = this.#batch > 1 || this.#retries.thrown > 0 ? this.#port.pack(item) : undefined;
+    const entry = { index: this.#line.taken, item, packed, failures: 0 };
+    this.#line.taken += 1;
+    if (packed === undefined) return void this.#queue.push([entry]);
+    if (this.#openBytes + packed.length > batchBytes) this.#closeBatch();
+    this.#open.push(entry);
+    this.#openBytes += packed.length;
+    if (this.#open.length >= this.#batch || this.#openBytes >= batchBytes) this.#closeBatch();
+  }
+
+  #closeBatch(): void {
+    if (this.#open.length > 0) this.#queue.push(this.#open);
+    this.#open = [];
+    this.#openBytes = 0;
+    this.#stopWaiting?.();
+    this.#stopWaiting = undefined;
+  }
+
+  #start(entries: readonly Entry[]): void {
+    const [first] = entries;
+    if (first === undefined || first.index > this.#line.endsAt) return;
+    const port = this.#port;
+    const { signal } = this.#stop;
+    const { index, item, packed } = first;
+    this.#running += 1;
+    if (entries.length > 1 && port.batch !== undefined) {
+      const items = entries.map((entry) => entry.packed as Uint8Array);
+      return void port.batch(items, index, signal, this.#retries.ofBatch).then(
+        (outcomes) => (this.#answered(entries, outcomes), this.#ended()),
+        (error: ClusterError) => (this.#split(entries, error), this.#ended()),
+      );
+    }
+    port.call(packed === undefined ? item : port.unpack(packed), index, signal, this.#retries.ofCall).then(
+      (value) => (this.#settle(first, { value }), this.#ended()),
+      (error: ClusterError) => (this.#settle(first, { error }), this.#ended()),
+    );
+  }
+
+  #ended(): void {
+    this.#running -= 1;
+    this.#advance();
+  }
+
+  #answered(entries: readonly Entry[], outcomes: readonly Settled[]): void {
+    for (const [at, outcome] of outcomes.entries()) this.#settle(entries[at] as Entry, outcome);
+    if (outcomes.length < entries.length) this.#queue.unshift(entries.slice(outcomes.length));
+  }
+
+  /** A batch has failed as a whole, and nobody knows which of its items is to blame. */
+  #split(entries: readonly Entry[], error: ClusterError): void {
+    if (this.#state === 'over') return;
+    if (fatal.has(error.code) || this.#options.retry?.[error.code] === 0) {
+      for (const entry of entries) this.#settle(entry, { error });
+      return;
+    }
+    if (error.code === 'version_mismatch') this.#batch = 1;
+    else this.#counts.repeated += entries.length;
+    this.#queue.unshift(...entries.map((entry) => [entry]));
+  }
+
+  #settle(entry: Entry, outcome: Settled): void {
+    const { index, item, packed, failures } = entry;
+    const isPartial = this.#options.partial === true;
+    if (outcome.error === undefined) {
+      const { value } = outcome;
+      if (this.#state === 'over') return this.#port.release?.([value]);
+      this.#counts.done += 1;
+      return this.#line.add(index, isPartial ? { index, item, value } : value);
+    }
+    if (this.#state === 'over') return;
+    if (outcome.error.code === 'job_failed' && failures < this.#retries.thrown && packed !== undefined) {
+      const again = (): void => void this.#queue.unshift([{ ...entry, failures: failures + 1 }]);
+      return void this.#after(backoffDelay(pauses, failures), again);
+    }
+    this.#counts.failed += 1;
+    const error = errorOfItem(outcome.error, index, item);
+    if (fatal.has(error.code)) return this.#finish({ error });
+    if (isPartial) return this.#line.add(index, { index, item, error });
+    if (index > this.#line.endsAt) return;
+    this.#line.endsAt = index;
+    this.#drain(undefined);
+    this.#failure = { error };
+  }
+
+  /** It takes no more items. Those that it has are done first. */
+  #drain(failure: { readonly error: unknown } | undefined): void {
+    if (this.#state !== 'taking') return;
+    this.#state = 'draining';
+    this.#failure = failure;
+    this.#closeBatch();
+  }
+
+  #finish(failure: { readonly error: unknown } | undefined): void {
+    this.#failure = failure;
+    if (this.#state === 'over') return;
+    this.#state = 'over';
+    this.#closeBatch();
+    this.#queue.length = 0;
+    this.#stop.abort();
+    this.#port.release?.(this.#line.dropEarly());
+    this.closed = this.#items.close();
+    this.#wakeReader();
+  }
+
+  /** Returns a function that cancels it, as the end of the map does. Meanwhile, no call may be there to keep the process alive. */
+  #after(ms: number, run: () => void): () => void {
+    const release = this.#port.hold?.();
+    const timer = this.#port.clock.after(ms, () => (cancel(), run(), this.#advance()));
+    const cancel = (): void => (timer.cancel(), unlisten(), release?.());
+    const unlisten = onAbort(this.#stop.signal, cancel);
+    return cancel;
+  }
+
+  #wakeReader(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+}
+
+/** The same error, which also says what it is about. */
+function errorOfItem(error: ClusterError, index: number, item: unknown): ClusterError {
+  const { code, job, node, ref, detail, trace, retryAfter, cause } = error;
+  const known = { job, node, ref, detail, trace, retryAfter, cause };
+  const text = `Item ${index}: ${error.text}`;
+  const told = code === 'job_failed' ? new JobError(text, known) : new ClusterError(code, text, known);
+  // Not enumerable: an item may be large or secret, and errors are logged.
+  return Object.defineProperties(told, { index: { value: index, enumerable: true }, item: { value: item } });
+}

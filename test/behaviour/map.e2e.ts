@@ -1,0 +1,140 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Cluster } from '@muster/coordinator';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
+import { until } from '../harness/wait.ts';
+
+const lab = new Lab({ spares: 0 });
+const jobs = fileURLToPath(new URL('../fixtures/jobs/map.mjs', import.meta.url));
+let nodes: Awaited<ReturnType<Lab['nodes']>>;
+let cluster: Cluster;
+
+beforeAll(async () => {
+  nodes = await lab.nodes(['a', 'b'], { jobs, args: ['--executors', '1'] });
+  cluster = await lab.cluster(nodes.map(({ address }) => address));
+});
+afterAll(() => lab.close());
+
+interface Done {
+  readonly n: number;
+  readonly ref: string;
+}
+
+const numbers = (length: number): number[] => Array.from({ length }, (_, n) => n);
+const itemsOf = (length: number, more: object = {}): object[] => numbers(length).map((n) => ({ n, ...more }));
+const runsIn = (notes: string): string => readFileSync(notes, 'utf8').trim().split('\n').toSorted().join(' ');
+const jobsAt = async (node: string): Promise<number> =>
+  ((await cluster.request(node, 'stats')) as { jobs: number }).jobs;
+
+describe.each([1, 10])('a map in batches of %i', (batch) => {
+  it('returns the values in order, as they were when the job returned them', async () => {
+    const all = await cluster.map<Done>('work', itemsOf(100), { batch }).toArray();
+    expect(all.map(({ n }) => n)).toEqual(numbers(100));
+    expect(new Set(all.map(({ ref }) => ref)).size).toBeLessThan(batch === 1 ? 101 : 50);
+  });
+
+  it('retries only the item that has failed, and names the one that fails for good', async () => {
+    const notes = join(lab.dir, `retries-${batch}`);
+    const items = [{ n: 0 }, { n: 1, fails: 1 }, { n: 2, fails: 9 }, { n: 3, odd: true }, { n: 4, odd: itemsOf }];
+    const options = { batch, partial: true, retry: { job_failed: 1 } } as const;
+    expect(
+      await cluster
+        .map(
+          'work',
+          items.map((item) => ({ ...item, notes })),
+          options,
+        )
+        .toArray(),
+    ).toMatchObject([
+      { value: { n: 0 } },
+      { value: { n: 1 } },
+      { error: { name: 'JobError', index: 2, job: 'work', node: expect.any(String), cause: { message: 'bad 2' } } },
+      { error: { code: 'not_serializable', index: 3 } },
+      { error: { code: 'not_serializable', index: 4 } },
+    ]);
+    expect(runsIn(notes)).toBe('0 1 1 2 2 3');
+  });
+
+  it('refuses to retry a job that is not idempotent', async () => {
+    const all = cluster.map('once', itemsOf(3), { batch, partial: true, retry: { job_failed: 1 } }).toArray();
+    await expect(all).rejects.toThrow('not declared idempotent');
+  });
+
+  it('checks each item with the schema of the job', async () => {
+    const outcomes = await cluster.map('checked', [1, 'x', 3], { batch, partial: true }).toArray();
+    expect(outcomes.map(({ value, error }) => value ?? error?.code)).toEqual([2, 'invalid_args', 4]);
+  });
+
+  it('passes references in both directions', async () => {
+    const refs = await cluster.map('put', [5, 6], { batch }).toArray();
+    expect(
+      await cluster
+        .map(
+          'fetched',
+          refs.map((value) => ({ value })),
+          { batch },
+        )
+        .toArray(),
+    ).toEqual([5, 6]);
+  });
+
+  it('leaves no job running after a break', async () => {
+    const items = [...itemsOf(batch), ...itemsOf(30, { ms: 600_000 })];
+    for await (const _ of cluster.map('work', items, { batch })) break;
+    await until('no job is left', async () => (await jobsAt('a')) + (await jobsAt('b')) === 0);
+    expect(cluster.load.running).toBe(0);
+  });
+});
+
+describe('a map', () => {
+  it('returns results of a batch that no message could hold together, and runs each item once', async () => {
+    const notes = join(lab.dir, 'large');
+    const all = await cluster.map<Buffer>('work', itemsOf(3, { notes, bytes: 6e6 }), { batch: 3 }).toArray();
+    expect([all.map((bytes) => bytes.at(-1)), runsIn(notes)]).toEqual([[0, 1, 2], '0 1 2']);
+  });
+
+  it('fails only the item that crashes the process of its batch', async () => {
+    const results = cluster.map('work', [{ n: 0 }, { n: 1, crash: true }], { batch: 2, partial: true, node: 'a' });
+    expect(await results.toArray()).toMatchObject([{ value: { n: 0 } }, { error: { code: 'executor_lost' } }]);
+    expect(results.stats.repeated).toBe(2);
+  });
+
+  it('reports progress with the index of the item', async () => {
+    const seen: unknown[] = [];
+    await cluster.map('reports', ['x', 'y'], { onProgress: (value, part) => (seen[part as number] = value) }).toArray();
+    expect(seen).toEqual(['x', 'y']);
+  });
+
+  it('works in a job', async () => {
+    expect(await cluster.call('parent', [1, 'x', 3])).toEqual([2, 'invalid_args 1', 4]);
+  });
+
+  it('names a wrong option at once', () => {
+    expect(() => cluster.map('work', [], { concurrency: 0 })).toThrow('concurrency must be');
+  });
+
+  const [release = ''] = released;
+  it.skipIf(lacksRelease(release))(
+    `sends single items to a node of ${release}`,
+    async () => {
+      const plain = join(lab.dir, 'plain.mjs');
+      writeFileSync(plain, 'export const double = async (n) => 2 * n;');
+      const { worker: command } = await releasedBuild(release);
+      const old = await lab.cluster([(await lab.node('old', { jobs: plain, command })).address]);
+      const results = old.map('double', numbers(9), { batch: 2, concurrency: 2 });
+      expect([await results.toArray(), results.stats.repeated]).toEqual([numbers(9).map((n) => 2 * n), 0]);
+    },
+    180_000,
+  );
+
+  it('does the items of a lost node again', async () => {
+    const maps = [1, 5].map((batch) => cluster.map<Done>('work', itemsOf(20, { ms: 10 }), { batch }).toArray());
+    nodes[1]?.signal('SIGSTOP');
+    await until('the node has items', () => (cluster.nodes()[1]?.load ?? 0) > 0);
+    nodes[1]?.signal('SIGKILL');
+    for (const all of await Promise.all(maps)) expect(all.map(({ n }) => n)).toEqual(numbers(20));
+  });
+});
