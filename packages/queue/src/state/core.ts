@@ -66,7 +66,8 @@ export class Core {
   /** The table has jobs in the order of their adding. Timed ones begin as delayed, and join the others where they came due. */
   #lineUpAll(now: number): void {
     const { table, lineup } = this;
-    for (const job of table.open.values()) if (isTimed(job)) this.#lineUp(job, -Infinity);
+    for (const job of table.open.values())
+      if (job.life?.run === undefined && isTimed(job)) this.#lineUp(job, -Infinity);
     for (const job of table.open.values())
       if (job.life?.run !== undefined) lineup.started(job, now);
       else if (!isTimed(job)) {
@@ -223,8 +224,9 @@ export class Core {
     const { run, failures, crashes } = lifeOf(job);
     if (run?.isCancelled === true) return 'cancelled';
     // Later jobs of its key must not pass one that was refused. Its runner rests, so it does not come back at once.
-    const keepsPlace = outcome.is === 'interrupted' || (outcome.is === 'refused' && job.key !== undefined);
-    if (keepsPlace) return Math.min(job.runAt, now);
+    // One that was only given back has no time to wait, and keeps its place without a key too.
+    const keepsPlace = outcome.is === 'refused' && (job.key !== undefined || outcome.ms === 0);
+    if (keepsPlace || outcome.is === 'interrupted') return Math.min(job.runAt, now);
     if (outcome.is === 'later' || outcome.is === 'refused') return now + outcome.ms;
     const [{ retrying }, { settings }] = [job, this];
     const { first, max = Math.max(first, hourMs) } = retrying?.backoff ?? settings.backoff;

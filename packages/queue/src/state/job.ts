@@ -29,7 +29,7 @@ export interface Life {
   failures: number;
   crashes: number;
   run: Run | undefined;
-  /** It was given its attempts again, and has not started since. */
+  /** It was given its attempts again, and none has ended since. */
   isRetried: boolean;
   finished: Finished | undefined;
   endedAt: number | undefined;

@@ -206,7 +206,6 @@ export class Table {
       const job = this.#job(id);
       const life = lifeOf(job);
       life.run = { runner, serial, fence: (this.fence += 1), isCancelled: false };
-      life.isRetried = false;
       life.attempts = [...life.attempts.slice(1 - keptAttempts), { node: lease?.node ?? '', startedAt: at }];
       lease?.jobs.set(this.fence, job);
       this.running += 1;
@@ -226,6 +225,7 @@ export class Table {
     if (outcome !== 'refused') {
       const how = outcome === 'interrupted' && next === 'cancelled' ? next : outcome;
       life.attempts.push({ node, startedAt, endedAt: at, outcome: how, error });
+      life.isRetried = false;
     }
     if (outcome === 'failed') life.failures += 1;
     if (outcome === 'crashed') life.crashes += 1;
