@@ -119,6 +119,13 @@ describe.skipIf(lacksPgBouncer())('A job that is added in a transaction, behind 
 
   const rowCount = async (): Promise<number> => (await sql(server, `select from ${schema}.inbox`)).length;
 
+  it('is unknown by an id that the encoding of the database lacks', async () => {
+    await sql(server, "create database latin encoding 'LATIN1' template template0");
+    const rig = new Rig({ url: server.url.replace(/postgres$/, 'latin'), schema: 'muster' });
+    rig.start();
+    expect(await rig.queue.get('夜@1798768800000')).toBeUndefined();
+  });
+
   it('exists if and only if that commits, although no node ran', async () => {
     const rig = await newRig();
     const transaction = await connected();

@@ -60,7 +60,8 @@ export class InboxRows {
   }
 
   async has(id: string): Promise<boolean> {
-    if (!aName.holds(id) || id.includes('\0')) return false;
+    // `add` makes ids in ASCII. Other characters may not exist in the encoding of the database.
+    if (!aName.holds(id) || /[^ -~]/.test(id)) return false;
     const text = `${reading} select from ${this.#connection.table} where id = ${textOf(id)} and queue = ${this.#name}`;
     return (await this.#connection.query({ text })).length > 0;
   }
