@@ -23,6 +23,12 @@ describe('an executor', () => {
     expect(await (await rig.run('priorities')).end()).toMatchObject({ type: 'reply', value: [getPriority(), 10] });
   });
 
+  it("does not stand back for Muster's own actors", async () => {
+    await using rig = await Rig.start();
+    const { pid } = await rig.pool.acquire('shared', 'actors uploads', { aside: true, fresh: true });
+    expect(getPriority(pid ?? -1)).toBe(getPriority());
+  });
+
   it('tells the pool which jobs there are', async () => {
     await using rig = await Rig.start();
     const undeclared = { isolation: 'shared', lane: 'default', idempotent: false, resumable: false, ranged: false };

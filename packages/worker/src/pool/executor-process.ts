@@ -30,6 +30,8 @@ export interface ExecutorProcessOptions {
   readonly clock: Clock;
   readonly treeKiller: TreeKiller;
   readonly keeper: ExecutorListener;
+  /** Lowers its priority. */
+  readonly standBack?: () => void;
 }
 
 /** After its exit, the rest of an executor's output is read for at most this time in ms, because others may hold the socket. */
@@ -85,8 +87,10 @@ export class ExecutorProcess implements PooledExecutor {
   #checksStray = false;
   /** It has sent an invalid message, so the rest is ignored. */
   #isIgnored = false;
+  /** Undefined: it does already. */
+  #standBack: (() => void) | undefined;
 
-  constructor({ id, make, spawned, clock, treeKiller, keeper }: ExecutorProcessOptions) {
+  constructor({ id, make, spawned, clock, treeKiller, keeper, standBack }: ExecutorProcessOptions) {
     this.id = id;
     this.#tree = spawned.prey;
     this.#make = make;
@@ -95,6 +99,7 @@ export class ExecutorProcess implements PooledExecutor {
     this.#clock = clock;
     this.#treeKiller = treeKiller;
     this.#keeper = keeper;
+    this.#standBack = standBack;
     const next = (flush: () => void): void => (clock.next === undefined ? clock.soon(flush) : clock.next(flush));
     // An exclusive executor only waits for this message, so it is sent before the end of the turn.
     this.#outbox = new Outbox(sinkOf(spawned.socket), (flush) =>
@@ -123,9 +128,13 @@ export class ExecutorProcess implements PooledExecutor {
     return this.#killing !== undefined;
   }
 
-  lend(isolation: Isolation): void {
+  lend(isolation: Isolation, isOwn = false): void {
     this.isolation = isolation;
     this.used = false;
+    // All nodes wait for Muster's own actors. Only root could raise a priority again, so it is not lowered before this is known.
+    if (isOwn) return;
+    this.#standBack?.();
+    this.#standBack = undefined;
   }
 
   init(message: Omit<Init, 'type' | 'understands'>): void {

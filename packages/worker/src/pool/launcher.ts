@@ -33,7 +33,7 @@ export interface LaunchOptions {
   readonly env?: readonly string[];
   /** Variables with one of these values are hidden from jobs, unless `env` names them. */
   readonly secrets?: readonly string[];
-  /** The niceness of executors in addition to that of their agent, 0 to 19, once they have loaded the jobs. Default: 10. */
+  /** The niceness of executors in addition to that of their agent, 0 to 19, once they run code of users. Default: 10. */
   readonly niceness?: number;
   /** The lease in ms. If an agent is silent for this time, the reaper ends its executors. Default: 5,000. */
   readonly lease?: number;
@@ -114,13 +114,9 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
       make,
     });
     if (id === 1) this.#options.meanwhile?.();
-    const loaded: ExecutorListener['loaded'] = (...table) => {
-      // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
-      processes.renice(spawned.prey.pid, niceness);
-      keeper.loaded(...table);
-    };
-    const { clock } = this.#around;
-    const around = { clock, treeKiller: this.#treeKiller, keeper: { ...keeper, loaded } };
+    // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
+    const standBack = (): void => processes.renice(spawned.prey.pid, niceness);
+    const around = { clock: this.#around.clock, treeKiller: this.#treeKiller, keeper, standBack };
     return new ExecutorProcess({ id, make, spawned, ...around });
   }
 

@@ -12,7 +12,8 @@ export interface PooledExecutor extends Executor {
   readonly aborted: number;
   /** Whether it has tasks, and all of them were aborted. */
   readonly leaving: boolean;
-  lend(isolation: Isolation): void;
+  /** `isOwn`: to Muster's own actors. Default: no. */
+  lend(isolation: Isolation, isOwn?: boolean): void;
   /** Asks for what it counts, from now on. Absent: it counts nothing. */
   count?(): void;
 }

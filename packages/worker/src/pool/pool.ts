@@ -288,7 +288,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   #take(slot: PoolSlot, { isolation, incarnation, parks, aside }: ExecutorRequest): Executor {
     const executor = slot.executor as PooledExecutor;
     const { state } = slot;
-    if (state.is === 'spare') executor.lend(isolation);
+    if (state.is === 'spare') executor.lend(isolation, aside);
     slot.verdict = undefined;
     if (isolation === 'exclusive') slot.state = { is: 'exclusive', parks };
     else if (state.is === 'shared') state.tasks += 1;
