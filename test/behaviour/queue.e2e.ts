@@ -68,6 +68,13 @@ describe('A queued job', { timeout: 120_000 }, () => {
     expect(await resultOf(work, 'group')).toEqual({ a: 'a', b: expect.stringContaining('not on b') as string });
   });
 
+  it('that exceeds its limit of memory has failed an attempt, and has not crashed', async () => {
+    const { id } = await work.add('hoardsOnce', undefined, { crashes: 1 });
+    expect(await work.result(id)).toBe(2);
+    const { attempts = [] } = (await work.get(id)) ?? {};
+    expect(attempts).toMatchObject([{ outcome: 'failed', error: { code: 'limit' } }, { outcome: 'completed' }]);
+  });
+
   it('runs only on a node that has it', async () => {
     const ids = await Promise.all([1, 2, 3].map(async () => (await work.add('novelty')).id));
     for (const id of ids) {

@@ -64,7 +64,7 @@ export interface QueueOptions extends Retrying {
   /**
    * Where arguments and results of more than 64 KiB are kept: a connector that all nodes reach. Default: in the queue's memory and log.
    * @example
-   * store: { kind: 's3', bucket: 'uploads', region: 'eu-central-1' }
+   * store: { kind: 's3', endpoint: 'https://s3.amazonaws.com', bucket: 'uploads', accessKeyId, secretAccessKey }
    */
   readonly store?: { readonly kind: string; readonly [option: string]: unknown } | undefined;
   /**
