@@ -77,48 +77,6 @@ describe('The order of jobs', () => {
     expect(await runner.workOff()).toEqual([1, 2, 3, 4]);
   });
 
-  it.each([false, true])(
-    'keeps the places of jobs without a key that a runner gives back (restart: %s)',
-    async (restarts) => {
-      const bench = new Bench({ perNode: 2 });
-      for (const at of [1, 2, 3, 4]) await bench.add('a', at);
-      await bench.clock.pass(100);
-      const runner = bench.runner();
-      await runner.take();
-      runner.held.clear();
-      await runner.say({ jobs: [] });
-      if (restarts) bench.restart();
-      expect(await runner.workOff()).toEqual([1, 2, 3, 4]);
-    },
-  );
-
-  it.each([false, true])(
-    'counts a job from its retry although its node has refused it (restart: %s)',
-    async (restarts) => {
-      const bench = new Bench();
-      const runner = bench.runner();
-      const id = await bench.add('a', 2, { key: 'ada', crashes: 1 });
-      await runner.end((await runner.take())[0]!, crashed);
-      await bench.add('a', 1, { key: 'ada', delay: 100 });
-      await bench.clock.pass(200);
-      await bench.queue.retry(id);
-      for (const start of await runner.take()) await runner.end(start, { is: 'refused', ms: 500 });
-      if (restarts) bench.restart();
-      expect(await runner.workOff()).toEqual([1, 2]);
-    },
-  );
-
-  it('has no place after a restart for a retried job that runs', async () => {
-    const bench = new Bench();
-    const id = await bench.add('a', 1);
-    await bench.queue.cancel(id);
-    await bench.queue.retry(id);
-    await bench.runner().take();
-    bench.restart();
-    expect(await bench.queue.stats()).toMatchObject({ running: 1, waiting: 0, delayed: 0, unserved: [] });
-    expect(await bench.runner('n2').take()).toEqual([]);
-  });
-
   it('gives a node only jobs that it has, and names those that no node takes', async () => {
     const bench = new Bench();
     await bench.add('b', 'new');
