@@ -3,7 +3,7 @@ import { startNode } from '@muster/worker';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, niceness?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
+/** @typedef {{ jobs: string, dir: string, secret: string, lane?: number, executors?: number, niceness?: number, logs?: { kind: string }, host?: string, certs?: string }} Serving */
 
 /**
  * A worker node with the jobs of `jobs/NAME.mjs`. Its executors get the flags that it was started with itself.
@@ -16,6 +16,7 @@ export async function serve({
   dir,
   secret,
   lane = 64,
+  executors,
   niceness,
   advertise,
   logs,
@@ -34,7 +35,11 @@ export async function serve({
     inline: true,
     ...(logs !== undefined && { logs }),
     lanes: { default: { concurrency: lane } },
-    pool: { execArgv: process.execArgv, ...(niceness !== undefined && { niceness }) },
+    pool: {
+      execArgv: process.execArgv,
+      ...(niceness !== undefined && { niceness }),
+      ...(executors !== undefined && { limits: { executors } }),
+    },
   });
   return { ready: node.address, close: () => node.close() };
 }

@@ -6,12 +6,13 @@ import { startMuster } from '../../muster/cluster.mjs';
 
 /** One node beside one pool, each with a process for each processor. @param {{ rounds: number, quick: boolean }} options */
 export async function run({ rounds, quick }) {
-  const muster = await startMuster({ bench: 'map', servers: 1 });
+  const workers = Math.max(2, availableParallelism());
+  const muster = await startMuster({ bench: 'map', servers: 1, executors: workers });
   const pool = await startSide({
     name: 'p-map over tinypool processes',
     module: new URL('../../yardsticks/p-map.mjs', import.meta.url).href,
     servers: 0,
-    client: { workers: availableParallelism() },
+    client: { workers },
   });
   const order = { job: 'exclusive', count: quick ? 10_000 : 200_000 };
   const name = 'queries/map';
