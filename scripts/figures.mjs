@@ -1,5 +1,6 @@
-// Runs benchmarks and writes their results into docs/reference/all-figures.md, and the most important ones into figures.md:
+// Runs benchmarks and writes their results into docs/reference/all-figures.md, and the most important ones into README.md and figures.md:
 // `npm run figures -- store call`, or all without a name. `npm run figures -- store/file` measures only what has this in its name. The pages keep the results of all else.
+// `npm run figures -- --pages` measures nothing, and only writes the pages again.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
@@ -8,61 +9,115 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const path = `${root}docs/reference/all-figures.md`;
 const headlines = `${root}docs/reference/figures.md`;
+const readme = `${root}README.md`;
 const known = readdirSync(`${root}test/bench/benches`).flatMap((file) =>
   file.endsWith('.mjs') ? [file.slice(0, -4)] : [],
 );
 
 const head = `# All figures
 
-\`npm run figures\` measures and writes this page. Each benchmark runs Muster and what it is compared with in turn, over loopback; the figures are
-medians. A ratio of 2 means that Muster is twice as good, whether more is better or less. Machines differ, so compare ratios, and measure on your own.
+\`npm run figures\` measures and writes this page. [Figures](figures.md#how-to-read-them) says how to read it. A ratio of 2 means that Muster is twice as
+good, whether more is better or less.
+
+Many results are not for default jobs, but for another [isolation](../guides/write-a-job.md#options):
+
+- \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, and by \`scatter\` and
+  \`gather/fan-out\` without \`processes\`, and in parts of \`metrics\`.
+- \`shared\` is the default only of generators. Functions with it are used by results with \`shared\` in their name, \`scatter/…/processes\`,
+  \`call/64-in-flight\`, the other calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
+
+A rival "from a process behind" or "and processes" hands its work to another process, as Muster does. The bare loops have no flow control, checks or resume.
 
 `;
 
-/** What most people ask first, and the result that answers it. */
-const first = {
-  'Rows of 100 bytes from one node, read one by one': 'rows/100B/1node/by-row',
-  'Rows of 10 KB from one node, read in batches': 'rows/10KB/1node/by-batch',
-  'Objects with ten fields from one node': 'rows/ten-fields',
-  'One call at a time': 'call/shared/p50',
-  'Calls, 64 at a time': 'call/64-in-flight',
-  'One answer from each of 64 parts': 'scatter/64',
-  'From the start of a program to its first result on a node of its own': 'start/first-result',
-  'A killed job is dead': 'executors/kill',
-  '64 jobs that never rest are gone after their service was killed': 'kill/sigkill-64-spinning',
-  'Objects of 10 KB put into an object server': 'store/server/put/10KB',
-  'Background jobs that are added and worked off': 'queue/add-and-work',
-  '10 KB events as jobs': 'stream/dispatch/10KB',
-  '300 MB into a batch': 'batch/put/300MB',
-};
+/** What most people ask first: the result for jobs with default options, one rival in it, and what readers call that. */
+const first = [
+  ['One call', 'call/exclusive/p50', 'moleculer TCP', 'Moleculer, no job process'],
+  ['Rows of 100 bytes from one node', 'rows/100B/1node/by-row', 'grpc-js', 'grpc-js'],
+  [
+    'Background jobs from a backlog',
+    'queue/exclusive',
+    'BullMQ, Redis flushes every write',
+    'BullMQ, sandboxed, Redis flushes every write',
+  ],
+  ['Killing a busy job', 'executors/kill', 'piscina', 'piscina, a thread'],
+];
 
-const short = `# Figures
+const further = [
+  [
+    'Rows of 10 KB from one node, read in batches',
+    'rows/10KB/1node/by-batch',
+    'ws+msgpackr loop',
+    'a bare WebSocket loop',
+  ],
+  [
+    'Objects with ten fields from one node',
+    'rows/ten-fields',
+    'the same with records',
+    'a bare WebSocket loop with msgpackr records',
+  ],
+  [
+    'From the start of a program to its first result',
+    'start/first-result',
+    'five empty processes',
+    'five empty Node processes',
+  ],
+  [
+    '64 busy jobs end after their service was killed',
+    'kill/sigkill-64-spinning',
+    '64 bare processes that get their signal directly',
+    '64 processes, killed directly',
+  ],
+  ['Objects of 10 KB into the object server', 'store/server/put/10KB', 'ioredis', 'Redis with ioredis'],
+  ['300 MB into a pipeline', 'batch/put/300MB', 'BullMQ', 'BullMQ'],
+];
 
-Each benchmark runs Muster and what it is compared with in turn, on one machine over loopback; the figures are medians. A ratio of 2 means that Muster
-is twice as good, whether more is better or less. Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
+/** A table of some results of the page of all, each beside its one rival. */
+function tableOf(chosen) {
+  const all = [...sections().values()].join('\n').split('\n');
+  const lines = chosen.flatMap(([what, name, rival, called]) => {
+    const [, , ours, unit, others = ''] = all.find((row) => row.startsWith(`| \`${name}\` `))?.split(/ ?\| ?/) ?? [];
+    const cell = others.split(/(?<=x\)), /).find((one) => one.startsWith(`${rival}: `));
+    const [, theirs, ratio] = /: (\S+) \((\S+)x\)$/.exec(cell ?? '') ?? [];
+    if (ratio === undefined) return [];
+    return [`| ${what} | ${ours} ${unit} | ${theirs} ${unit} (${called}) | ${verdict(Number(ratio))} |`];
+  });
+  return ['| | Muster | rival | Muster is |', '| --- | --- | --- | --- |', ...lines].join('\n');
+}
 
-`;
+function verdict(ratio) {
+  const times = Number(Math.max(ratio, 1 / ratio).toPrecision(2));
+  return times === 1 ? 'as fast' : `${times}× ${ratio > 1 ? 'faster' : 'slower'}`;
+}
 
-/** The first figures, taken from the page of all. */
 function summary() {
-  const rows = new Map(
-    [...sections().values()].flatMap((text) =>
-      [...text.matchAll(/^\| `([^`]+)` \| (.*)$/gm)].map(([, name, rest]) => [name, rest]),
-    ),
-  );
-  const lines = Object.entries(first).flatMap(([what, name]) =>
-    rows.has(name) ? [`| ${what} | ${rows.get(name)}`] : [],
-  );
-  return `${short}| | Muster | unit | compared with |
-| --- | --- | --- | --- |
-${lines.join('\n')}
+  return `# Figures
 
-A job runs in a process of its own, so that it can be killed. What is "from a process behind" pays for that third process too, and has
-no credit, checks or resume. The ratio of a single call depends on how fast the machine wakes a process.
-Ending a process is mostly the kernel freeing its memory, which the bare processes show.
+The README has [the headline figures](../../README.md#how-fast-it-is): calls, rows, background jobs and kills. Here are further ones, also for jobs with
+default options:
 
-[All figures](all-figures.md) have the date and machine of each benchmark.
+${tableOf(further)}
+
+[All figures](all-figures.md) have more rivals and other options, with the command, date and machine of each benchmark.
+
+## How to read them
+
+- Each benchmark runs Muster and its rivals in turn, for several rounds, on one machine over loopback. Each figure is the median of its rounds.
+- **A ratio is not the quotient of the two medians beside it.** It is the median of the ratios of the single rounds, so that a slow moment of the machine
+  hits both sides alike.
+- A job runs in a process of its own, so that it can be killed. Each call pays for that hop, and its cost depends on how fast the machine wakes a process.
+- Ending a process is mostly the kernel freeing its memory, as the bare processes show.
+- Jobs run at normal priority, as the rivals do; by default they have a lower one. Some benchmarks set how many jobs may run at a time.
+- Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
 `;
+}
+
+function write(page) {
+  const body = known.flatMap((one) => (page.has(one) ? [`## ${one}\n\n${page.get(one)}\n`] : [])).join('\n');
+  writeFileSync(path, head + body);
+  writeFileSync(headlines, summary());
+  const table = /^\| \| Muster \| rival .*(?:\n\|.*)*/m;
+  writeFileSync(readme, readFileSync(readme, 'utf8').replace(table, tableOf(first)));
 }
 
 /** The page's sections by the names of their benchmarks. */
@@ -107,6 +162,10 @@ ${[...rows.values()].join('\n')}`;
 }
 
 const asked = process.argv.slice(2);
+if (asked.includes('--pages')) {
+  write(sections());
+  process.exit(0);
+}
 const unknown = asked.find((name) => !known.includes(name.split('/')[0]));
 if (unknown !== undefined) {
   console.error(`There is no benchmark "${unknown}"; there are ${known.join(', ')}.`);
@@ -116,7 +175,5 @@ const page = sections();
 for (const one of asked.length > 0 ? asked : known) {
   const [name] = one.split('/');
   page.set(name, section(measure(one), one === name ? '' : page.get(name)));
-  const body = known.flatMap((one) => (page.has(one) ? [`## ${one}\n\n${page.get(one)}\n`] : [])).join('\n');
-  writeFileSync(path, head + body);
-  writeFileSync(headlines, summary());
+  write(page);
 }
