@@ -1,6 +1,16 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { ClusterError, errorHook, firstRows, guard, ProtocolError, ValueCodec, valueLimits } from '@muster/rexi';
+import {
+  ClusterError,
+  errorHook,
+  firstRows,
+  guard,
+  ProtocolError,
+  shardPartOf,
+  storedPart,
+  ValueCodec,
+  valueLimits,
+} from '@muster/rexi';
 import { anyValue } from '../../../packages/rexi/src/value/testing/arbitraries.ts';
 import { Malformed, naiveDecode, naiveParse } from '../../../packages/rexi/src/value/testing/naive-decoder.ts';
 import { readAddress } from '../../../packages/worker/src/actor/address.ts';
@@ -59,6 +69,11 @@ export const values: Targets = {
         codec.packRows(rows.map((row) => codec.snapshot(row))),
       ),
     check: checkRows,
+  },
+  'shard-part': {
+    seeds: (seed) =>
+      samples(fc.oneof(fc.integer(), fc.string()), seed).map((id) => codec.pack(storedPart(id, [0, 1], 300))),
+    check: (input) => assert.doesNotThrow(() => shardPartOf(input)),
   },
   'cluster-error': {
     seeds: () => [
