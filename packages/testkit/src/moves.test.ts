@@ -2,7 +2,7 @@ import type { MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
 import { Cluster, rebalance, ring, splitShard } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
-import { ClusterError, memoryNetwork } from '@muster/rexi';
+import { ClusterError, firstBuild, memoryNetwork, ownBuild } from '@muster/rexi';
 import { rounds, seededEntropy, virtualClock } from '@muster/rexi/testing';
 import type { JobContext } from '@muster/worker/jobs';
 import type { MemoryNode } from '@muster/worker/testing';
@@ -49,10 +49,15 @@ class Stage {
     return stage;
   }
 
-  async start(id: string): Promise<void> {
+  async start(id: string, build = ownBuild): Promise<void> {
+    const network = this.#seams.transport;
+    const transport: Transport = {
+      dial: (...to) => network.dial(...to),
+      listen: (at, options) => network.listen(at, { ...options, build }),
+    };
     const write = (next: Holdings): Promise<void> =>
       this.#write(() => this.nodes.get(id) === node && this.#holdings.set(id, next));
-    const own = { id, listen: `ws://${id}.test:1`, holdings: { found: this.#holdings.get(id), write } };
+    const own = { id, transport, listen: `ws://${id}.test:1`, holdings: { found: this.#holdings.get(id), write } };
     const node: MemoryNode = await memoryNode({
       ...this.#seams,
       ...own,
@@ -306,6 +311,15 @@ describe('Shards that move', () => {
     await stage.run(mover.cluster.moveShards(rebalance(split, names), jobs));
     await expect(stage.run(read(old))).rejects.toThrow(/no whole replica/);
     expect(await stage.run(read(old))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
+  });
+
+  it('stay where they are if a node of the plan is of an earlier release', async () => {
+    const stage = await Stage.open();
+    await stage.kill('a');
+    await stage.start('a', firstBuild);
+    const move = stage.moveTo(await stage.service(first), ['b', 'c']);
+    await expect(stage.run(move)).rejects.toMatchObject({ code: 'version_mismatch', node: 'a' });
+    stage.expectDisks(rebalance(first, ['a', 'b']));
   });
 
   it('need a map, a current plan, known jobs and all nodes of the new map', async () => {
