@@ -1,4 +1,4 @@
-import { Cluster, ring } from 'muster';
+import { Cluster, rebalance, ring } from 'muster';
 import { databaseOf } from './database.js';
 import { load } from './load.js';
 import * as exported from './queries.js';
@@ -30,5 +30,20 @@ async function run(name) {
   if (difference !== undefined) process.exitCode = 1;
 }
 
-for (const name of chosen.length > 0 ? chosen : names) await run(name);
+async function runAll(some) {
+  for (const name of some) await run(name);
+}
+
+/** Gives the fourth node its share of the replicas, while queries go on. */
+async function grow() {
+  const plan = rebalance(await cluster.followShards(), nodes);
+  for (const { shard, from, to } of plan.moves) console.log(`Shard ${shard} moves from ${from} to ${to}.`);
+  const moving = cluster.moveShards(plan, { export: 'exportShard', import: 'importShard', drop: 'dropShard' });
+  const [{ copied }] = await Promise.all([moving, runAll(['q1', 'q3', 'q10'])]);
+  console.log(`${copied} replicas have moved.`);
+  await runAll(['q1']);
+}
+
+await runAll(chosen.length > 0 ? chosen : names);
+if (chosen.length === 0) await grow();
 await cluster.close();

@@ -181,5 +181,5 @@ export async function q17(db) {
      SELECT sum(l_extendedprice) AS revenue FROM lineitem JOIN usual USING (l_partkey) WHERE 5 * l_quantity * items < quantity`,
     { values: [parts], of: { revenue: 'sum' } },
   );
-  return [{ avg_yearly: Number(revenue) / 7 }];
+  return [{ avg_yearly: revenue === null ? null : Number(revenue) / 7 }];
 }

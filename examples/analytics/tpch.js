@@ -56,7 +56,7 @@ function isSame(value, text) {
   if (value instanceof Date) return value.toISOString().slice(0, 10) === text;
   if (typeof value === 'number' && !Number.isInteger(value)) return Math.abs(value / Number(text) - 1) < 1e-12;
   const trimmed = (decimal) => (/^-?\d+\.\d+$/.test(decimal) ? decimal.replace(/\.?0*$/, '') : decimal);
-  return trimmed(String(value ?? 'NULL')) === trimmed(text);
+  return trimmed(String(value ?? '')) === trimmed(text);
 }
 
 /** Says where rows first differ from an official answer. Undefined: nowhere. */

@@ -1,7 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
-import { ring } from 'muster';
+import { rebalance, ring } from 'muster';
 import { execFile, spawn } from 'node:child_process';
-import { cpSync } from 'node:fs';
+import { cpSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -42,14 +42,18 @@ afterAll(() => {
   return lab.close();
 });
 
-it('The example analytics prints that all its queries give the official answers', async () => {
+it('The example analytics prints that all its queries give the official answers, at the least scale', async () => {
   const program = new Child(
-    spawn(process.execPath, ['main.js'], { cwd: project, env: { ...lab.env, NODE_OPTIONS: withoutSpares } }),
+    spawn(process.execPath, ['main.js'], {
+      cwd: project,
+      env: { ...lab.env, NODE_OPTIONS: withoutSpares, SCALE: '0.01' },
+    }),
   );
   programs.push(program);
-  const { code } = await within('the program has ended', 600_000, program.ended);
+  const { code } = await within('the program has ended', 1_800_000, program.ended);
   expect([program.errors, code], program.output).toEqual(['', 0]);
   for (const name of ten) expect(program.output).toContain(`${name}: the official answer`);
+  expect(program.output).toContain('2 replicas have moved.');
 });
 
 describe('The example analytics, on nodes of their own,', () => {
@@ -113,6 +117,21 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(await db.grouped(sql, { by: ['size'], of: { tax: 'sum', first: 'min' } })).toEqual(
       ['9.00', '10.00', null].map((size) => ({ size, tax: null, first: expect.any(Date) as Date })),
     );
+  });
+
+  it('gives the official answers while shards move to a new node', async () => {
+    const plan = rebalance(await cluster.followShards(), names);
+    const jobs = { export: 'exportShard', import: 'importShard', drop: 'dropShard' };
+    const state = { isMoving: true };
+    const moving = cluster.moveShards(plan, jobs).finally(() => (state.isMoving = false));
+    const asking = async (): Promise<void> => {
+      while (state.isMoving) expect(await wrongAnswers()).toEqual([]);
+    };
+    await Promise.all([moving, asking()]);
+    const files = names.map((name) =>
+      readdirSync(join(lab.dir, `data-${name}`), { recursive: true, encoding: 'utf8' }),
+    );
+    expect(files.map((all) => all.filter((file) => file.endsWith('.duckdb')).length)).toEqual([3, 3, 3, 3]);
   });
 
   it('gives the official answers, and each row of a merge once, although a node is killed meanwhile', async () => {

@@ -43,7 +43,8 @@ export async function run({ rounds, quick }) {
       ...queries.map((query) => ({ name: `${name}/${query}`, figure: query, ...lower })),
     ],
     rounds,
-    warmUp: 2,
+    // Each executor that a shard can go to reads its columns once, and compiles its own code.
+    warmUp: quick ? 2 : 5,
   });
   for (const side of [muster, alone]) await side.close();
   return results;
