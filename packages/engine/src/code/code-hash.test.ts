@@ -58,6 +58,24 @@ describe('The code of a checkpoint has changed with', () => {
     ['a part of an instance', `const u = new URL(base); u.searchParams.set('v', «1|2»); ${a('u.toString()')}`],
     ['a member that is set on a class', `class M { static f() { g(this.n) } } M.n = «1|2»; ${a('M.f()')}`],
     ['a member that is set for a method', `const s = { f() { g(this.n) } }; s.n = «1|2»; ${a('s.f()')}`],
+    ['an instance in an object', `const s = { u: new URL(base) }; s.u.pathname = '«a|b»'; ${a('f(s.u.href)')}`],
+    [
+      'an instance that CommonJS exports',
+      {
+        'j.mjs': `import s from './s.cjs'; ${a('f(s.u.href)')}`,
+        's.cjs': `exports.u = new URL(base); exports.u.pathname = '«a|b»'`,
+      },
+    ],
+    ['a constant that takes another member of a result', `const s = load(), url = s.«x|y»; ${a('f(url)')}`],
+    ['a member that is set to its neighbour', `const s = { d: { x: «1|2» } }; s.d.y = s.d.x; ${a('f(s.d.y)')}`],
+    ['a constant that takes another item', `const l = [1, 2], n = l[«0|1»]; ${a('f(n)')}`],
+    ['a constant that takes another variable of the environment', `const url = process.env.«X|Y»; ${a('f(url)')}`],
+    ['a pattern that takes another one', `const { «X|Y»: url } = process.env; ${a('f(url)')}`],
+    ['a constant that takes another global', `const s = { read: «Number|String» }; ${a('s.read(1)')}`],
+    [
+      'the order of parameters that are members',
+      { 'j.ts': `class M { constructor(«private x, private y|private y, private x») {} } ${a('M')}` },
+    ],
     ['an item that is set', `const l = [0]; l[1] = «1|2»; ${a('l.join()')}`],
     ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
     ['a condition', `let n = 1; if («true|false») n = 2; ${a('return n')}`],
@@ -220,6 +238,8 @@ describe('The code of a checkpoint has not changed with', () => {
       'other work of a file from which it takes something',
       { 'j.mjs': a(`const { f } = await import('./m.mjs')`), 'm.mjs': 'export let f; g(«1|2»)' },
     ],
+    ['a pattern in the place of a member', `const s = load(), «n = s.x|{ x: n } = s»; ${a('n')}`],
+    ['a member beside an instance', `const s = { u: new URL(base) }; s.n = «1|2»; ${a('s.u.href')}`],
     ['another member of a frozen object', `const s = Object.freeze({ n: 1«|, m: 2» }); ${a('s.n')}`],
     [
       'the names that a bundler gives',

@@ -150,14 +150,19 @@ class Walk {
   }
 
   #variable(module: Module, name: string, wanted: Path): void {
-    const isWhole = name !== exported && module.originsOf(name).some((origin) => sharesMembers(origin, wanted[0]));
-    const path = isWhole ? [] : wanted;
-    const key = JSON.stringify([module.path, name, path[0]]);
-    if (this.#open.has(key)) return;
-    this.#open.add(key);
+    const isWhole = (_: string, depth: number): boolean =>
+      (name !== exported || depth > 0) && module.originsOf(name).some((origin) => sharesMembers(origin, wanted, depth));
+    const end = wanted.findIndex(isWhole);
+    const path = end === -1 ? wanted : wanted.slice(0, end);
+    if (end !== -1) this.#parts.push(wanted.slice(end).join('.'));
     const origins = module
       .originsOf(name)
       .filter(({ at }) => at.every((part, depth) => (path[depth] ?? part) === part));
+    // Not the whole path, which grows without end in `node = node.next`.
+    const deepest = origins.reduce((most, { at }) => Math.max(most, at.length), 1);
+    const key = JSON.stringify([module.path, name, path.slice(0, deepest)]);
+    if (this.#open.has(key)) return;
+    this.#open.add(key);
     // An export of the module's own hides those of `export *`.
     const isNamed =
       name === exported && !module.isCommonJs && path.length > 0 && origins.some(({ at }) => at.length > 0);
@@ -175,27 +180,30 @@ class Walk {
     if (at.length > path.length) this.#parts.push(at.slice(path.length).join('.'));
     const rest = [...takes, ...path.slice(at.length)];
     if ('is' in value) this.#follow(module, value, rest);
-    else if (!this.#value(module, value, rest)) this.#parts.push(takes.join('.'));
+    else this.#value(module, value, rest);
     for (const head of heads) this.#add(module, head);
   }
 
-  /** Of an object, only the member that is used counts. False: the value counts as a whole. */
-  #value(module: Module, node: Syntax, path: Path): boolean {
+  /** Of an object, only the member that is used counts. Any other value counts as a whole, with the members that are taken from it. */
+  #value(module: Module, node: Syntax, path: Path): void {
     const reference = referenceOf(node, module.loaders);
-    if (reference !== undefined) return (this.#follow(module, reference, path), true);
+    if (reference?.is === 'variable' && !isDeclared(module, reference.name))
+      this.#parts.push([reference.name, ...reference.path, ...path].join('.'));
+    if (reference !== undefined) return this.#follow(module, reference, path);
     const [frozen] =
       calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object' ? (node.arguments ?? []) : [];
     if (frozen !== undefined) return this.#value(module, frozen, path);
     const [key, ...rest] = path;
-    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers(node, key))
-      return (this.#add(module, node), false);
+    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers(node, key)) {
+      this.#add(module, node);
+      return void this.#parts.push(path.join('.'));
+    }
     for (const property of node.properties ?? []) {
       const name = keyOf(property);
       if (property.argument !== undefined) this.#value(module, property.argument, path);
       else if (name === undefined) this.#add(module, property);
       else if (name === key) this.#value(module, property.value as Syntax, rest);
     }
-    return true;
   }
 
   #add(module: Module, node: Syntax): void {
@@ -203,17 +211,23 @@ class Walk {
     if (known !== undefined) return void this.#parts.push(String(known.at));
     this.#found.set(node, { at: this.#found.size, module });
     const own = new Map(variablesIn(node));
-    // A global stays one, although the module sets a member of it.
-    const ofModule = ({ name = '' }: Syntax): string | undefined =>
-      module.originsOf(name).some(({ at }) => at.length === 0) ? name : undefined;
+    const ofModule = ({ name = '' }: Syntax): string | undefined => (isDeclared(module, name) ? name : undefined);
     this.#parts.push(textOf(node, (identifier) => own.get(identifier) ?? ofModule(identifier)));
   }
 }
 
-/** Whether this member may depend on any other that the module sets, as the `href` of a URL does on its `pathname`. */
-function sharesMembers({ at, takes, value }: Origin, key: string | undefined): boolean {
-  if (at.length + takes.length > 0 || 'is' in value) return false;
-  return /^(?:New|Array|Class)[ED]/.test(value.type) || needsOthers(value, key);
+/** A global stays one, although the module sets a member of it. */
+function isDeclared(module: Module, name: string): boolean {
+  return module.originsOf(name).some(({ at }) => at.length === 0);
+}
+
+/** Whether the member at this depth may depend on any beside it that the module sets, as the `href` of a URL does on its `pathname`. */
+function sharesMembers({ at, takes, value }: Origin, path: Path, depth: number): boolean {
+  if (takes.length > 0 || 'is' in value || at.length > depth || at.some((key, i) => key !== path[i])) return false;
+  let holder: Syntax | undefined = value;
+  for (const key of path.slice(at.length, depth))
+    holder = holder?.properties?.findLast((property) => keyOf(property) === key)?.value as Syntax | undefined;
+  return holder !== undefined && (/^(?:New|Array|Class)[ED]/.test(holder.type) || needsOthers(holder, path[depth]));
 }
 
 function needsOthers({ properties = [] }: Syntax, key: string | undefined): boolean {

@@ -110,6 +110,9 @@ function fromLeft(node: Syntax): Syntax {
 function withoutSettings(node: Syntax, aliases: readonly string[]): Syntax {
   if (node.key !== undefined && node.computed !== true)
     return { ...node, key: { type: 'Key', name: keyOf(node) ?? '' } };
+  // In `constructor(private db)`, the variable also names a member.
+  if (node.parameter !== undefined)
+    return { ...node, key: { type: 'Key', name: (node.parameter.left ?? node.parameter).name ?? '' } };
   if (node.type !== 'CallExpression') return node;
   // Bundlers number the names that several files import.
   const isNamed = /^checkpoint(?:\$?\d+)?$/.test(calledBy(node)) || aliases.includes(node.callee?.name ?? '');
