@@ -1,7 +1,7 @@
 /** Asks the nodes about the jobs of a run, without running any of them. */
 import { ClusterError } from '@muster/base';
 import { EngineError } from '../errors.ts';
-import type { Changes, Known } from '../plan/changes.ts';
+import type { Changes, Completed, Known } from '../plan/changes.ts';
 import { changesOf } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import { bad } from '../plan/registration.ts';
@@ -82,25 +82,55 @@ export async function checkAgreement(
   signal?: AbortSignal,
 ): Promise<void> {
   const [name = '', why] = [...changed][0] ?? [];
+  const keeping = (await opinionsOn(name, cluster, known, signal)).filter(({ hasChanged }) => !hasChanged);
+  if (keeping.length === 0) return;
+  const names = keeping.map(({ node }) => node).join(', ');
+  throw new EngineError('changed', {
+    detail: `${name} ${why}, but not on ${names}; give all nodes the same jobs module first`,
+  });
+}
+
+/**
+ * A checkpoint that is recorded with the old code of one node would be undone as soon as that node has the new code too.
+ * @throws EngineError `changed` if a node has other code than `step` records
+ */
+export async function checkRecord(
+  cluster: EngineCluster,
+  known: Known,
+  step: Completed,
+  signal?: AbortSignal,
+): Promise<void> {
+  const opinions = await opinionsOn(step.name, cluster, { ...known, completed: [step] }, signal);
+  if (signal?.aborted === true) throw new EngineError('cancelled', { todo: 'Nothing was changed.' });
+  const names = opinions.flatMap(({ node, hasChanged }) => (hasChanged ? [node] : [])).join(', ');
+  if (names === '') return;
+  throw new EngineError('changed', {
+    detail: `${step.name} has other code on ${names} than on another node`,
+    todo: 'Give all nodes the same jobs module, and try again.',
+  });
+}
+
+/** Whether a completed checkpoint has changed, by each node that answers. A single node is not asked again. */
+async function opinionsOn(
+  name: string,
+  cluster: EngineCluster,
+  known: Known,
+  signal: AbortSignal | undefined,
+): Promise<{ readonly node: string; readonly hasChanged: boolean }[]> {
   const job = known.checkpoints.find((checkpoint) => checkpoint.name === name)?.job;
   const nodes = cluster.nodes?.().filter(({ state }) => state === 'up') ?? [];
-  if (job === undefined || nodes.length < 2) return;
+  if (job === undefined || nodes.length < 2) return [];
   const options = { timeout: patienceMs, ...(signal && { signal }) };
   const answers = await Promise.allSettled(
     nodes.map(({ name: node }) =>
       cluster.call(describerOf(job), { do: 'describe', args: [] } satisfies DescribeOrder, { ...options, node }),
     ),
   );
-  const keeping = nodes.filter((_, at) => {
+  return nodes.flatMap((node, at) => {
     const answer = answers[at];
-    if (answer?.status !== 'fulfilled') return false;
+    if (answer?.status !== 'fulfilled') return [];
     const codeOf: Known['codeOf'] = (each) => (each === job ? (answer.value as Description) : known.codeOf(each));
-    return !changesOf({ ...known, codeOf }).changed.has(name);
-  });
-  if (keeping.length === 0) return;
-  const names = keeping.map((node) => node.name).join(', ');
-  throw new EngineError('changed', {
-    detail: `${name} ${why}, but not on ${names}; give all nodes the same jobs module first`,
+    return [{ node: node.name, hasChanged: changesOf({ ...known, codeOf }).changed.has(name) }];
   });
 }
 

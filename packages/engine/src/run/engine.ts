@@ -19,11 +19,12 @@ import type { Plan, Planning, PlanOptions, StartingPoint } from '../plan/plan.ts
 import { planOf, startingPoints } from '../plan/plan.ts';
 import type { CheckpointOptions } from '../plan/registration.ts';
 import { aName, bad, copyOf, Registrations } from '../plan/registration.ts';
+import type { Amendment } from './amendment.ts';
 import { amendment } from './amendment.ts';
 import type { RunResult } from './conductor.ts';
 import { Conductor } from './conductor.ts';
 import type { Described } from './describe.ts';
-import { checkAgreement, describe } from './describe.ts';
+import { checkAgreement, checkRecord, describe } from './describe.ts';
 import type { EngineCluster } from './job-calls.ts';
 import type { Facts, Order, Taken } from './live-run.ts';
 import { runsKind } from './owner-client.ts';
@@ -170,7 +171,7 @@ export class Engine extends Run {
 
   /**
    * Lets a completed checkpoint stay completed as it is registered now, or although it is not registered any more.
-   * @throws EngineError `bad_options` if it is not completed, `busy`, `unknown_run`
+   * @throws EngineError `bad_options` if it is not completed, `busy`, `changed` while nodes have different code, `unknown_run`
    */
   async accept(name: string, options: WaitOptions = {}): Promise<void> {
     await this.#amend(name, false, options);
@@ -178,7 +179,7 @@ export class Engine extends Run {
 
   /**
    * Completes a checkpoint without running it, since its work was done by hand. Nothing that it has half done is undone.
-   * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`
+   * @throws EngineError `bad_options` if it waits for one that is not completed, `busy`, `changed` while nodes have different code
    */
   async markDone(name: string, options: WaitOptions = {}): Promise<void> {
     await this.#amend(name, true, options);
@@ -186,13 +187,12 @@ export class Engine extends Run {
 
   async #amend(name: string, completes: boolean, { signal, onWait }: WaitOptions): Promise<void> {
     this.#idle();
-    if (completes) await this.#checkFirst(name);
+    if (completes) await this.#checkFirst(name, signal);
     else await this.#checkKnown();
     const place = { run: this.run, cluster: this.#cluster, clock: this.clock };
     const { owner, taken } = await Ownership.take({ ...place, signal, onWait });
     try {
-      const survey = await this.#survey(taken);
-      const { step, renewed, status } = amendment(survey, taken, name, completes);
+      const { step, renewed, status } = await this.#amendment(taken, name, completes, signal);
       if (step !== undefined) {
         await owner.complete({ draft: { id: `done ${name}`, from: 0, operations: [] }, step, lines: [] });
         // The report of the last execution shows it as failed or waiting.
@@ -207,10 +207,17 @@ export class Engine extends Run {
     }
   }
 
+  async #amendment(taken: Taken, name: string, completes: boolean, signal?: AbortSignal): Promise<Amendment> {
+    const survey = await this.#survey(taken);
+    const made = amendment(survey, taken, name, completes);
+    for (const step of made.step ? [made.step] : made.renewed) await checkRecord(this.#cluster, survey, step, signal);
+    return made;
+  }
+
   /** Whether a run may begin with this checkpoint marked as done. Taking the run would store it. @throws as `amendment` */
-  async #checkFirst(name: string): Promise<void> {
+  async #checkFirst(name: string, signal?: AbortSignal): Promise<void> {
     const facts = await this.facts();
-    if (facts.fence === 0) amendment(await this.#survey(facts), facts as Taken, name, true);
+    if (facts.fence === 0) await this.#amendment(facts as Taken, name, true, signal);
   }
 
   /** The pause that the last execution has not reached, unless it is before the checkpoint that is `done` now. */
