@@ -81,15 +81,29 @@ export interface RequestOptions {
   readonly onLog?: (line: unknown, part: number | string | undefined, from: NoticeSource) => void;
 }
 
-/**
- * Where one call or stream runs: on a replica of a `shard`, on a `node`, where a `key` belongs, or, without any of them, on the node that is
- * expected to finish first. A key belongs to its shard of a ring. Without a shard map, equal keys go to the same node (rendezvous hashing),
- * and to the next one while that is down.
- */
+/** Where one call or stream runs. */
 export type TargetOptions =
-  | { readonly shard?: number | string; readonly node?: never; readonly key?: never }
-  | { readonly shard?: never; readonly node?: string; readonly key?: never }
-  | { readonly shard?: never; readonly node?: never; readonly key?: string | Uint8Array };
+  | {
+      /** Runs on a replica of this shard. Give at most one of `shard`, `node` and `key`. Default: the node that is expected to finish first. */
+      readonly shard?: number | string;
+      readonly node?: never;
+      readonly key?: never;
+    }
+  | {
+      readonly shard?: never;
+      /** Runs on the node with this id. */
+      readonly node?: string;
+      readonly key?: never;
+    }
+  | {
+      readonly shard?: never;
+      readonly node?: never;
+      /**
+       * Runs where this key belongs: on its shard of a ring. Without a shard map, equal keys go to the same node (rendezvous hashing), and to
+       * the next one while that is down.
+       */
+      readonly key?: string | Uint8Array;
+    };
 
 /** Nodes that the coordinator dials at a loopback address, or nodes with these labels. */
 export type Preference = 'local' | Readonly<Record<string, string>>;
@@ -152,8 +166,16 @@ export type HedgedOptions = CallOptions & {
 
 /** The replicas of a shard, the nodes for a key, best first, or all nodes. */
 type ReplicaOptions =
-  | { readonly shard?: number | string; readonly key?: never }
-  | { readonly shard?: never; readonly key?: string | Uint8Array };
+  | {
+      /** Asks the replicas of this shard. Give at most one of `shard` and `key`. Default: all nodes. */
+      readonly shard?: number | string;
+      readonly key?: never;
+    }
+  | {
+      readonly shard?: never;
+      /** Asks the nodes for this key, best first. */
+      readonly key?: string | Uint8Array;
+    };
 
 /** Options of `quorum`. */
 export type QuorumOptions<Value> = RequestOptions &
@@ -234,7 +256,10 @@ export type Compare<T> = (a: T, b: T) => number;
 
 export type { Collation } from '@muster/rexi';
 
-/** Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. */
+/**
+ * Merges the rows of all parts into one ordered stream. Each part must already yield its rows in this order. Give `by`, a field or several,
+ * or `compare`, a comparison function. Without both, the rows themselves are the keys.
+ */
 export type MergeBy<T> = Pick<Sorting, 'direction'> &
   (
     | (Omit<Sorting, 'direction'> & {
