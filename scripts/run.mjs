@@ -1,4 +1,4 @@
-// npm start, npm test, npm run test:long, check, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
+// npm start, npm test, npm run test:long, check, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs on a machine that has nothing but Node and npm:
 // installs what is missing, builds what has changed, then runs. Written in plain JavaScript on Node's own modules, since nothing else may be there yet.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -47,15 +47,15 @@ function checkNode() {
 }
 
 /** Installs once for each state of the lockfile. */
-async function install() {
+async function install(folder = root, what = 'dependencies') {
   const lock = createHash('sha256')
-    .update(readFileSync(`${root}package-lock.json`))
+    .update(readFileSync(`${folder}package-lock.json`))
     .digest('hex');
-  const mark = `${root}node_modules/.muster-installed`;
+  const mark = `${folder}node_modules/.muster-installed`;
   if (existsSync(mark) && readFileSync(mark, 'utf8') === lock) return;
-  console.error('Installing dependencies …');
+  console.error(`Installing ${what} …`);
   // What the workspace's own scripts would do comes next, and no dependency needs one.
-  await run(...npm('ci', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true });
+  await run(...npm('ci', '--no-audit', '--no-fund', '--ignore-scripts'), { quiet: true, cwd: folder });
   writeFileSync(mark, lock);
 }
 
@@ -105,6 +105,7 @@ if (task === 'prepare' && command === 'pack' && ignored === 'true') process.exit
 const isBuilt = process.env.MUSTER_BUILT !== undefined;
 // npm has installed what there is before it calls for the package.
 if (task !== 'prepare' && !isBuilt) await install();
+if (task === 'docs') await install(`${root}scripts/site/`, 'the tools that build the site');
 // Node reads these authorities whenever a process starts, which takes longer than all else that it does then, and nothing from here
 // on asks anybody beyond this machine. But benchmarks install what they compare with.
 if (task !== 'bench') delete process.env.NODE_EXTRA_CA_CERTS;
@@ -121,6 +122,7 @@ else if (task === 'check') await check();
 else if (task === 'pack') await pack();
 else if (task === 'prepare') await prepare();
 else if (task === 'build') console.error('Everything is installed and built.');
+else if (task === 'docs') await run(process.execPath, ['scripts/site/main.mjs', ...args]);
 else if (task === 'bench') await run(process.execPath, ['test/bench/main.mjs', ...args]);
 else if (task === 'sim')
   await run(process.execPath, ['--conditions=@muster/failpoints', 'packages/testkit/dist/bin/muster-sim.js', ...args]);
@@ -140,7 +142,7 @@ else if (task === 'queues') await model('queue', 'MUSTER_QUEUES');
 else if (task === 'runs') await model('engine', 'MUSTER_RUNS');
 else {
   console.error(
-    `There is no task "${task}"; there are start, test, test:long, check, build, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
+    `There is no task "${task}"; there are start, test, test:long, check, build, docs, bench, pack, sim, chaos, soak, differ, fuzz, streams, batches, queues and runs.`,
   );
   process.exit(2);
 }

@@ -14,6 +14,7 @@ function namesIn(dir: string): string[] {
 /** What users read, as paths from the root. */
 export const pages: readonly string[] = [
   '',
+  'docs',
   'docs/guides',
   'docs/reference',
   ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}`),

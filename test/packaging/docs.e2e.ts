@@ -278,6 +278,12 @@ describe('The pages', () => {
     expect(pages.flatMap(brokenLinks)).toEqual([]);
   });
 
+  it('under docs/ each stand once in docs/README.md, from which the site takes its sidebar', () => {
+    const lines = readPage('docs/README.md').matchAll(/^(?: {2})*- \[.+?\]\((\w+\/.+?)\)/gm);
+    const listed = Array.from(lines, ([, page]) => `docs/${page}`);
+    expect(listed.toSorted()).toEqual(pages.filter((page) => /^docs\/.*\//.test(page)).toSorted());
+  });
+
   it('never tell to install `muster` from the npm registry, where another project has that name', () => {
     const fromRegistry = /\b(?:npm|pnpm|yarn) (?:i|install|add)\b[^\n#`]*\smuster(?:@\S+)?(?=[\s`]|$)/m;
     expect(pages.filter((page) => fromRegistry.test(readPage(page)))).toEqual([]);
@@ -296,9 +302,9 @@ describe('The pages', () => {
       'test/bench/main.mjs',
     ].map((program) => helpOf(program));
     help.push(usage, ...Object.values(commands).map((command) => command.usage));
-    // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs and npm run streams.
+    // Those of Node, npm, Docker, kubectl, bundlers, scripts/docs.mjs, npm run docs and npm run streams.
     const others = ['--conditions', '--check', '--omit', '--init', '--build', '--from-file'];
-    others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary');
+    others.push('--platform', '--format', '--external', '--on', '--no-addons', '--data-binary', '--serve');
     const known = [...optionsIn(help.join(' ')), ...others];
     const named = pages.flatMap((page) => optionsIn(readPage(page)).map((option) => `${page}: ${option}`));
     expect(named.filter((one) => !known.includes(one.split(' ')[1] ?? ''))).toEqual([]);
