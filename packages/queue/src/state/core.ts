@@ -147,8 +147,9 @@ export class Core {
   }
 
   /** A job waits outside the lineup while an earlier one of its unique name is open. */
-  #lineUp(job: Job, now: number, isFirst = false): void {
-    if (job.unique === undefined || this.table.uniques.get(job.unique)?.[0] === job) this.lineup.add(job, now, isFirst);
+  #lineUp(job: Job, now: number, keepsPlace = false): void {
+    if (job.unique === undefined || this.table.uniques.get(job.unique)?.[0] === job)
+      this.lineup.add(job, now, keepsPlace);
   }
 
   /** Starts jobs, one for each runner in turn. The runners must have a lease. */
@@ -239,7 +240,7 @@ export class Core {
   /** The first job of its unique name has finished. */
   #lineUpSuccessor({ unique }: Job, now: number): void {
     const next = unique === undefined ? undefined : this.table.uniques.get(unique)?.[0];
-    if (next !== undefined) this.lineup.add(next, now);
+    if (next !== undefined) this.lineup.add(next, now, true);
   }
 
   /** A running job stays so until its runner says that it is dead. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Bench, crashed } from '../testing/bench.ts';
+import { Bench, crashed, done } from '../testing/bench.ts';
 
 describe('The lineup', () => {
   it.each([false, true])(
@@ -32,6 +32,23 @@ describe('The lineup', () => {
       expect(await runner.workOff()).toEqual([1, 2]);
     },
   );
+
+  it.each([
+    [0, 3],
+    [1, 3],
+    [3, 1],
+    [3, 0],
+  ])('gives a job that waited for its unique name its place, behind %i jobs and before %i', async (earlier, later) => {
+    const bench = new Bench({ perKey: { concurrency: 1 } });
+    const runner = bench.runner();
+    const unique = { name: 'sync', second: 'after' } as const;
+    await bench.add('a', 'first', { key: 'ada', unique });
+    const [first] = await runner.take();
+    const order = Array.from({ length: earlier + 1 + later }, (_, at) => at);
+    for (const at of order) await bench.add('a', at, { key: 'ada', ...(at === earlier && { unique }) });
+    await runner.end(first!, done());
+    expect(await runner.workOff()).toEqual(order);
+  });
 
   it('has no place after a restart for a retried job that runs', async () => {
     const bench = new Bench();

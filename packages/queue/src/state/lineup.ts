@@ -94,8 +94,8 @@ export class Lineup {
     return oldest;
   }
 
-  /** `isFirst`: it had its turn already, through no fault of its own. */
-  add(job: Job, now: number, isFirst = false): void {
+  /** `keepsPlace`: it came due earlier, and was out of the line through no fault of its own. */
+  add(job: Job, now: number, keepsPlace = false): void {
     if (job.runAt > now) return this.#delayed.push(job);
     const key = this.#keyOf(job, now);
     const line = lineOf(key, job);
@@ -104,9 +104,7 @@ export class Lineup {
       if (!key.isHeld) this.#enter(key.lines);
       return;
     }
-    let behind = isFirst ? line.first : undefined;
-    // Several may come back, in any order.
-    while (behind !== undefined && cameDueFirst(behind, job)) behind = behind.behind;
+    const behind = keepsPlace ? firstBehind(line, job) : undefined;
     const before = behind === undefined ? line.last : behind.before;
     [job.before, job.behind] = [before, behind];
     if (before === undefined) line.first = job;
@@ -234,6 +232,17 @@ export class Lineup {
     for (let other = key.lines; other !== undefined; other = other.sibling)
       if (other.sibling === line) other.sibling = line.sibling;
   }
+}
+
+/** The first job that came due after this one. It is searched from both ends, since it is mostly near one and the line may be long. */
+function firstBehind({ first, last }: Line, job: Job): Job | undefined {
+  let front: Job | undefined = first;
+  for (let back: Job | undefined = last; front !== undefined && back !== undefined; back = back.before) {
+    if (!cameDueFirst(front, job)) return front;
+    if (cameDueFirst(back, job)) return back.behind;
+    front = front.behind;
+  }
+  return undefined;
 }
 
 function placed(line: Line, index: number): void {
