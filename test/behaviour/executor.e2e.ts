@@ -20,7 +20,8 @@ describe('an executor', () => {
 
   it('starts as quickly as its agent, and stands back when it runs jobs', async () => {
     await using rig = await Rig.start();
-    expect(await (await rig.run('priorities')).end()).toMatchObject({ type: 'reply', value: [getPriority(), 10] });
+    const value = [getPriority(), Math.min(19, Math.max(0, getPriority()) + 10)];
+    expect(await (await rig.run('priorities')).end()).toMatchObject({ type: 'reply', value });
   });
 
   it("does not stand back for Muster's own actors", async () => {

@@ -123,8 +123,8 @@ export interface Processes {
   forks(): Forks;
   /** The trees of all processes whose value of a variable has this ending, or that and `-NUMBER`. */
   marked(variable: string, ending: string): ProcessTree[];
-  /** Lowers the priority of a tree's first process, 0 to 19. Errors are ignored. */
-  renice(pid: number, niceness: number): void;
+  /** Lowers the priority of a tree's first process, 0 to 19, and that of its session if it has one. Errors are ignored. */
+  renice(pid: number, niceness: number, ofSession?: number): void;
   /** Number of open files of this process, and their limit. Undefined: not known. `open` throws if no descriptor is left to find out. */
   ownFiles(): { readonly open: () => number; readonly most: number } | undefined;
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Groups } from '../reaper/groups.ts';
 import * as reapers from '../reaper/reaper.ts';
-import { Launcher } from './launcher.ts';
+import { Launcher, nicenessBehind } from './launcher.ts';
 
 it('The reaper is not told to watch an executor that has ended while its groups were made', async () => {
   const reaper = { pid: undefined, watch: vi.fn(async () => undefined), forget: vi.fn(), close: async () => undefined };
@@ -22,4 +22,8 @@ it('The reaper is not told to watch an executor that has ended while its groups 
   });
   await launcher.load(executor as never, true);
   expect(reaper.watch).not.toHaveBeenCalled();
+});
+
+it('Jobs stand back behind an agent that has a low priority itself', () => {
+  expect([-5, 0, 5, 12, 19].map((agent) => nicenessBehind(agent, 10))).toEqual([10, 10, 15, 19, 19]);
 });

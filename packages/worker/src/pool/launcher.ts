@@ -1,5 +1,6 @@
 import { rmdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
+import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Clock } from '@muster/rexi';
@@ -115,7 +116,7 @@ export class Launcher implements ExecutorSource<ExecutorProcess> {
     });
     if (id === 1) this.#options.meanwhile?.();
     // So that the agent hears a kill while jobs spin. A start does not stand back: beside them it would take much longer.
-    const standBack = (): void => processes.renice(spawned.prey.pid, niceness);
+    const standBack = (): void => processes.renice(spawned.prey.pid, nicenessBehind(getPriority(), niceness), niceness);
     const around = { clock: this.#around.clock, treeKiller: this.#treeKiller, keeper, standBack };
     return new ExecutorProcess({ id, make, spawned, ...around });
   }
@@ -186,4 +187,9 @@ async function removeDirectory(dir: string): Promise<void> {
 /** The URL of the jobs module. */
 export function urlOf(jobs: string): string {
   return jobs.startsWith('file:') ? jobs : pathToFileURL(jobs).href;
+}
+
+/** The niceness of an executor. An agent that was given a higher priority than other programs does not pass that on to jobs. */
+export function nicenessBehind(agent: number, added: number): number {
+  return Math.min(19, Math.max(0, agent) + added);
 }

@@ -7,6 +7,8 @@
  */
 import { closeSync, openSync, readdirSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
+import { systemClock } from '../../system.ts';
+import { Autogroups } from './autogroups.ts';
 
 /** The needed fields of /proc/PID/stat. */
 export interface ProcessStat {
@@ -117,15 +119,18 @@ export function allPids(): number[] {
   return readdirSync('/proc').flatMap((name) => (/^[1-9]/.test(name) ? [Number(name)] : []));
 }
 
+let autogroups: Autogroups | undefined;
+
 /**
  * Sets the priority of a session's leader, with its threads and future children. If Linux distributes processor time between sessions
  * (autogroup), the niceness only counts within a session, so the session's value is set too.
  */
-export function renice(pid: number, niceness: number): void {
+export function renice(pid: number, niceness: number, ofSession: number = niceness): void {
   ignoreErrors(() => {
     for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), niceness);
   });
-  ignoreErrors(() => writeFileSync(`/proc/${pid}/autogroup`, String(niceness)));
+  autogroups ??= new Autogroups(systemClock, (of, value) => writeFileSync(`/proc/${of}/autogroup`, String(value)));
+  autogroups.set(pid, ofSession);
 }
 
 /** Restores the normal priority of this thread and its session. Other threads keep theirs. */
