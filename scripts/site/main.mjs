@@ -17,6 +17,8 @@ writePages(pages);
 await writeApi(join(pages, 'api'), entries);
 await build(home);
 console.log(`The site is in ${html}.`);
-// The server of VitePress would listen on all interfaces.
-if (values.serve) (await preview({ root: home, appType: 'mpa', build: { outDir: html } })).printUrls();
-else console.log('To read it: npm run docs -- --serve');
+if (values.serve) {
+  // The server of VitePress would listen on all interfaces.
+  const { resolvedUrls } = await preview({ root: home, appType: 'mpa', build: { outDir: html } });
+  console.log(`Read it at ${resolvedUrls.local[0]}; Ctrl-C ends this.`);
+} else console.log('To read it: npm run docs -- --serve');

@@ -42,7 +42,7 @@ function textOf(path, linkTo) {
       if (target !== undefined) return `](${linkTo(posix.join(posix.dirname(path), target), path)}`;
       return comment === undefined ? whole : '';
     });
-  const title = `# \`${path}\`\n\n`;
+  const title = `---\nnext: false\n---\n\n# \`${path}\`\n\n`;
   if (statSync(join(root, path)).isDirectory()) {
     const names = readdirSync(join(root, path)).filter((name) => !['node_modules', 'dist'].includes(name));
     return title + names.map((name) => `- [\`${name}\`](${linkTo(`${path}/${name}`, path)})\n`).join('');
