@@ -30,6 +30,9 @@ tests:
     input_series:
       - { series: 'muster_jobs_ended_total{muster_job="bad"}', values: '0+90x20' }
       - { series: 'muster_jobs_ended_total{muster_job="bad",error_type="executor_lost"}', values: '0+10x20' }
+      - { series: 'muster_jobs_ended_total{muster_job="bad",instance="new"}', values: '0+90x20' }
+      - { series: 'muster_jobs_ended_total{muster_job="bad",instance="new",error_type="deadline"}', values: '0+10x20' }
+      - { series: 'muster_jobs_failed_total{muster_job="bad",instance="new"}', values: '0+10x20' }
       - { series: 'muster_jobs_ended_total{muster_job="left"}', values: '0+50x20' }
       - { series: 'muster_jobs_ended_total{muster_job="left",error_type="cancelled"}', values: '0+50x20' }
       - { series: 'muster_jobs_ended_total{muster_job="rare"}', values: '0+2x20' }

@@ -14,9 +14,13 @@ groups:
           description: Its /readyz says why. If it does not answer, its process has ended or hangs.
 
       - alert: MusterJobsFail
-        # What callers, operators and ended services cause is no failure of a job, and other nodes take what a node refuses.
+        # Nodes of earlier releases have only the second metric.
         expr: |
-          sum by (muster_job) (rate(muster_jobs_ended_total{error_type=~"job_failed|executor_lost|limit|timeout|poisoned|not_serializable"}[5m]))
+          sum by (muster_job) (
+            rate(muster_jobs_failed_total[5m])
+              or rate(muster_jobs_ended_total{error_type=~"job_failed|executor_lost|limit|deadline|timeout|poisoned|not_serializable"}[5m])
+                unless on (instance, muster_job) muster_jobs_failed_total
+          )
             / sum by (muster_job) (rate(muster_jobs_ended_total[5m])) > 0.05
           and sum by (muster_job) (increase(muster_jobs_ended_total[5m])) > 20
         for: 5m

@@ -38,12 +38,8 @@ const numbers = [
   },
   {
     title: 'Failed jobs',
-    says: 'Jobs that have thrown, exceeded a limit or killed their executor, in the last 5 minutes.',
-    queries: [
-      [
-        `sum(increase(${of('muster_jobs_ended_total', 'error_type=~"job_failed|limit|executor_lost|poisoned"')}[5m])) or vector(0)`,
-      ],
-    ],
+    says: 'Attempts that threw, crashed, or exceeded a limit or timeout, in the last 5 minutes.',
+    queries: [[`sum(increase(${of('muster_jobs_failed_total')}[5m])) or vector(0)`]],
     bad: 1,
   },
   {

@@ -39,6 +39,12 @@ export const catalogue = {
     labels: ['muster_job', 'error_type'],
     help: 'Jobs that have ended or were refused. error_type is the code of the error, and absent after a success.',
   },
+  muster_jobs_failed_total: {
+    of: 'node',
+    type: 'counter',
+    labels: ['muster_job'],
+    help: 'Attempts that threw, crashed, or exceeded a limit or timeout: those that "muster errors" lists.',
+  },
   muster_job_duration_seconds: {
     of: 'node',
     type: 'histogram',

@@ -21,7 +21,8 @@ export const capabilities: Readonly<
     | 'idempotency-keys'
     | 'actor-homes'
     | 'stored-shards'
-    | 'batches',
+    | 'batches'
+    | 'attempt-facts',
     string
   >
 > = {
@@ -38,6 +39,7 @@ export const capabilities: Readonly<
   'actor-homes': 'Keeps or carries the roster of the nodes that hold logs of durable actors (section 4.5).',
   'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
   batches: 'Runs a function for each item of a batch (section 4.9).',
+  'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -184,3 +184,6 @@ export { mayBeStoredPart, shardKey, shardMoved, shardPartOf, storedPart } from '
 export type { Holdings, ShardOrder, ShardPart, StoredMap } from './stored-shards.ts';
 export { workHandler } from './runner-pipe.ts';
 export type { FromRunner, QueueTrouble, RunnerSetup, ToRunner } from './runner-pipe.ts';
+export { isFoundBy } from './failure-search.ts';
+export { failureCodes, verdictOf } from './verdict.ts';
+export type { AttemptEnd } from './verdict.ts';

@@ -1,6 +1,6 @@
 import { ClusterError, systemClock, systemEntropy } from '@muster/base';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
-import { mayAsk, newIdentity, wsTransport } from '@muster/rexi';
+import { isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
@@ -171,9 +171,21 @@ export class Operator implements AsyncDisposable {
     return this.#ask('node-tree', undefined, selection);
   }
 
-  /** The last 100 failures of each node, newest first. */
-  errors(selection?: Selection): Promise<Answers<OperationAnswers['node-errors']>> {
-    return this.#ask('node-errors', undefined, selection);
+  /**
+   * The last 100 failed attempts of each node, newest first. `search`: only those with this reference, trace, correlation id, id of a
+   * queued job, run or job name.
+   */
+  async errors({ search, ...selection }: Selection & { readonly search?: string | undefined } = {}): Promise<
+    Answers<OperationAnswers['node-errors']>
+  > {
+    const found = await this.#ask('node-errors', given({ search }), selection);
+    if (search === undefined) return found;
+    // Nodes of earlier builds answer with all.
+    const answers = found.answers.map((one) => ({
+      ...one,
+      value: one.value.filter((each) => isFoundBy(each, search)),
+    }));
+    return { ...found, answers };
   }
 
   /** The options of each node, including defaults. */

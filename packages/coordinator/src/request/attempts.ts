@@ -1,7 +1,7 @@
 import type { ErrorCode, ErrorContext } from '@muster/base';
 import { ClusterError } from '@muster/base';
 import type { CastTrace } from '@muster/rexi';
-import { backoff, castTrace, chance, fitting, shardMoved, traceOf } from '@muster/rexi';
+import { backoff, castTrace, chance, fitting, shardMoved, traceOf, verdictOf } from '@muster/rexi';
 import { takeBack } from '@muster/store';
 import type { NoticeSource } from '../contract/options.ts';
 import type { AskedAttempt, PlanRecord } from '../explain/plan-record.ts';
@@ -95,11 +95,16 @@ export class Attempts {
   }
 
   /** Ends these parts. Nothing is cast afterwards. */
-  end(parts: readonly Part[]): void {
+  end(parts: readonly Part[], failure?: ClusterError): void {
     // The caller holds its owned and borrowed objects again if nothing has left.
     if (!this.#hasCast)
       for (const packed of [this.#spec.args, ...this.#spec.parts.map(({ value }) => value)]) takeBack(packed);
     this.#over = true;
+    if (failure !== undefined && isTimeUp(failure))
+      tellOverdue(
+        'deadline',
+        parts.flatMap(({ attempts }) => attempts),
+      );
     for (const part of parts) this.drop(part);
     this.#sendKills();
   }
@@ -185,6 +190,7 @@ export class Attempts {
   timedOut(part: Part, attempt: PartAttempt, detail: 'message' | 'ready', text: string): void {
     const { job } = this.#spec;
     this.#record?.ended(attempt, 'timeout');
+    tellOverdue('timeout', [attempt]);
     this.#kill(attempt);
     const { ref, node, trace } = attempt.origin;
     const error = new ClusterError('timeout', text, { job, node, shard: part.spec.shard, ref, trace, detail });
@@ -193,6 +199,7 @@ export class Attempts {
 
   /** The request timed out. Only rows that have arrived still count. */
   expire(part: Part, error: ClusterError): void {
+    tellOverdue('deadline', part.attempts);
     for (const attempt of part.attempts) {
       if (attempt.state === 'over') continue; // Ended with the one before.
       this.options.request.stats.cancelled += 1;
@@ -310,6 +317,10 @@ export class Attempts {
     this.#record?.asked(attempt, this.#asked(attempt.part, node, counter));
     if (this.#spec.isOrder !== true) this.#incarnation.metrics.asked(this.#spec.job, this.#reasonFor(attempt));
     attempt.part.add(attempt);
+    const { failures } = attempt.part;
+    const { session } = attempt.node;
+    if (failures !== undefined && session.supports('attempt-facts'))
+      session.send({ type: 'recast', counter, number: failures.count + 1, first: failures.first });
   }
 
   #reasonFor({ part, ordinal }: PartAttempt): CopyReason {
@@ -391,6 +402,8 @@ export class Attempts {
   #attemptFailed(part: Part, attempt: PartAttempt, error: ClusterError): void {
     if (!part.attempts.includes(attempt)) return;
     part.failed = attempt;
+    const { count = 0, first = attempt.counter } = part.failures ?? {};
+    if (verdictOf(error) === 'failed') part.failures = { count: count + 1, first };
     part.remove(attempt);
     if (error.detail === shardMoved) void part.spec.maps?.look();
     else attempt.node.circuit.failed(error.code, this.#incarnation.clock.now());
@@ -457,6 +470,23 @@ export class Attempts {
       else this.#armFor(part, 2 * wait);
     });
   }
+}
+
+/** The timeout of the request, or that of a checkpoint, whose engine cancels with this reason. */
+function isTimeUp({ code, cause }: ClusterError): boolean {
+  return code === 'deadline' || (code === 'cancelled' && cause instanceof ClusterError && cause.code === 'deadline');
+}
+
+/** Without this, a node takes the kills that follow for cancellations. */
+function tellOverdue(code: 'deadline' | 'timeout', attempts: readonly PartAttempt[]): void {
+  const byNode = new Map<ClusterNode, number[]>();
+  for (const { node, counter } of attempts) {
+    if (!node.holds(counter) || !node.session.supports('attempt-facts')) continue;
+    const counters = byNode.get(node);
+    if (counters === undefined) byNode.set(node, [counter]);
+    else counters.push(counter);
+  }
+  for (const [node, counters] of byNode) node.session.send({ type: 'overdue', code, counters });
 }
 
 /** The job that sent a notice, with the range of its part if parts may overlap. */

@@ -501,9 +501,7 @@ describe('A kill that overtakes its cast', () => {
     await world.clock.pass(1_000);
     expect(world.started).toHaveLength(1);
     expect(world.everyNode[0]?.agent.jobs.table.tombstones).toBe(0);
-    expect(world.everyNode[0]?.agent.jobs.exits.failures.list).toMatchObject([
-      { code: 'killed', detail: 'coordinator' },
-    ]);
+    expect(world.everyNode[0]?.agent.jobs.exits.failures.list).toEqual([]);
     await world.run(cluster.close());
   });
 });

@@ -63,6 +63,8 @@ export class Part {
   reservation: Reservation | undefined;
   /** The attempt that failed last. */
   failed: PartAttempt | undefined;
+  /** How many attempts have failed by the rule of `verdictOf`, and the counter of the first. */
+  failures: { readonly count: number; readonly first: number } | undefined;
   /** Whether another replica can resume after any row. Then the position of each row is kept. */
   resumable = false;
   /** The sort key of the last delivered row, to check the next one against. */

@@ -264,9 +264,10 @@ export class Parts<T> implements AttemptsEvents {
   }
 
   /** Kills what is left, and releases rows that nobody will read. */
-  end(): void {
+  /** `failure`: why the request has ended. */
+  end(failure?: ClusterError): void {
     this.timeouts?.end();
-    this.#attempts.end(this.all);
+    this.#attempts.end(this.all, failure);
     for (const part of this.all) if (part.hasRows) this.#incarnation.release(part.unread);
   }
 }

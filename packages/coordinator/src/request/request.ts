@@ -269,7 +269,7 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
       if (this.spec.single) escort.concluded(failure);
       escort.close();
     });
-    this.#parts.end();
+    this.#parts.end(failure);
     const record = this.#record;
     record?.over(error?.code ?? 'done');
     if (record !== undefined && !isReplaced) callBack(this, () => explain?.(record.plan));

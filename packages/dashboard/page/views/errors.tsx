@@ -1,14 +1,16 @@
+import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { ErrorLook, Listed } from '../../src/wire/answers.ts';
+import type { ErrorLook, FailureLook, Listed } from '../../src/wire/answers.ts';
 import { count, many, time } from '../format.ts';
 import { Frame } from '../parts/frame.tsx';
 import { Rest } from '../parts/listing.tsx';
-import { linkTo } from '../state/place.ts';
+import { linkTo, place } from '../state/place.ts';
 import { useAnswer } from '../state/use-answer.ts';
 
 /** Failures in groups, so that one bad job does not hide all others. */
 export function Errors(): JSX.Element {
-  const asked = useAnswer<Listed<ErrorLook>>('errors', {}, 5_000);
+  const search = useSignal(place.value.query.get('search') ?? '');
+  const asked = useAnswer<Listed<ErrorLook>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);
   const { value } = asked;
   return (
     <Frame
@@ -16,8 +18,19 @@ export function Errors(): JSX.Element {
       hint="Since the nodes were started: the same job, code and message count as one, apart from numbers."
       panel="failed"
       asked={asked}
+      tools={
+        <input
+          type="search"
+          placeholder="Trace, correlation id, job"
+          aria-label="Search failures"
+          value={search.value}
+          onInput={(event) => (search.value = event.currentTarget.value)}
+        />
+      }
     >
-      {value?.list.length === 0 && <p class="empty">No job has failed.</p>}
+      {value?.list.length === 0 && (
+        <p class="empty">{search.value === '' ? 'No job has failed.' : `No recent failure fits “${search.value}”.`}</p>
+      )}
       <ul class="errors">
         {value?.list.map((group) => (
           <Group key={`${group.job} ${group.code} ${group.text}`} {...group} />
@@ -30,9 +43,10 @@ export function Errors(): JSX.Element {
 
 function Group({ job, code, text, count: times, first, last, nodes, example }: ErrorLook): JSX.Element {
   const isRecent = last < 60_000;
+  const isOpen = useSignal(false);
   return (
     <li>
-      <details>
+      <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
         <summary>
           <span class={`times ${isRecent ? 'bad' : ''}`}>{count(times)}</span>
           <span class="what">
@@ -59,20 +73,69 @@ function Group({ job, code, text, count: times, first, last, nodes, example }: E
               ? `${time(last)} ago`
               : `${many(times, 'time')}, first ${time(first)} ago, last ${time(last)} ago`}
           </dd>
-          <dt>Last job</dt>
-          <dd>
-            <code>{example.ref}</code>
-          </dd>
-          {example.trace !== undefined && (
-            <>
-              <dt>Trace</dt>
-              <dd>
-                <code>{example.trace}</code>
-              </dd>
-            </>
-          )}
+          {isOpen.value && <Failure job={example.ref} message={example.message} />}
         </dl>
       </details>
     </li>
+  );
+}
+
+/** The last failure of a group, in full. */
+function Failure({ job: ref, message }: { readonly job: string; readonly message: string }): JSX.Element {
+  const asked = useAnswer<FailureLook>('failure', { ref, message: message.slice(0, 200) }, 5_000);
+  const { failure, attempts = [] } = asked.value ?? {};
+  const { attempt, trace, where, stack, causes = [], lines, args } = failure ?? {};
+  return (
+    <>
+      <Fact name="Last job" text={failure?.ref ?? ref} />
+      <Fact name="Trace" text={trace?.traceparent?.split('-')[1]} />
+      <Fact name="Correlation id" text={trace?.correlationId} />
+      <Fact name="Thrown at" text={where} />
+      <Fact name="Stack" text={stack} />
+      {causes.map((cause, at) => (
+        <Fact key={at} name="Caused by" text={cause} />
+      ))}
+      <Fact name="Arguments" text={args} />
+      <Fact name="Last log lines" text={lines?.join('\n')} />
+      {(attempt !== undefined || attempts.length > 1) && (
+        <>
+          <dt>Attempts</dt>
+          <dd>
+            {attempt !== undefined && (
+              <p>
+                This is attempt {attempt.number}
+                {attempt.of !== undefined && ` of ${attempt.of}`} for <code>{attempt.series}</code>
+              </p>
+            )}
+            {attempts.map((one) => (
+              <p key={one.ref}>
+                {one.attempt?.number ?? 1}. on {one.node}, {time(one.age)} ago: <code>{one.code}</code> {one.message}
+              </p>
+            ))}
+          </dd>
+        </>
+      )}
+      {failure !== undefined && lines === undefined && (
+        <>
+          <dt>Log, arguments</dt>
+          <dd>
+            Shown by nodes with <code>--show-job-data</code>
+          </dd>
+        </>
+      )}
+      <Fact name="Details" text={asked.error} />
+    </>
+  );
+}
+
+function Fact({ name, text = '' }: { readonly name: string; readonly text: string | undefined }): JSX.Element | null {
+  if (text === '') return null;
+  return (
+    <>
+      <dt>{name}</dt>
+      <dd>
+        <pre>{text}</pre>
+      </dd>
+    </>
   );
 }

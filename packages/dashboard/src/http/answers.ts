@@ -9,7 +9,7 @@ import type { Requests } from '../service/requests.ts';
 import type { Source } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Listed } from '../wire/answers.ts';
-import { actors, errors, jobs, maxListed, objects, ofNode, only, parts } from './node-answers.ts';
+import { actors, errors, failure, jobs, maxListed, objects, ofNode, only, parts } from './node-answers.ts';
 import type { TaskStream } from '../watch/task-stream.ts';
 
 export interface AnswersOptions {
@@ -37,6 +37,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   // Of nodes.
   jobs,
   errors,
+  failure,
   actors,
   objects,
   tree: parts,

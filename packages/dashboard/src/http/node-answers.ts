@@ -1,10 +1,20 @@
 /** What nodes answer to questions of the page, joined into one list. */
 import type { Answers, NodeFailure } from '@muster/coordinator';
-import type { ActorFacts, FailureGroup, JobFacts, OperationAnswers, PartFacts } from '@muster/rexi';
+import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import { nameOf } from '../watch/node-watch.ts';
 import type { Watcher } from '../watch/watcher.ts';
-import type { ActorLook, ErrorLook, JobLook, Listed, Missing, ObjectsLook, OfNode } from '../wire/answers.ts';
+import type {
+  ActorLook,
+  At,
+  ErrorLook,
+  FailureLook,
+  JobLook,
+  Listed,
+  Missing,
+  ObjectsLook,
+  OfNode,
+} from '../wire/answers.ts';
 
 interface Asked {
   readonly source: Source;
@@ -44,9 +54,12 @@ export async function jobs(asked: Asked, query: URLSearchParams): Promise<Listed
 
 export async function errors(asked: Asked, query: URLSearchParams): Promise<Listed<ErrorLook>> {
   const { source, now, format } = asked;
-  const found = await source.failures(only(asked, query));
+  const search = query.get('search') || undefined;
+  const none = { answers: [], failures: [] };
+  const found = search === undefined ? await source.failures(only(asked, query)) : none;
   const older = found.failures.filter(isOlder).map(({ address }) => address);
-  const latest = older.length === 0 ? { answers: [], failures: [] } : await source.errors({ only: older });
+  const question = search === undefined ? { only: older } : { search, ...only(asked, query) };
+  const latest = search === undefined && older.length === 0 ? none : await source.errors(question);
   const all = [
     ...found.answers.flatMap(({ node, value }) => value.failures.map((failure) => ({ node, failure }))),
     ...latest.answers.flatMap(({ node, value }) => value.map((one) => ({ node, failure: groupOf(one) }))),
@@ -64,8 +77,45 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
   return listed({ ...found, failures }, newest, now(), unasked(found));
 }
 
-/** Nodes of older builds only know their last failures, each by itself. */
-function groupOf({ ref, job, code, message, age }: OperationAnswers['node-errors'][number]): FailureGroup {
+/** `ref` names the failure. The items of a batch share theirs, so the beginning of its `message` tells them apart. */
+export async function failure({ source, format }: Asked, query: URLSearchParams): Promise<FailureLook> {
+  const [ref, message] = [query.get('ref') ?? '', query.get('message') ?? ''];
+  const find = async (search: string): Promise<At<FailureFacts>[]> => {
+    const { answers } = await source.errors({ search });
+    return answers.flatMap(({ node, value }) => value.map((one) => ({ ...formatted(one, format), node })));
+  };
+  const named = await find(ref);
+  const found = named.find((one) => one.ref === ref && one.message.startsWith(message));
+  const series = found?.attempt?.series ?? ref;
+  const attempts = (series === ref ? named : await find(series))
+    .filter((one) => (one.attempt?.series ?? one.ref) === series && (one.ref !== ref || one.message === found?.message))
+    .slice(0, maxListed)
+    .map(({ ref: own, node, code, message: text, age, attempt }) => ({
+      ref: own,
+      node,
+      code,
+      message: text,
+      age,
+      attempt,
+    }));
+  return { failure: found, attempts: attempts.sort((a, b) => b.age - a.age) };
+}
+
+/** Each of these texts may repeat the message. */
+function formatted(one: FailureFacts, format: Asked['format']): FailureFacts {
+  const { message, stack, causes, lines, args } = one;
+  return {
+    ...one,
+    message: format(message),
+    stack: stack && format(stack),
+    causes: causes?.map((cause) => format(cause)),
+    lines: lines?.map((line) => format(line)),
+    args: args && format(args),
+  };
+}
+
+/** For a search, and for nodes of older builds, which only know their last failures, each by itself. */
+function groupOf({ ref, job, code, message, age }: FailureFacts): FailureGroup {
   const text = message.replaceAll(/\d+/g, '#');
   return { job, code, text, count: 1, first: age, last: age, example: { ref, message } };
 }

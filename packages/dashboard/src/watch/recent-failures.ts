@@ -1,4 +1,5 @@
 import type { NodeEvent } from '@muster/rexi';
+import { verdictOf } from '@muster/rexi';
 
 interface Kind {
   readonly job: string;
@@ -9,20 +10,27 @@ interface Kind {
 
 const minute = 60_000;
 
+/** How many attempts have failed with the end of a job. */
+export function failuresOf({ code, failed }: NodeEvent): number {
+  return failed ?? Number(verdictOf({ code }) === 'failed');
+}
+
 /** Which jobs have failed in the last minute, and how. */
 export class RecentFailures {
   /** Kinds by the beginning of their 10 s. */
   readonly #slots: Map<number, Map<string, Kind>> = new Map();
 
-  add({ at, job = '', code = '', cause = '' }: NodeEvent): void {
-    if (code === 'cancelled') return;
+  add(event: NodeEvent): void {
+    const { at, job = '', code = '', cause = '' } = event;
+    const count = failuresOf(event);
+    if (count === 0) return;
     const slot = Math.floor(at / 10_000);
     const kinds = this.#slots.get(slot) ?? new Map<string, Kind>();
     this.#slots.set(slot, kinds);
     const key = `${job} ${code}`;
     const kind = kinds.get(key);
-    if (kind !== undefined) kind.count += 1;
-    else if (kinds.size < 1_000) kinds.set(key, { job, code, text: cause, count: 1 });
+    if (kind !== undefined) kind.count += count;
+    else if (kinds.size < 1_000) kinds.set(key, { job, code, text: cause, count });
     for (const old of this.#slots.keys()) if (old < slot - minute / 10_000) this.#slots.delete(old);
   }
 

@@ -3,6 +3,7 @@ import type { BarFacts } from '../wire/answers.ts';
 import type { Bars } from '../wire/events.ts';
 import { barKind, outcome } from '../wire/events.ts';
 import { Names } from './names.ts';
+import { failuresOf } from './recent-failures.ts';
 
 /** Entries that are remembered, so that the page opens with the last minutes. */
 const capacity = 32_768;
@@ -148,9 +149,10 @@ export class TaskStream {
   }
 
   /** The start may have been missed. A job without an executor was never in the stream. */
-  #end(node: string, { ref = '', job = '', at, executor, ms, code, cause, trace }: NodeEvent): void {
+  #end(node: string, event: NodeEvent): void {
+    const { ref = '', job = '', at, executor, ms, code, cause, trace } = event;
     const known = this.#open.get(ref);
-    const how = code === undefined ? outcome.done : code === 'cancelled' ? outcome.dropped : outcome.failed;
+    const how = failuresOf(event) > 0 ? outcome.failed : code === undefined ? outcome.done : outcome.dropped;
     const facts = { code, cause, outcome: how };
     if (known !== undefined) return this.#close({ ...known, ...facts, ms: ms ?? at - known.start });
     if (executor === undefined || ms === undefined) return;

@@ -1,7 +1,7 @@
 /** What the server answers to the page's questions. Moments are milliseconds on the server's clock, as in the events. */
 import type { ClusterLoad, RequestPlan } from '@muster/coordinator';
 import type { QueueStats } from '@muster/queue';
-import type { ActorFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
+import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, NodeEvent, ObjectFacts } from '@muster/rexi';
 import type { KeeperStats } from '@muster/store';
 
 /** Lists say how many entries they have left out, and which nodes did not answer. */
@@ -64,6 +64,14 @@ export interface CleanUp {
 /** A group of failures over all nodes. */
 export interface ErrorLook extends FailureGroup {
   readonly nodes: readonly string[];
+}
+
+/** One failure in full. */
+export interface FailureLook {
+  /** Undefined: its node no longer has it, or does not answer. */
+  readonly failure?: At<FailureFacts> | undefined;
+  /** The failed attempts of the same request, queued job or checkpoint, the oldest first. */
+  readonly attempts: readonly At<Pick<FailureFacts, 'ref' | 'code' | 'message' | 'age' | 'attempt'>>[];
 }
 
 /** A request of the service that shows the page. Without an outcome, it is under way. */

@@ -15,6 +15,8 @@ import { formsOf, masked } from './mask.ts';
 import { Output } from './output.ts';
 import type { WithActors } from './owner-client.ts';
 import { OwnerClient } from './owner-client.ts';
+import type { Reporting } from './reports.ts';
+import { reportedLines, reportFailure, reportLines } from './reports.ts';
 import type { Attempt, Cursor, SpooledLine } from './spool.ts';
 import { readRestAtOnce, readSpool, Spool } from './spool.ts';
 
@@ -101,7 +103,7 @@ export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<reado
 }
 
 /** The context of a job that can ask what it still has open. */
-type Asking = JobContext & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
+type Asking = JobContext & Reporting & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
 
 /** Runs the function of a checkpoint once. `runsScripts`: its process ends with it, so an open connection is no pool for later jobs. */
 export async function perform(
@@ -112,10 +114,20 @@ export async function perform(
 ): Promise<Outcome> {
   const { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false } = order;
   const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
+  ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool);
   const unfinished = output && ctx.watchWork?.(!runsScripts);
-  const notices = new Notices(spool, (notice) => ctx.progress(notice));
+  const notices = new Notices(spool, (notice) => {
+    reportLines(ctx, notice.news ?? []);
+    ctx.progress(notice);
+  });
+  const tellNode = (failure: FailureText): void => {
+    output?.flush();
+    reportLines(ctx, spool.unread(reportedLines));
+    reportFailure(ctx, failure, args, spool.forms);
+  };
+  ctx.onUncaught = (error) => tellNode(textOf(error, spool.forms));
   const cluster: unknown = ctx.cluster; // `muster/jobs` gives it its methods
   const port = new OwnerClient(cluster as WithActors, attempt.run);
   let lateUse = '';
@@ -164,6 +176,7 @@ export async function perform(
   } catch (error) {
     result = { draft: undefined, value: undefined, error: textOf(error, spool.forms) };
   }
+  if (result.error !== undefined) tellNode(result.error);
   const error = order.awaitsKill === true ? result.error : undefined;
   if ((signal.aborted || error !== undefined) && output !== undefined) {
     output.flush(true);

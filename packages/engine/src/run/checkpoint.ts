@@ -6,6 +6,7 @@ import { callerFile, rememberSource, textHash } from '../code/text-hash.ts';
 import type { CodePrint } from '../plan/changes.ts';
 import type { CheckpointContext, LinesOrder, RunOrder } from './attempt.ts';
 import { linesOf, perform, textOf } from './attempt.ts';
+import type { Reporting } from './reports.ts';
 
 /** Options of `checkpoint`; the first two are those of `job`. */
 export interface CheckpointSettings {
@@ -67,6 +68,7 @@ export function checkpoint<Args>(
     const parsed = async (): Promise<string | undefined> =>
       place?.files && ((await codeIn(place.files)).hashOf(place.name) ?? textHash(file, source));
     return async (order: CheckpointOrder, ctx: JobContext): Promise<unknown> => {
+      if (order.do !== 'run') (ctx as Reporting).report?.({ is: 'own' });
       if (order.do === 'lines') return linesOf(order, ctx);
       const stated = version === undefined ? undefined : String(version);
       if (order.do === 'describe') {

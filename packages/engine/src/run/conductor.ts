@@ -275,7 +275,9 @@ export class Conductor {
   async #attempt({ name, job, args, timeout }: Checkpoint, attempt: number): Promise<Ended> {
     const stop = new AbortController();
     const forget = onAbort(this.#cancel.signal, () => stop.abort(this.#cancel.signal.reason));
-    const timer = timeout === Infinity ? undefined : this.#options.clock.after(timeout, () => stop.abort());
+    // With this reason, the node counts the attempt as failed.
+    const expire = (): void => stop.abort(new ClusterError('deadline', `The time limit of ${timeout} ms is over.`));
+    const timer = timeout === Infinity ? undefined : this.#options.clock.after(timeout, expire);
     try {
       const ended = await this.#call(job, name, { args, attempt, signal: stop.signal, dropsValue: true });
       if (ended.is === 'failed' && stop.signal.aborted && !this.#cancel.signal.aborted)

@@ -113,6 +113,19 @@ export class Spool {
     return { lines: isCarried(lines) ? lines : [], count: this.#cursor.after };
   }
 
+  /** The last `count` of the lines that `news` has not returned yet. It still will. */
+  unread(count: number): readonly SpooledLine[] {
+    let last: readonly SpooledLine[] = [];
+    if (this.#file === undefined) return last;
+    for (
+      let cursor = this.#cursor, page;
+      (page = readPage(this.path, cursor, pageBytes.asked).lines).length > 0;
+      cursor = behind(page)
+    )
+      last = [...last, ...page].slice(-count);
+    return last;
+  }
+
   /** The last lines. The file stays if there are more, or if it is still `needed`. */
   end(isNeeded: boolean = false): readonly SpooledLine[] {
     let last: readonly SpooledLine[] =

@@ -3,7 +3,7 @@ import type { Answers, Operator } from '@muster/coordinator';
 import { read } from './arguments.ts';
 import type { Command } from './command.ts';
 import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
-import { configLines, errorLines, errorsOf, nodeLines, sessionLines } from './views.ts';
+import { configLines, nodeLines, sessionLines } from './views.ts';
 
 interface List<T> {
   readonly name: string;
@@ -53,14 +53,6 @@ export const sessions: Command = list({
     sessions: answers.flatMap(({ node, value }) => value.sessions.map((session) => ({ node, ...session }))),
     more: Object.fromEntries(answers.map(({ node, value }) => [node, value.more])),
   }),
-});
-
-export const errors: Command = list({
-  name: 'errors',
-  says: 'the last 100 failed jobs of each node, newest first',
-  ask: (observer) => observer.errors(),
-  lines: errorLines,
-  json: (found) => ({ errors: errorsOf(found) }),
 });
 
 export const config: Command = list({

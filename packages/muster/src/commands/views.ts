@@ -35,7 +35,7 @@ export function jobLines(found: Answers<OperationAnswers['node-jobs']>, most: nu
 }
 
 /** Counts only nodes that answered: the others may have some. */
-function nothing(sentence: string, { answers, failures }: Answers<unknown>): string {
+export function nothing(sentence: string, { answers, failures }: Answers<unknown>): string {
   if (answers.length === 0) return 'No node answered.';
   return failures.length === 0 ? `${sentence}.` : `${sentence} on the nodes that answered.`;
 }

@@ -96,7 +96,7 @@ export class LocalNodes {
       if (event === 'exit') tell(jobError(id, facts as Failure));
     };
     try {
-      const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note };
+      const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
       const node = await startNode({ ...own, jobs, secret, ...(logs && { logs }) });
       void node.closed.then((failure) => {
         this.#ended = true;

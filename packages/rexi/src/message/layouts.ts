@@ -142,6 +142,20 @@ export const layouts: { readonly [Type in MessageType]: Layout<Extract<Message, 
     needs: 'late-arguments',
     fields: { counter: u48, args: rest },
   },
+  recast: {
+    tag: 40,
+    lane: 'body',
+    from: coordinator,
+    needs: 'attempt-facts',
+    fields: { counter: u48, number: u32, first: u48 },
+  },
   // Messages that receivers may skip.
   'drain-time': { tag: 128, lane: 'control', from: worker, needs: 'time-to-drain', fields: { left: u32 } },
+  overdue: {
+    tag: 129,
+    lane: 'control',
+    from: coordinator,
+    needs: 'attempt-facts',
+    fields: { code: name, counters: list(u48, 6) },
+  },
 };

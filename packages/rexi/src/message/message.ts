@@ -263,6 +263,24 @@ export interface DrainTime {
   readonly left: number;
 }
 
+/** The `kill` that follows for these jobs is because of a timeout, so the node counts them as failed. */
+export interface Overdue {
+  readonly type: 'overdue';
+  /** `deadline` or `timeout`. */
+  readonly code: string;
+  readonly counters: readonly number[];
+}
+
+/** The job that was just cast is a further attempt after failed ones. The node only shows that with its failure. */
+export interface Recast {
+  readonly type: 'recast';
+  readonly counter: number;
+  /** One more than the attempts that have failed. */
+  readonly number: number;
+  /** The counter of the first of them. */
+  readonly first: number;
+}
+
 /** Asks or tells a node something, by name (section 4.3). The answer is a `response` with the same id. */
 export interface Request {
   readonly type: 'request';
@@ -403,6 +421,8 @@ export type Message =
   | Ask
   | AskAnswer
   | CastArgs
-  | DrainTime;
+  | DrainTime
+  | Overdue
+  | Recast;
 
 export type MessageType = Message['type'];

@@ -34,7 +34,7 @@ export interface NodeEvent {
   readonly dying?: number | undefined;
   /** `share`: how many jobs have ended. `clean`: how many were killed. */
   readonly jobs?: number | undefined;
-  /** `share`: how many of them have no value. */
+  /** `share`: how many of them have failed. `end`: how many attempts have failed, where `code` alone does not tell, as for a batch. */
   readonly failed?: number | undefined;
   /** The id of the job's trace. */
   readonly trace?: string | undefined;

@@ -1,6 +1,7 @@
 /**
  * The names that a `request` may have: which roles may use each, and what its values look like. They are packed like values of users.
  */
+import type { Trace } from '@muster/base';
 import type { Role } from '../seams.ts';
 import type { ActorFacts, ExecutorFacts, FailureGroup, NodeEvents, ObjectFacts, PartFacts } from './observations.ts';
 
@@ -107,9 +108,11 @@ export const operations: Readonly<Record<OperationName, Operation>> = {
   'node-errors': {
     from: people,
     changes: false,
-    says: 'The last 100 failed jobs, the newest first.',
-    takes: 'nothing',
-    answers: 'a list of `{ref, job, code, detail, message, age}`',
+    says: 'The last 100 failed attempts, the newest first. `lines` and `args` are there only if the node allows it.',
+    takes:
+      '`{search?}`: only those with this reference, trace, correlation id, series or job, also among the last of each group. Earlier builds ignore it',
+    answers:
+      'a list of `{ref, job, code, detail, message, age, trace?, attempt?, where?, stack?, causes?, lines?, args?}`',
   },
   'node-config': {
     from: people,
@@ -232,7 +235,7 @@ export interface NodeFacts {
   readonly formats?: number | undefined;
   /** What is wrong with it, in sentences. Undefined: it is of an older build, as for the next three. */
   readonly troubles?: readonly string[] | undefined;
-  /** Jobs since it began: with a value, and without one. Those that their callers no longer wanted do not count. */
+  /** Jobs since it began: succeeded and failed attempts. Cancelled and refused ones do not count, nor Muster's own. */
   readonly ended?: { readonly done: number; readonly failed: number } | undefined;
   /** Its executors: how many have jobs, how many there are, and how many there may be. */
   readonly executors?: { readonly busy: number; readonly all: number; readonly most: number } | undefined;
@@ -318,7 +321,7 @@ export interface JobFacts {
   readonly trace?: string | undefined;
 }
 
-/** An end without a value. */
+/** A failed attempt. Its texts are shortened. Nodes of earlier builds know nothing behind `trace`. */
 export interface FailureFacts {
   readonly ref: string;
   readonly job: string;
@@ -327,6 +330,22 @@ export interface FailureFacts {
   readonly message: string;
   /** Milliseconds since. */
   readonly age: number;
+  /** The caller's, with the span of the job. */
+  readonly trace?: Trace | undefined;
+  /**
+   * Undefined: it is the first attempt of a request. `series` names all attempts: the reference of the first one, `queue/id` of a queued job,
+   * or `run/checkpoint`.
+   */
+  readonly attempt?: { readonly number: number; readonly of?: number | undefined; readonly series: string } | undefined;
+  /** The first place of the stack outside of Node and of packages, as `/srv/app/jobs.mjs:12:9`. */
+  readonly where?: string | undefined;
+  readonly stack?: string | undefined;
+  /** The causes of the error and the errors in it, each with its stack. */
+  readonly causes?: readonly string[] | undefined;
+  /** The last lines of `ctx.log`. Undefined: the node does not show them. */
+  readonly lines?: readonly string[] | undefined;
+  /** The arguments as text, if the node shows them. */
+  readonly args?: string | undefined;
 }
 
 /** What each question of operators and observers takes. */
@@ -342,7 +361,7 @@ export interface OperationTakes {
         readonly sort?: 'age' | 'open';
       }
     | undefined;
-  'node-errors': undefined;
+  'node-errors': { readonly search?: string } | undefined;
   'node-config': undefined;
   'node-events':
     { readonly after?: number; readonly wait?: number; readonly limit?: number; readonly rate?: number } | undefined;

@@ -51,6 +51,8 @@ const allowed: Readonly<Record<MessageType, string>> = {
   answer: 'c.....',
   'cast-args': 'c.....',
   'drain-time': '...w..',
+  overdue: 'c.....',
+  recast: 'c.....',
 };
 
 /** Rows, casts, values, and messages that must stay behind them. All others may overtake. */
@@ -59,6 +61,7 @@ const body: readonly MessageType[] = [
   'ask',
   'answer',
   'cast-args',
+  'recast',
   'reply',
   'last',
   'exit',

@@ -1,4 +1,5 @@
-import { Cluster } from '@muster/coordinator';
+import type { Operator } from '@muster/coordinator';
+import { Cluster, operate } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import { memoryNetwork, systemClock } from '@muster/rexi';
 import { seededEntropy } from '@muster/rexi/testing';
@@ -17,34 +18,38 @@ import type { Keeping, World } from './world.ts';
 export class MemoryStage implements Stage {
   readonly world: World;
   readonly keeping: Keeping = new PlainKeeping();
+  readonly nodes: readonly MemoryNode[];
+  readonly observer: Operator;
   readonly #cluster: Cluster;
-  readonly #nodes: readonly MemoryNode[];
 
-  private constructor(cluster: Cluster, nodes: readonly MemoryNode[]) {
+  private constructor(cluster: Cluster, nodes: readonly MemoryNode[], observer: Operator) {
     this.#cluster = cluster;
-    this.#nodes = nodes;
+    this.nodes = nodes;
+    this.observer = observer;
     this.world = cluster;
   }
 
-  static async open(): Promise<MemoryStage> {
+  /** `module`: the jobs, perhaps wrapped. */
+  static async open(module: object = jobs): Promise<MemoryStage> {
     const [clock, entropy, secret] = [systemClock, seededEntropy('differ'), 'a secret of some length'];
     const common = { clock, entropy, transport: memoryNetwork({ clock, entropy, latency: 0 }) };
-    const own = { ...common, secret: Buffer.from(secret), scripts: {}, module: jobs, constants };
+    const own = { ...common, secret: Buffer.from(secret), scripts: {}, module, constants };
     const nodes = await Promise.all(names.map((id) => memoryNode({ ...own, id })));
     const guardians = new SimulatedGuardians(common);
     const seams = { ...common, spawn: guardians.spawn.bind(guardians) };
     const addresses = nodes.map(({ address }) => address);
     const cluster = new Cluster({ nodes: addresses, secret, shards, constants }, seams, () => () => undefined);
     await cluster.whenUp(nodes.length);
-    return new MemoryStage(cluster, nodes);
+    return new MemoryStage(cluster, nodes, operate({ nodes: addresses, secret, seams: common }));
   }
 
   async leftOver(): Promise<string> {
-    return this.#nodes.flatMap((node) => node.jobs).join(', ');
+    return this.nodes.flatMap((node) => node.jobs).join(', ');
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.observer.close();
     await this.#cluster.close();
-    await Promise.all(this.#nodes.map((node) => node.close()));
+    await Promise.all(this.nodes.map((node) => node.close()));
   }
 }

@@ -19,7 +19,7 @@ export function nodeOptions(options: WorkerOptions): NodeOptions {
     objects,
     tls,
   } = options;
-  const { executors, spares, inline, polling, env, execArgv, loadTimeout, constants } = options;
+  const { executors, spares, inline, polling, showJobData, env, execArgv, loadTimeout, constants } = options;
   return {
     id,
     listen,
@@ -30,6 +30,7 @@ export function nodeOptions(options: WorkerOptions): NodeOptions {
     labels,
     inline,
     polling,
+    showJobData,
     plaintext,
     constants,
     secret: '',

@@ -43,6 +43,7 @@ export const usage = `muster-worker: runs a worker node of Muster.
                        and processes allow that the node may use, at most 64)
   --spares N           idle executors that are kept ready (default 2)
   --inline             runs inline jobs in the node's own process, where nothing can end them (default: in executors)
+  --show-job-data      failures show the arguments and last log lines of their jobs to observers (default: only errors)
   --no-polling         always sleeps between messages (default: polls for up to 0.3 ms while short jobs follow one another)
   --env NAME,…|none    variables of the node's environment that jobs see (default: all but those with Muster's secrets)
   --env-file FILE      adds the variables of a file to the node's environment, as Node does; may be repeated
@@ -86,6 +87,7 @@ export interface WorkerOptions {
   readonly spares: number | undefined;
   readonly inline: boolean;
   readonly polling: boolean;
+  readonly showJobData: boolean;
   /** Names of variables. Undefined: all. */
   readonly env: readonly string[] | undefined;
   readonly envFiles: readonly string[];
@@ -137,6 +139,7 @@ export function readOptions(argv: readonly string[]): WorkerOptions {
     spares: values.spares === undefined ? undefined : count('spares', values.spares, 0),
     inline: values.inline ?? false,
     polling: values['no-polling'] !== true,
+    showJobData: values['show-job-data'] ?? false,
     env: values.env === undefined ? undefined : variables(values.env),
     envFiles: values['env-file'] ?? [],
     execArgv: (values['node-options'] ?? []).flatMap(splitOptions),
@@ -176,6 +179,7 @@ function parse(argv: readonly string[]) {
       spares: text,
       inline: flag,
       'no-polling': flag,
+      'show-job-data': flag,
       env: text,
       'env-file': texts,
       'node-options': texts,

@@ -1,5 +1,6 @@
 import type { ItemExit } from '@muster/rexi';
 import { checkValue } from '../job/rows.ts';
+import { emptyReport, maxShownArgs } from '../wire/report.ts';
 import type { Failure } from './executor.ts';
 import type { Thrown } from './failure.ts';
 import { notSerializable, thrown } from './failure.ts';
@@ -37,15 +38,24 @@ export class BatchTask extends RunningTask {
     const until = began + Math.min(maxMs, ((this.context.deadline ?? Infinity) - began) / 4);
     const outcomes: (Uint8Array | ItemExit)[] = [];
     let bytes = 0;
+    let succeeded = 0;
     for (const packed of this.args as readonly Uint8Array[]) {
       const outcome = await this.#one(packed);
       outcomes.push(outcome);
+      const lines = this.recentLines();
+      if (outcome instanceof Uint8Array) succeeded += 1;
+      else {
+        const { code, detail, message, error } = outcome;
+        const given = packed.length > maxShownArgs ? emptyReport.given : packed;
+        this.report({ is: 'item', code, detail, message, error, lines, given });
+      }
       bytes += outcome instanceof Uint8Array ? outcome.length : outcome.error.length + outcome.message.length;
       this.host.step(this);
       // Otherwise items that never wait would keep aborts and other jobs waiting.
       if (turn.isOverAfterStep()) await new Promise<void>((resolve) => turn.next(resolve));
       if (this.state !== 'open' || bytes >= maxBytes || clock.now() >= until) break;
     }
+    this.report({ is: 'items', number: succeeded });
     this.conclude('reply', outcomes);
   }
 

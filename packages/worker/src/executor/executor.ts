@@ -11,6 +11,7 @@ import type { Breach, JobLimits } from '../job/limits.ts';
 import type { Isolation } from './isolation.ts';
 import type { Capability } from '../wire/messages.ts';
 import type { Notice } from '../wire/notice.ts';
+import type { Report } from '../wire/report.ts';
 
 export type { Isolation } from './isolation.ts';
 
@@ -134,6 +135,8 @@ export interface ExecutorEvents {
   aborting?(task: number): void;
   /** The task has ended, but the event that says how is delayed. Optional. */
   returned?(): void;
+  /** What the end of the task will not show. Optional. */
+  report?(task: number, report: Report & Failure): void;
   /** The task has printed this number of additional lines. */
   printed(task: number, lines: number): void;
   /** A store operation of a job (see agent-connector.ts). Must be answered with `answer(request, …)`. */

@@ -7,6 +7,7 @@ import type { Locals } from './locals.ts';
 import type { Notices } from './notices.ts';
 import type { Turn } from './turn.ts';
 import type { FromExecutor } from '../wire/messages.ts';
+import type { Report } from '../wire/report.ts';
 
 /** A running job, as its context and the executor see it. */
 export interface HostedTask extends Holder {
@@ -21,6 +22,7 @@ export interface HostedTask extends Holder {
   steppedAt: number;
   readonly notices: Notices;
   keepObjects(keys: readonly string[]): void;
+  report(report: Pick<Report, 'is'> & Partial<Report>): void;
 }
 
 /** An actor, as its messages see it. */

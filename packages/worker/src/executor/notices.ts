@@ -1,6 +1,7 @@
 import type { ValueCodec } from '@muster/rexi';
 import type { Notice } from '../wire/notice.ts';
 import { droppedLine, maxLineBytes, maxLines } from '../wire/notice.ts';
+import { shownLines } from '../wire/report.ts';
 
 export interface NoticesOptions {
   readonly codec: ValueCodec;
@@ -27,6 +28,8 @@ export class Notices {
   #sent: { readonly notice: Notice; readonly dropped: number } | undefined;
   #isScheduled = false;
   #closed = false;
+  /** The newest lines, including dropped ones. */
+  readonly #recent: Uint8Array[] = [];
 
   constructor(options: NoticesOptions) {
     this.#options = options;
@@ -43,8 +46,19 @@ export class Notices {
   }
 
   log(line: Uint8Array): void {
+    if (this.#recent.push(line) > shownLines) this.#recent.shift();
     this.#add(line);
     this.#sendSoon();
+  }
+
+  /** Whether the newest lines were dropped, so that the agent will not get them. */
+  get hasDropped(): boolean {
+    return this.#dropped > 0;
+  }
+
+  /** The newest lines since the last call. */
+  takeRecent(): Uint8Array[] {
+    return this.#recent.splice(0);
   }
 
   /** The agent has forwarded the notice, or had no room and wants to get it again. */

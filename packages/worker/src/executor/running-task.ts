@@ -10,6 +10,8 @@ import type { Holder } from './job-contexts.ts';
 import { Notices } from './notices.ts';
 import { TaskContext } from './task-context.ts';
 import type { FromExecutor, RunMessage } from '../wire/messages.ts';
+import type { Report } from '../wire/report.ts';
+import { emptyReport } from '../wire/report.ts';
 
 /** Maximum number of printed lines before the agent is informed, because a job may print forever within one turn. */
 const maxUnreportedLines = 256;
@@ -26,7 +28,7 @@ export interface RunOptions {
   readonly actor?: HostedActor | undefined;
 }
 
-const none: readonly string[] = [];
+const none: readonly never[] = [];
 
 /** A packed value with the keys of its objects. */
 interface Packed {
@@ -139,6 +141,7 @@ export abstract class RunningTask implements HostedTask {
   /** The job fails because of an uncaught error. Its later output is ignored. */
   blame(error: unknown): void {
     if (this.state === 'ended') return;
+    this.context.onUncaught?.(error);
     this.fail(thrown(error, this.host.codec));
     this.#signal(asError(error));
     this.unwind();
@@ -164,12 +167,24 @@ export abstract class RunningTask implements HostedTask {
       this.host.send({ type: 'rowKeys', task: this.id, keys: [...new Set(keys)] });
   }
 
+  /** Nothing is reported after an abort, which is no failure. */
+  report(report: Pick<Report, 'is'> & Partial<Report>): void {
+    if (this.state === 'open') this.host.send({ type: 'report', task: this.id, ...emptyReport, ...report });
+  }
+
+  /** The lines that it has logged last, since the call before. */
+  protected recentLines(): readonly Uint8Array[] {
+    return this.#notices?.takeRecent() ?? none;
+  }
+
   /** Reports the end, once. */
   protected finish(message: FromExecutor): void {
     if (this.state === 'ended') return;
     // Scheduled notices would otherwise arrive after the end.
+    const hasDropped = this.#notices?.hasDropped === true;
     if (this.state === 'open') this.#notices?.close();
     else this.#notices?.abort();
+    if (hasDropped && message.type === 'failed') this.report({ is: 'lines', lines: this.recentLines() });
     this.#reportPrinted();
     this.#outcome = this.state === 'aborting' ? { type: 'stopped', task: this.id } : message;
     this.hasFailed = this.#outcome.type !== 'reply' && this.#outcome.type !== 'last';

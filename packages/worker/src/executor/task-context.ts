@@ -7,6 +7,14 @@ import { packLine, packProgress } from '../wire/notice.ts';
 import type { HostedActor, HostedTask } from './host.ts';
 import { packCancellation, packReminder } from './reminders.ts';
 import type { RunMessage } from '../wire/messages.ts';
+import type { Report } from '../wire/report.ts';
+import { shownLines } from '../wire/report.ts';
+
+interface CheckpointReport extends Pick<Report, 'is'>, Partial<Pick<Report, 'number' | 'series'>> {
+  readonly lines?: readonly string[];
+  readonly args?: string;
+  readonly error?: Error;
+}
 
 /** The part of a request that a job handles. */
 interface JobPart {
@@ -33,6 +41,8 @@ export class TaskContext implements MessageContext<unknown> {
   readonly ref: string;
   readonly deadline: number | undefined;
   readonly trace: Trace | undefined;
+  /** For the engine: called before an uncaught error ends the job. */
+  declare onUncaught?: (error: unknown) => void;
   readonly #task: HostedTask;
   readonly #packedShard: Uint8Array;
   #part: JobPart | undefined;
@@ -185,6 +195,17 @@ export class TaskContext implements MessageContext<unknown> {
   /** For the engine, whose jobs have their process to themselves. */
   watchWork(allowsPools: boolean): (() => Promise<string>) | undefined {
     return this.#task.host.watchWork(allowsPools);
+  }
+
+  /** For the engine, whose checkpoints return their failures and keep their lines, without their secrets. See `Report`. */
+  report({ lines = [], args, error, ...rest }: CheckpointReport): void {
+    const { plainCodec: codec } = this.#task.host;
+    this.#task.report({
+      ...rest,
+      lines: lines.slice(-shownLines).map((line) => packLine(codec, line)),
+      ...(args !== undefined && { given: codec.pack(args) }),
+      ...(error && { detail: error.name, message: error.message, error: codec.pack(error) }),
+    });
   }
 
   /** Aborts the signal, also if it is created later. */

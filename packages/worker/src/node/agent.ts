@@ -30,6 +30,7 @@ import type { JobsPort } from './jobs/jobs-port.ts';
 import type { Labels } from './labels.ts';
 import type { Lanes } from './lanes/lanes.ts';
 import type { Limits } from './jobs/limits.ts';
+import { hasAnswer, needsSession } from './message-kinds.ts';
 import { JobMetrics } from './metrics/job-metrics.ts';
 import { eventCounter, observeNode } from './metrics/observe-node.ts';
 import type { Objects } from './objects.ts';
@@ -39,7 +40,10 @@ import type { RequestedNode, Shell } from './requests/requested-node.ts';
 import { answer } from './requests/requests.ts';
 import type { LinkId, Session, SessionEffect } from './sessions.ts';
 
-export interface AgentOptions extends Pick<JobsOptions, 'wallClock' | 'snapshots' | 'logs' | 'holdings'> {
+export interface AgentOptions extends Pick<
+  JobsOptions,
+  'wallClock' | 'snapshots' | 'logs' | 'holdings' | 'showJobData'
+> {
   readonly id: string;
   /** The node's incarnation, as its links have proved it. */
   readonly incarnation: string;
@@ -89,20 +93,6 @@ interface Conversation {
   /** Whether anything other than heartbeats was received. */
   spoken: boolean;
 }
-
-/** Messages that require a session. */
-const needsSession: ReadonlySet<string> = new Set([
-  'cast',
-  'cast-args',
-  'stream-start',
-  'stream-cancel',
-  'ack',
-  'kill',
-  'answer',
-]);
-
-/** Messages whose answers can be larger than themselves. */
-const hasAnswer: ReadonlySet<string> = new Set(['cast', 'request', 'object-get']);
 
 /** The properties of the jobs, for coordinators. */
 function jobsOf({ jobs }: Executors): JobManner[] {
@@ -342,6 +332,10 @@ export class Agent {
         return this.#kill(from, session, message);
       case 'answer':
         return this.#asks.answered(message);
+      case 'overdue':
+        return this.jobs.kills.overdue(session, message);
+      case 'recast':
+        return this.jobs.recast(session, message);
     }
   }
 

@@ -1,15 +1,10 @@
-import type { ErrorCode, FailureGroup, Trace } from '@muster/rexi';
+import type { FailureFacts, FailureGroup } from '@muster/rexi';
+import { isFoundBy } from '@muster/rexi';
+import { clipped } from './failure-texts.ts';
 import { traceIdOf } from './history/history.ts';
 
-/** A job that ended without a value. */
-export interface FailureRecord {
-  readonly ref: string;
-  readonly job: string;
-  readonly code: ErrorCode;
-  readonly detail: string;
-  readonly message: string;
-  /** The trace of the job with its own span. Absent: none. */
-  readonly trace?: Trace;
+/** A failed attempt. */
+export interface FailureRecord extends Omit<FailureFacts, 'age'> {
   /** On the node's monotonic clock, in ms. */
   readonly at: number;
 }
@@ -44,6 +39,13 @@ export class Failures {
     return this.#records;
   }
 
+  /** The newest of those that `search` names, also among the last of each group. */
+  find(search: string): FailureRecord[] {
+    const all = new Set([...this.#records, ...Array.from(this.#groups.values(), ({ last }) => last)]);
+    const found = [...all].filter((record) => isFoundBy(record, search));
+    return found.sort((a, b) => b.at - a.at).slice(0, maxRecords);
+  }
+
   /** The groups, the latest first. `now`: on the node's clock. */
   groups(now: number): FailureGroup[] {
     return [...this.#groups.values()].toReversed().map(({ text, first, count, last }) => {
@@ -71,5 +73,5 @@ export class Failures {
 
 /** Numbers and ids would make a group of each failure. */
 function withoutNumbers(message: string): string {
-  return message.slice(0, 200).replaceAll(/\b[a-f]*\d[\da-f]*|\d+/gi, '#');
+  return clipped(message, 200).replaceAll(/\b[a-f]*\d[\da-f]*|\d+/gi, '#');
 }

@@ -1,7 +1,5 @@
 import { expect, it } from 'vitest';
-import { virtualClock } from '@muster/rexi/testing';
 import { noLog } from '../log/log.ts';
-import { Failures } from './failures.ts';
 import { InlineFaults } from './inline-faults.ts';
 
 const nothing = new Uint8Array();
@@ -9,9 +7,12 @@ const [one, other] = ['one', 'other'].map((job, id) => ({ id, job, ref: `ref-${i
 
 it('Inline jobs that block the node or ignore an abort appear in its log and among its errors, with their names', () => {
   const lines: string[] = [];
-  const failures = new Failures();
+  const kept: string[][] = [];
   const log = { ...noLog, write: (level: string, line: string) => void lines.push(`${level}: ${line}`) };
-  const faults = new InlineFaults({ clock: virtualClock(), log, failures });
+  const faults = new InlineFaults({
+    log,
+    failures: { add: ({ ref }, { code, detail }) => void kept.unshift([ref, code, detail]) },
+  });
   if (one === undefined || other === undefined) throw new Error('unreachable');
   faults.held({ ms: 250.4, tasks: [one] });
   faults.held({ ms: 100, tasks: [one, other, ...Array.from({ length: 100 }, () => one)] });
@@ -21,7 +22,7 @@ it('Inline jobs that block the node or ignore an abort appear in its log and amo
     'warn: One of 102 inline jobs ("one", "other") blocked the node\'s event loop for 100 ms.',
     'warn: The inline job "other" ignores the request to end, and cannot be killed.',
   ]);
-  expect(failures.list.map(({ ref, code, detail }) => [ref, code, detail])).toEqual([
+  expect(kept).toEqual([
     ['ref-1', 'limit', 'inline'],
     ['ref-1', 'limit', 'event-loop'],
     ['ref-0', 'limit', 'event-loop'],

@@ -1,13 +1,11 @@
-import type { Clock } from '@muster/rexi';
 import type { Task } from '../executor/executor.ts';
 import type { Hold } from '../inline/loop-watch.ts';
 import type { Log } from '../log/log.ts';
-import type { FailureRecord, Failures } from './failures.ts';
+import type { Exits } from './jobs/exits.ts';
 
 export interface InlineFaultsOptions {
-  readonly clock: Clock;
   readonly log: Log;
-  readonly failures: Pick<Failures, 'add'>;
+  readonly failures: Pick<Exits, 'add'>;
 }
 
 /** Reports inline jobs that harm the node, because they run in its own process. */
@@ -39,17 +37,7 @@ export class InlineFaults {
     this.#options.log.write('warn', message, { job: task.job, ref: task.ref });
   }
 
-  #keep({ ref, job, trace }: Task, detail: string, message: string): void {
-    const { clock, failures } = this.#options;
-    const record: FailureRecord = {
-      ref,
-      job,
-      code: 'limit',
-      detail,
-      message,
-      ...(trace && { trace }),
-      at: clock.now(),
-    };
-    failures.add(record);
+  #keep(task: Task, detail: string, message: string): void {
+    this.#options.failures.add(task, { code: 'limit', detail, message });
   }
 }

@@ -77,6 +77,8 @@ export interface NodeOptions {
    * yes, if it has more than one processor.
    */
   readonly polling?: boolean;
+  /** Whether failures show the arguments and last log lines of their jobs to observers. Default: no. */
+  readonly showJobData?: boolean;
   readonly constants?: Partial<Constants>;
   /** Required to listen beyond loopback without TLS. */
   readonly plaintext?: boolean;

@@ -34,7 +34,6 @@ import { StoreSnapshots } from '../actor/store-snapshots.ts';
 import { Agent } from './agent.ts';
 import { listenError, listenWarning, prepareFiles, secretBytes } from './check-options.ts';
 import { DialledServices } from './dialled-services.ts';
-import type { FailureRecord } from './failures.ts';
 import type { Health, Phase } from './health/health.ts';
 import { healthOf } from './health/health.ts';
 import type { HealthAddress, HealthServer } from './health/health-server.ts';
@@ -277,8 +276,10 @@ export class NodeTree {
   /** If the node allows it, the agent runs inline jobs itself. */
   async #withInline(executors: Executors, pool: Omit<OpenInlineOptions, 'held' | 'ignored'>): Promise<Executors> {
     if (this.#options.inline !== true) return executors;
-    const add = (record: FailureRecord): void => this.agent.jobs.exits.failures.add(record);
-    const faults = new InlineFaults({ clock: this.#clock, log: this.#log, failures: { add } });
+    const faults = new InlineFaults({
+      log: this.#log,
+      failures: { add: (...end) => this.agent.jobs.exits.add(...end) },
+    });
     const heldSeconds = this.#registry.counter('muster_agent_held_seconds_total').of();
     return openInline(executors, {
       ...pool,
@@ -343,6 +344,7 @@ export class NodeTree {
       limits: this.#limits,
       room: () => descriptors.full,
       polling: mayPoll(this.#options) ? new Polling(this.#clock) : undefined,
+      showJobData: this.#options.showJobData,
       snapshots,
       logs,
       holdings,
@@ -459,6 +461,7 @@ function configOf(
     limits: most = {},
     inline = false,
     polling = true,
+    showJobData = false,
   }: NodeOptions,
   listen: string,
 ): object {
@@ -475,6 +478,7 @@ function configOf(
     spares,
     inline,
     polling,
+    showJobData,
     loadTimeout,
     limits: most,
   };

@@ -44,6 +44,7 @@ export interface MemoryNodeOptions {
   readonly snapshots?: Snapshots;
   /** Where it keeps what it knows of its shards. Default: in the memory of this node. */
   readonly holdings?: HoldingsStore;
+  readonly showJobData?: boolean;
   readonly note?: (event: string, facts: Record<string, unknown>) => void;
 }
 
@@ -125,6 +126,7 @@ export async function memoryNode(options: MemoryNodeOptions): Promise<MemoryNode
     objects,
     shell,
     log,
+    showJobData: options.showJobData,
     ...(options.logs && { logs: new ActorLogs(id, options.logs, { memory: options.memory, entropy }) }),
     ...(options.snapshots && { snapshots: options.snapshots }),
     ...(options.holdings && { holdings: options.holdings }),

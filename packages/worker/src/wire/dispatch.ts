@@ -35,6 +35,8 @@ export function dispatch(events: ExecutorEvents, message: TaskMessage): void {
       return events.notice(task, message);
     case 'heard':
       return events.aborting?.(task);
+    case 'report':
+      return events.report?.(task, { ...message, ...failureOf(message) });
     case 'printed':
       return events.printed(task, message.lines);
     case 'request':
@@ -62,6 +64,11 @@ const knownCodes: ReadonlySet<string> = new Set<Failure['code']>([
 ]);
 
 /** User code shares the executor's socket, so the code may be invalid. */
-function failureOf({ code, detail, message, error }: Extract<End, { readonly type: 'failed' }>): Failure {
+function failureOf({
+  code,
+  detail,
+  message,
+  error,
+}: Extract<FromExecutor, { readonly type: 'failed' | 'report' }>): Failure {
   return { code: knownCodes.has(code) ? (code as Failure['code']) : 'job_failed', detail, message, error };
 }

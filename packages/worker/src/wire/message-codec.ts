@@ -4,6 +4,7 @@ import { f64, lines, name, oneOf, text, texts, trace } from './fields.ts';
 import type { Outbox } from './outbox.ts';
 import type { Capability, FromExecutor, ToExecutor } from './messages.ts';
 import { announced } from './messages.ts';
+import { reportKinds } from './report.ts';
 
 /** A field that was added to a released message is only sent if both sides have this capability. Otherwise it is undefined. */
 interface LaterField<T> extends Field<T> {
@@ -81,6 +82,21 @@ export const fromExecutor: Layouts<FromExecutor> = {
   counted: { since: 'counts', fields: { growth: text } },
   busy: { since: 'busy', fields: { progress: flag } },
   stray: { since: 'stray', fields: { runs: flag } },
+  report: {
+    since: 'reports',
+    fields: {
+      task: u48,
+      is: oneOf(...reportKinds),
+      number: u32,
+      series: text,
+      code: text,
+      detail: text,
+      message: text,
+      lines,
+      given: bytes,
+    },
+    payload: 'error',
+  },
 };
 
 /** The type number of rows, which a node hands on without keeping them. */

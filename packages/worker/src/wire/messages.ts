@@ -8,6 +8,7 @@
 
 import type { Trace } from '@muster/rexi';
 import type { Notice } from './notice.ts';
+import type { Report } from './report.ts';
 
 /**
  * The extensions of the protocol between agent and executor since its first release. Both can be of different versions,
@@ -17,7 +18,10 @@ import type { Notice } from './notice.ts';
  * and never changes its meaning.
  */
 const capabilities: Readonly<
-  Record<'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray' | 'batches', string>
+  Record<
+    'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray' | 'batches' | 'reports',
+    string
+  >
 > = {
   heard: 'The executor answers an abort with `heard` if the task has not ended at once.',
   counts:
@@ -29,6 +33,7 @@ const capabilities: Readonly<
     'The executor reads an idempotency key in the `shard` of a message to an actor. An earlier one would ignore it.',
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
   batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
+  reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -241,6 +246,12 @@ export interface Stray {
   readonly runs: boolean;
 }
 
+/** See `Report`. */
+export interface Reported extends Report {
+  readonly type: 'report';
+  readonly task: number;
+}
+
 export type FromExecutor =
   | Loaded
   | Broken
@@ -259,4 +270,5 @@ export type FromExecutor =
   | Heard
   | Counted
   | Busy
-  | Stray;
+  | Stray
+  | Reported;

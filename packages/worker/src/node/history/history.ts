@@ -1,4 +1,5 @@
 import type { Clock, NodeEvent, NodeEvents } from '@muster/rexi';
+import { verdictOf } from '@muster/rexi';
 import type { Job } from '../jobs/job.ts';
 import type { Session } from '../sessions.ts';
 import { ShortJobs } from './short-jobs.ts';
@@ -73,18 +74,20 @@ export class History {
 
   /** Nothing of the job is left. */
   ended(job: Job): void {
-    if (!this.isOn) return;
+    if (!this.isOn || (job.isOwn && job.began === undefined)) return;
     const now = this.#clock.now();
-    const { began, dyingSince, outcome, endedBy } = job;
+    const { began, dyingSince, failures: failed, story } = job;
+    const [outcome, endedBy] = [job.outcome ?? story?.item?.code, job.endedBy ?? story?.item?.cause];
     const ms = began === undefined ? undefined : now - began;
     const executor = job.executor?.id;
     if (this.#shortJobs.has(now) && ms !== undefined && executor !== undefined && dyingSince === undefined)
-      if (this.#shortJobs.add(now, { executor, job: job.entry.name, ms, failed: outcome !== undefined })) return;
+      if (this.#shortJobs.add(now, { executor, job: job.entry.name, ms, failed })) return;
     this.#add({
       is: 'end',
       ...aboutOf(job),
       ...(ms !== undefined && { ms: Math.round(ms) }),
       ...(outcome !== undefined && { code: outcome }),
+      ...(failed !== Number(verdictOf({ code: outcome }) === 'failed') && { failed }),
       ...(endedBy !== undefined && { cause: endedBy }),
       ...(dyingSince !== undefined && { dying: Math.round(now - dyingSince) }),
     });

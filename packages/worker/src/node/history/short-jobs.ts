@@ -8,7 +8,7 @@ export interface ShortJob {
   readonly executor: number;
   readonly job: string;
   readonly ms: number;
-  readonly failed: boolean;
+  readonly failed: number;
 }
 
 type Share = Omit<NodeEvent, 'seq' | 'at'>;
@@ -58,11 +58,11 @@ export class ShortJobs {
     this.flush(now);
     const key = `${executor} ${job}`;
     const sum = this.#sums.get(key);
-    if (sum === undefined) this.#sums.set(key, { executor, job, ms, jobs: 1, failed: Number(failed) });
+    if (sum === undefined) this.#sums.set(key, { executor, job, ms, jobs: 1, failed });
     else {
       sum.ms += ms;
       sum.jobs += 1;
-      sum.failed += Number(failed);
+      sum.failed += failed;
     }
     return true;
   }

@@ -1,10 +1,10 @@
 import type { Cast, CastArgs, ErrorCode } from '@muster/rexi';
-import { ClusterError, formatRef, shardMoved, traceOf } from '@muster/rexi';
+import { ClusterError, formatRef, isQueuedPart, shardMoved, traceOf } from '@muster/rexi';
 import type { JobEntry } from '../../executor/executor.ts';
 import type { Session } from '../sessions.ts';
 import type { SessionJobs } from './job-table.ts';
 import type { Job } from './job.ts';
-import { newJob } from './job.ts';
+import { isOwn, newJob } from './job.ts';
 import type { Jobs, JobsOptions } from './jobs.ts';
 import { LateCasts } from './late-casts.ts';
 import { Limits } from './limits.ts';
@@ -136,10 +136,24 @@ export class Admission {
     return shortage ?? (actor === undefined ? lanes.full(lane, session.incarnation) : undefined);
   }
 
-  #refuse({ session, cast }: Arrival, { counter }: Part, code: ErrorCode, message: string, detail = ''): undefined {
-    const { executors, exits, metrics } = this.#jobs;
+  #refuse(
+    { session, cast }: Arrival,
+    { counter, shard }: Part,
+    code: ErrorCode,
+    message: string,
+    detail = '',
+  ): undefined {
+    const { actors, executors, exits, metrics } = this.#jobs;
     const { job, trace } = cast;
-    metrics.refused(executors.jobs.get(job), code);
-    exits.send(session, counter, { job, trace: trace && traceOf(trace, counter) }, { code, detail, message });
+    const [entry, reason] = [executors.jobs.get(job) ?? actors.orderEntry(job), { code, detail, message }];
+    // Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint.
+    const own = entry === undefined ? /[.?]/.test(job) : isOwn(entry);
+    const ref = formatRef({ incarnation: session.incarnation, counter });
+    if (!own) metrics.refused(entry, code);
+    exits.add({ ref, job, trace: trace && traceOf(trace, counter) }, reason, {
+      isOwn: own,
+      isQueued: isQueuedPart(shard),
+    });
+    exits.send(session, counter, reason);
   }
 }

@@ -1,64 +1,28 @@
-import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
-import { thrownAt } from './exits.ts';
+import { JobsBench } from '../../../test/jobs-bench.ts';
 
-const codec = new ValueCodec();
-
-function packed(...frames: string[]): Uint8Array {
-  const error = new RangeError('too far');
-  error.stack = ['RangeError: too far', ...frames.map((frame) => `    at ${frame}`)].join('\n');
-  return codec.pack(error);
-}
-
-it.each([
-  ['of an ES module on Windows', ['file:///C:/app/jobs.mjs:12:9'], 'C:/app/jobs.mjs:12:9'],
-  [
-    'of CommonJS on Windows',
-    ['C:\\app\\node_modules\\a.js:1:2', 'far (C:\\app\\jobs.cjs:5:3)'],
-    'C:\\app\\jobs.cjs:5:3',
-  ],
-  ['of an ES module', ['file:///srv/app/jobs.mjs:12:9'], '/srv/app/jobs.mjs:12:9'],
-  ['of a function in a CommonJS module', ['Object.far (/srv/my app/jobs.cjs:3:1)'], '/srv/my app/jobs.cjs:3:1'],
-  [
-    'behind those of Node and of packages',
-    [
-      'node:fs:440:35',
-      'parse (file:///srv/app/node_modules/zod/index.js:1:2)',
-      'async far (file:///srv/app/jobs.mjs:5:3)',
-    ],
-    '/srv/app/jobs.mjs:5:3',
-  ],
-  [
-    'with spaces and parentheses in its URL',
-    ['run (file:///J%C3%BCrgen/app%20(1)/jobs.mjs:5:3)'],
-    '/Jürgen/app (1)/jobs.mjs:5:3',
-  ],
-  [
-    'with parentheses in its path',
-    ['C:\\Program Files (x86)\\100%20\\jobs.cjs:5:3'],
-    'C:\\Program Files (x86)\\100%20\\jobs.cjs:5:3',
-  ],
-  ['that is not there', ['node:fs:440:35'], undefined],
-])('The place where a job threw is the first frame %s', (_which, frames, place) => {
-  expect(thrownAt(packed(...frames))).toBe(place);
+it('A node keeps neither arguments nor log lines of a failed job unless it is told to', async () => {
+  const b = new JobsBench({ scripts: { throws: { steps: [{ do: 'fail', message: 'boom' }] } } });
+  await b.cast('throws', 1);
+  await b.clock.pass(10);
+  const [failure] = b.jobs.exits.failures.list;
+  expect(failure).toMatchObject({ job: 'throws', message: 'boom' });
+  expect([failure?.args, failure?.lines]).toEqual([undefined, undefined]);
 });
 
-it('An error without a stack, and one that is no error, has no place', () => {
-  expect([new Uint8Array(), codec.pack('at /a:1:1'), Uint8Array.of(0xc1, 0xff)].map(thrownAt)).toEqual([
-    undefined,
-    undefined,
-    undefined,
-  ]);
+it('A timeout counts as a failure also if the coordinator kills the job first, and a cancellation does not', async () => {
+  const b = new JobsBench({ scripts: { hang: { steps: [{ do: 'hang' }] } } });
+  await b.cast('hang', [1, 2], { timeLeft: 5_000 });
+  b.jobs.kills.overdue(b.session, { type: 'overdue', code: 'deadline', counters: [1] });
+  await Promise.all([b.kill(1), b.kill(2)]);
+  expect(b.jobs.exits.failures.list).toMatchObject([{ code: 'deadline' }]);
 });
 
-it('An error that was made to be slow is searched within milliseconds', () => {
-  const frame = `    at ${'(/:1'.repeat(120)}\n`;
-  const error = Buffer.from(frame.repeat(1_000));
-  // The quickest of several, since a busy machine may interrupt any of them.
-  const times = Array.from({ length: 10 }, () => {
-    const since = performance.now();
-    expect(thrownAt(error)).toBeUndefined();
-    return performance.now() - since;
-  });
-  expect(Math.min(...times)).toBeLessThan(50);
+it('A kill by an earlier release just before the timeout counts as that timeout', async () => {
+  const b = new JobsBench({ scripts: { hang: { steps: [{ do: 'hang' }] } } });
+  Object.assign(b.session, { supports: () => false });
+  await b.cast('hang', 1, { timeLeft: 1_000 });
+  await b.clock.pass(990);
+  await b.kill(1);
+  expect(b.jobs.exits.failures.list).toMatchObject([{ code: 'deadline' }]);
 });

@@ -1,71 +1,168 @@
-import { unescape } from 'node:querystring';
-import type { Clock } from '@muster/rexi';
-import { ClusterError, formatRef } from '@muster/rexi';
-import type { Task } from '../../executor/executor.ts';
+import type { AttemptEnd, Clock, FailureFacts, QueuedPart } from '@muster/rexi';
+import { ClusterError, isBatchPart, isQueuedPart, queuedOf, rowsName, shownName, verdictOf } from '@muster/rexi';
+import type { Executors, Failure, Task } from '../../executor/executor.ts';
+import type { Report } from '../../wire/report.ts';
+import { shownLines } from '../../wire/report.ts';
+import { argsText, clipped, decoded, errorTexts, lineText } from '../failure-texts.ts';
+import type { FailureRecord } from '../failures.ts';
 import { Failures } from '../failures.ts';
+import type { JobMetrics } from '../metrics/job-metrics.ts';
 import type { Session } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
-import { isRedirect, traced } from './job.ts';
+import { storyOf, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 
-/** Tells coordinators and operators of jobs that end without a value. */
+export interface ExitsOptions {
+  readonly clock: Clock;
+  readonly port: JobsPort;
+  readonly executors: Pick<Executors, 'jobs'>;
+  readonly metrics: JobMetrics;
+  /** Whether failures keep the arguments and last log lines of their jobs. */
+  readonly showsData: boolean;
+}
+
+/** What a failure shows beside its error, packed. */
+interface Data {
+  readonly lines: readonly Uint8Array[];
+  readonly given: Uint8Array;
+}
+
+/** Bytes of log lines that are kept for a running job, beside its last line. */
+const maxLineBytes = 16_384;
+const nothing = new Uint8Array(0);
+
+/** Tells coordinators and operators of jobs that end without a value. Every failure of the node is judged and counted here. */
 export class Exits {
   readonly failures: Failures = new Failures();
-  readonly #clock: Clock;
-  readonly #port: JobsPort;
+  readonly #options: ExitsOptions;
 
-  constructor(clock: Clock, port: JobsPort) {
-    this.#clock = clock;
-    this.#port = port;
+  constructor(options: ExitsOptions) {
+    this.#options = options;
   }
 
-  send(session: Session, counter: number, { job, trace }: Pick<Task, 'job' | 'trace'>, reason: Reason): void {
-    const { code, error = new Uint8Array() } = reason;
+  send(session: Session, counter: number, reason: Reason): void {
+    const { code, error = nothing } = reason;
     // Both texts may come from a job. If they were too long for their field, they would end the agent.
     const [detail, message] = [reason.detail.slice(0, 256), reason.message.slice(0, 1024)];
-    const ref = formatRef({ incarnation: session.incarnation, counter });
-    if (!isRedirect(reason))
-      this.failures.add({ ref, job, code, detail, message, ...(trace && { trace }), at: this.#clock.now() });
     const exit = { type: 'exit', counter, code, detail, message } as const;
+    const { port } = this.#options;
     try {
-      this.#port.send(session, { ...exit, error });
+      port.send(session, { ...exit, error });
     } catch (cause) {
       if (!(cause instanceof ClusterError)) throw cause;
-      this.#port.send(session, { ...exit, error: new Uint8Array() }); // The error that the job threw is too large for a message, or too new for its reader.
+      port.send(session, { ...exit, error: nothing }); // The error that the job threw is too large for a message, or too new for its reader.
     }
   }
 
-  /** Records a failure that the job caused itself. */
-  note({ task, entry }: Job, { code, detail, message, error }: Reason): void {
-    const said = { ...(detail !== '' && { detail: detail.slice(0, 256) }), why: message.slice(0, 1_024) };
-    const where = error && thrownAt(error);
-    this.#port.note('exit', {
-      ref: task.ref,
-      job: entry.name,
-      code,
-      ...said,
-      ...(where && { where }),
-      ...traced(task),
+  /** The job ends without a value. Only its first reason counts. `isLogged`: even if it is no failure. */
+  ended(job: Job, reason: Reason, isLogged: boolean): void {
+    if (job.outcome !== undefined) return;
+    const { task, story } = job;
+    // The order of a checkpoint has the secrets of its run. Only its own report is free of them.
+    const isCheckpoint = this.#options.executors.jobs.has(rowsName(`${task.job}?`));
+    const told = isCheckpoint && reason.code === 'job_failed' ? checkpointFailed : reason;
+    const given = isCheckpoint || isBatchPart(task.shard) ? nothing : task.args;
+    this.#conclude(job, told, { lines: story?.lines ?? [], given }, isLogged);
+  }
+
+  /** The end of something that is not in the job table. */
+  add({ ref, job, trace }: Pick<Task, 'ref' | 'job' | 'trace'>, reason: Reason, about?: AttemptEnd): void {
+    if (verdictOf({ ...reason, ...about }) === 'failed') this.#keep({ ref, job, trace }, reason, {});
+  }
+
+  /** The job has logged these lines. */
+  said(job: Job, lines: readonly Uint8Array[]): void {
+    if (!this.#options.showsData || lines.length === 0) return;
+    const story = storyOf(job);
+    // Their bytes belong to the socket.
+    const all = [...story.lines, ...lines.slice(-shownLines).map((line) => Uint8Array.from(line))].slice(-shownLines);
+    let bytes = all.reduce((sum, { length }) => sum + length, 0);
+    while (bytes > maxLineBytes && all.length > 1) bytes -= all.shift()?.length ?? 0;
+    story.lines = all;
+  }
+
+  report(job: Job, report: Report & Failure): void {
+    const { is, number, series, lines, given } = report;
+    const story = storyOf(job);
+    if (is === 'own') job.isOwn = true;
+    else if (is === 'began') story.attempt = { number, series: clipped(series, 512) };
+    else if (is === 'items') story.items = number;
+    else if (is === 'item') this.#item(job, report);
+    else this.said(job, lines);
+    if (is === 'failed' && job.outcome === undefined) this.#conclude(job, report, { lines: story.lines, given }, true);
+  }
+
+  #item(job: Job, report: Report & Failure): void {
+    const thrown = decoded(report.error);
+    const { code, detail } = report;
+    if (verdictOf({ code, detail, thrown }) !== 'failed') return;
+    storyOf(job).item ??= { code, cause: clipped(report.message, 256) };
+    this.#options.metrics.itemFailed(job, code);
+    this.#note(job, report, this.#failed(job, report, thrown, report).where);
+  }
+
+  #conclude(job: Job, reason: Reason, data: Data, isLogged: boolean): void {
+    const { code, detail, message, error } = reason;
+    const thrown = decoded(error);
+    const verdict = verdictOf({ code, detail, thrown, isOwn: job.isOwn, isQueued: isQueuedPart(job.task.shard) });
+    // Such a job throws only to have itself run again, later or for its rows.
+    const isPostponed = code === 'job_failed' && verdict !== 'failed' && !job.isOwn;
+    const isRedirected = code === 'maintenance' && verdict === 'own' && detail === 'elsewhere';
+    job.isOwn = verdict === 'own';
+    job.outcome = isPostponed ? 'cancelled' : code;
+    job.endedBy = clipped(message, 256);
+    const { where } = verdict === 'failed' ? this.#failed(job, reason, thrown, data) : errorTexts(thrown, false);
+    if (verdict === 'failed' || (isLogged && !isPostponed && !isRedirected)) this.#note(job, reason, where);
+  }
+
+  #failed(job: Job, reason: Reason, thrown: unknown, { lines, given }: Data): FailureRecord {
+    const { showsData } = this.#options;
+    const attempt = job.story?.attempt ?? queuedAttempt(job.task);
+    const args = showsData ? argsText(given) : undefined;
+    job.failures += 1;
+    return this.#keep(job.task, reason, {
+      ...(attempt && { attempt }),
+      ...errorTexts(thrown, showsData),
+      ...(showsData && { lines: lines.slice(-shownLines).map(lineText) }),
+      ...(args !== undefined && { args }),
     });
+  }
+
+  #keep(
+    { ref, job, trace }: Pick<Task, 'ref' | 'job' | 'trace'>,
+    { code, detail, message }: Reason,
+    more: Partial<FailureFacts>,
+  ): FailureRecord {
+    const { clock, executors, metrics } = this.#options;
+    const texts = { detail: clipped(detail, 256), message: clipped(message, 1_024) };
+    const record = { ref, job: shownName(job), code, ...texts, ...(trace && { trace }), ...more, at: clock.now() };
+    this.failures.add(record);
+    metrics.failed(executors.jobs.get(job));
+    return record;
+  }
+
+  #note({ task, entry }: Job, { code, detail, message }: Reason, where: string | undefined): void {
+    const said = { ...(detail !== '' && { detail: detail.slice(0, 256) }), why: message.slice(0, 1_024) };
+    const about = { ref: task.ref, job: entry.name, code };
+    this.#options.port.note('exit', { ...about, ...said, ...(where && { where }), ...traced(task) });
   }
 }
 
-/** How much of an error is searched. It comes from user code, which must not be able to keep the node busy. */
-const maxBytes = 8_192;
-const maxLine = 500;
+const checkpointFailed: Reason = {
+  code: 'job_failed',
+  detail: '',
+  message: 'The checkpoint has failed; the log of its run says why.',
+};
 
-const framePattern = /^ {4}at (?:.*?\()?(file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\]).*?:\d+:\d+)/i;
-
-/**
- * The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. The
- * packed error is searched as text, because nodes do not decode values of jobs.
- */
-export function thrownAt(error: Uint8Array): string | undefined {
-  const text = Buffer.from(error.buffer, error.byteOffset, Math.min(error.length, maxBytes)).toString();
-  for (const line of text.split('\n')) {
-    const [, scheme, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
-    if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place))
-      return scheme === undefined ? place : unescape(place);
-  }
-  return undefined;
+function queuedAttempt({ shard }: Task): FailureFacts['attempt'] {
+  const part = isQueuedPart(shard) ? decoded(shard) : undefined;
+  if (!Array.isArray(part)) return undefined;
+  const { queue, id, attempt, attempts } = queuedOf(part as unknown as QueuedPart);
+  // Any coordinator may have sent this part.
+  if (typeof queue !== 'string' || typeof id !== 'string' || typeof attempt !== 'number') return undefined;
+  return {
+    number: attempt,
+    ...(Number.isFinite(attempts) && { of: attempts }),
+    series: clipped(`${queue}/${id}`, 512),
+  };
 }

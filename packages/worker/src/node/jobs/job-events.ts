@@ -5,6 +5,7 @@ import type { ExecutorEvents, Failure, Fault, Totals } from '../../executor/exec
 import type { Notice } from '../../wire/notice.ts';
 import { checkNotice } from '../../wire/notice.ts';
 import { jobOver, packRefusal } from '../../wire/refusal.ts';
+import type { Report } from '../../wire/report.ts';
 import type { Job, JobState } from './job.ts';
 import type { Jobs } from './jobs.ts';
 
@@ -87,6 +88,10 @@ export class JobEvents implements ExecutorEvents {
     checkNotice(notice);
     if (!this.#jobs.limiter.allows(this.#job, { lines: notice.lines.length })) return;
     this.#jobs.outlets.add(this.#job, notice);
+  }
+
+  report(_task: number, report: Report & Failure): void {
+    if (this.#isAlive()) this.#jobs.exits.report(this.#job, report);
   }
 
   printed(_task: number, lines: number): void {

@@ -1,5 +1,5 @@
-import type { ErrorCode, Timer } from '@muster/rexi';
-import { isQueuedPart, runsAlone } from '@muster/rexi';
+import type { ErrorCode, FailureFacts, Timer } from '@muster/rexi';
+import { isQueuedPart, rowsName, runsAlone } from '@muster/rexi';
 import type { Executor, Isolation, JobEntry, Task, Totals } from '../../executor/executor.ts';
 import type { JobLimits } from '../../job/limits.ts';
 import { limitsProcess } from '../../job/limits.ts';
@@ -32,6 +32,18 @@ export interface Reason {
   readonly since?: number;
 }
 
+/** What the node has learnt for the case that a job fails. */
+interface Story {
+  /** Its last log lines, packed. */
+  lines: readonly Uint8Array[];
+  attempt?: FailureFacts['attempt'];
+  /** Its coordinator kills it for this timeout. */
+  overdue?: Reason;
+  /** Of a batch: how many items have succeeded, and how the first of the others has failed. */
+  items?: number;
+  item?: { readonly code: string; readonly cause: string };
+}
+
 /** One run of a job, as the agent sees it. */
 export interface Job {
   readonly session: Session;
@@ -59,8 +71,12 @@ export interface Job {
   lost: string | undefined;
   /** Why it was told to end, and when that came about. */
   killed: { readonly cause: KillCause; readonly since: number } | undefined;
-  /** It was only sent on to where its actor's log is, which is no failure. */
-  isRedirected: boolean;
+  /** It is Muster's own traffic, which nothing counts. */
+  isOwn: boolean;
+  /** How many failures were recorded for it: at most one, unless it is a batch. */
+  failures: number;
+  /** Undefined: there is nothing to tell, as for most jobs. */
+  story: Story | undefined;
   /** The handler of this message has ended, and only its output waits for the actor's log. */
   hasReturned: boolean;
   state: JobState;
@@ -111,7 +127,9 @@ export function newJob(
     endedBy: undefined,
     lost: undefined,
     killed: undefined,
-    isRedirected: false,
+    isOwn: isOwn(entry),
+    failures: 0,
+    story: undefined,
     hasReturned: false,
     state: 'queued',
     isOver: false,
@@ -132,9 +150,20 @@ export function newJob(
   };
 }
 
-/** Whether the coordinator only has to find or begin the log of a durable actor, as for each new one. */
-export function isRedirect({ code, detail }: Reason): boolean {
-  return code === 'maintenance' && detail === 'elsewhere';
+export function storyOf(job: Job): Story {
+  return (job.story ??= { lines: [] });
+}
+
+/** How many attempts of a job that is over have succeeded. Each item of a batch is one. */
+export function succeededOf({ outcome, isOwn: own, story }: Job): number {
+  return outcome !== undefined || own ? 0 : (story?.items ?? 1);
+}
+
+const describers = rowsName('?');
+
+/** Whether it is no job of a user: a question about an actor or a checkpoint, or a message to a queue, run or catalog. */
+export function isOwn({ name, actor }: JobEntry): boolean {
+  return actor === undefined ? name.endsWith(describers) : actor.order !== undefined || actor.rules.isOwn === true;
 }
 
 /** Whether its code may have run. A stream that waits for its start has computed nothing yet. */

@@ -533,15 +533,7 @@ describe('the failures that a node remembers', () => {
     await b.kill(121, 0, 'guardian');
     const { list } = b.jobs.exits.failures;
     expect(list).toHaveLength(100);
-    expect(list[0]).toEqual({
-      ref: 'aaaaaaaaaaaaaaaa-79',
-      job: 'hang',
-      code: 'killed',
-      detail: 'guardian',
-      message: 'The guardian killed the job.',
-      at: 1_000,
-    });
-    expect(list[1]).toMatchObject({ ref: 'aaaaaaaaaaaaaaaa-78', job: 'throws', code: 'job_failed', message: 'boom' });
-    expect(list.at(-1)?.ref).toBe('aaaaaaaaaaaaaaaa-16');
+    expect(list[0]).toMatchObject({ ref: 'aaaaaaaaaaaaaaaa-78', job: 'throws', code: 'job_failed', message: 'boom' });
+    expect(list.at(-1)?.ref).toBe('aaaaaaaaaaaaaaaa-15');
   });
 });

@@ -1,7 +1,7 @@
 import { wallClock } from '@muster/base';
 import { memoryLogs } from '@muster/log';
-import type { Cast, CastArgs, Clock, Constants, Last, Message, Reply } from '@muster/rexi';
-import { ClusterError, isBatchPart, isQueuedPart, ValueCodec } from '@muster/rexi';
+import type { Cast, CastArgs, Clock, Constants, Last, Message, Recast, Reply } from '@muster/rexi';
+import { ClusterError, formatRef, isBatchPart, isQueuedPart, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
 import type { Turn } from '../../actor/live-actor.ts';
@@ -26,7 +26,7 @@ import { Finishing } from './finishing.ts';
 import { JobEvents } from './job-events.ts';
 import { JobTable } from './job-table.ts';
 import type { Job, Reason } from './job.ts';
-import { isolationOf, isRedirect, queueKeyOf, releaseSlot, slotSignal, taskAt, traced } from './job.ts';
+import { isolationOf, queueKeyOf, releaseSlot, slotSignal, storyOf, succeededOf, taskAt, traced } from './job.ts';
 import type { JobsPort } from './jobs-port.ts';
 import { Kills } from './kills.ts';
 import { Limiter } from './limiter.ts';
@@ -60,6 +60,8 @@ export interface JobsOptions {
   /** Default: its own. */
   readonly metrics?: JobMetrics;
   readonly polling?: Polling | undefined;
+  /** Whether failures show the arguments and last log lines of their jobs. Default: no. */
+  readonly showJobData?: boolean | undefined;
 }
 
 const codec = new ValueCodec();
@@ -92,7 +94,7 @@ export class Jobs {
   readonly history: History;
   readonly metrics: JobMetrics;
   readonly #polling: Polling | undefined;
-  /** Jobs that have ended with a value since the start of the node. */
+  /** Attempts that have succeeded since the start of the node. */
   done = 0;
 
   constructor(options: JobsOptions) {
@@ -106,14 +108,17 @@ export class Jobs {
     const parts = (): Uint8Array[] => this.all.flatMap(({ entry, task }) => (entry.actor ? [] : [task.shard]));
     this.replicas = new Replicas(parts, options.holdings);
     this.limiter = new Limiter(this);
-    this.exits = new Exits(clock, port);
     this.history = new History(clock);
     this.metrics = options.metrics ?? new JobMetrics(clock);
+    this.exits = new Exits({ clock, port, executors, metrics: this.metrics, showsData: options.showJobData === true });
     this.#polling = options.polling;
     this.outlets = new Outlets({
       constants,
       tell: (job, message, left) => this.send(job, message, left),
-      said: (job, lines) => recordLines(log, job, lines),
+      said: (job, lines) => {
+        recordLines(log, job, lines);
+        this.exits.said(job, lines);
+      },
     });
     this.actors = new Actors({
       clock,
@@ -150,6 +155,12 @@ export class Jobs {
   castArgs(session: Session, message: CastArgs): void {
     const arrival = this.admission.withArgs(session, message);
     if (arrival !== undefined) for (const part of arrival.cast.parts) this.#begin(arrival, part);
+  }
+
+  recast(session: Session, { counter, number, first }: Recast): void {
+    const job = this.table.get(session, counter);
+    const series = formatRef({ incarnation: session.incarnation, counter: first });
+    if (job !== undefined) storyOf(job).attempt = { number, series };
   }
 
   #begin(arrival: Arrival, part: Cast['parts'][number]): void {
@@ -269,11 +280,9 @@ export class Jobs {
         this.port.send(session, message);
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
-        this.exits.send(session, counter, task, {
-          code: 'not_serializable',
-          detail: 'message',
-          message: error.message,
-        });
+        const reason: Reason = { code: 'not_serializable', detail: 'message', message: error.message };
+        this.exits.add(task, reason);
+        this.exits.send(session, counter, reason);
       }
     };
     this.port.adopt(session, keys);
@@ -284,13 +293,10 @@ export class Jobs {
 
   /** Reports the failure. Nothing of the job runs any more. */
   fail(job: Job, reason: Reason): void {
-    job.isRedirected = isRedirect(reason);
-    job.outcome ??= reason.code;
-    job.endedBy ??= reason.message.slice(0, 256);
     if (job.state !== 'dying') this.outlets.flush(job);
     if (job.state !== 'dying') {
-      this.exits.send(job.session, job.counter, job.task, reason);
-      if (!job.isRedirected) this.exits.note(job, reason);
+      this.exits.ended(job, reason, true);
+      this.exits.send(job.session, job.counter, reason);
       this.#throttle(job); // The error may be as large as a value.
     }
     this.finish(job);
@@ -321,10 +327,10 @@ export class Jobs {
     this.stopWaiting(job);
     if (job.isOver) return this.finishing.over(job);
     this.table.delete(job);
-    if (job.outcome === undefined) this.done += 1;
-    if (!job.isRedirected) this.history.ended(job);
+    this.done += succeededOf(job);
+    this.history.ended(job);
     this.outlets.forget(job);
-    if (!job.isRedirected) this.metrics.over(job);
+    this.metrics.over(job);
     if (job.began !== undefined) this.#polling?.ended();
     this.parents.over(job);
     this.backpressure.over(job);

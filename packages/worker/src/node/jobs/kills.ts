@@ -1,17 +1,16 @@
-import type { ErrorCode, Kill } from '@muster/rexi';
+import type { Kill, Overdue } from '@muster/rexi';
 import { formatRef } from '@muster/rexi';
 import type { EndedBy, Session, SessionEndCode } from '../sessions.ts';
 import type { Job, Reason } from './job.ts';
-import { hasBegun, timedSince } from './job.ts';
+import { hasBegun, storyOf, timedSince } from './job.ts';
 import type { Jobs } from './jobs.ts';
 import { killExecutor } from './stopping.ts';
-
-/** Early ends that are recorded as failures. Those that the coordinator requested are not. */
-const recorded: ReadonlySet<ErrorCode> = new Set(['limit', 'deadline', 'timeout', 'maintenance']);
 
 /** A kill for an expired timeout may arrive this long before the timeout, in ms, because the cast was delayed on its way. */
 const maxCastDelay = 100;
 const overdue: Reason = { code: 'deadline', detail: '', message: 'The time of its request is over.' };
+const silent: Reason = { code: 'timeout', detail: '', message: 'Its caller has waited too long for its next message.' };
+const cancelled: Reason = { code: 'cancelled', detail: '', message: '' };
 
 /** Every way in which a job ends early. Each leads to `end`, and `Stopping` then gets the job out of its executor. */
 export class Kills {
@@ -28,17 +27,16 @@ export class Kills {
   end(job: Job, reason?: Reason, grace: number = this.#jobs.constants.killGrace, surely: boolean = grace === 0): void {
     const jobs = this.#jobs;
     if (job.state === 'dying') return jobs.stopping.askAgain(job, grace, surely);
-    if (reason !== undefined) jobs.exits.send(job.session, job.counter, job.task, reason);
-    const cause = reason ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
-    if (cause !== undefined && recorded.has(cause.code)) jobs.exits.note(job, cause);
+    if (reason !== undefined) jobs.exits.send(job.session, job.counter, reason);
+    const cause = reason ?? job.story?.overdue ?? (isOverdue(job, jobs.clock.now()) ? overdue : undefined);
+    jobs.exits.ended(job, cause ?? cancelled, cause?.code === 'maintenance');
     jobs.stopWaiting(job);
     jobs.outlets.forget(job);
     const begun = hasBegun(job);
     job.state = 'dying';
     job.lost = reason?.message;
     job.dyingSince = jobs.clock.now();
-    job.outcome = cause?.code ?? 'cancelled';
-    job.endedBy = reason === undefined ? 'caller' : (reason.detail || reason.code).slice(0, 256);
+    job.endedBy = job.outcome === 'cancelled' ? 'caller' : (cause?.detail || job.outcome)?.slice(0, 256);
     jobs.metrics.told(job, cause);
     jobs.table.open(job.session).killed += 1;
 
@@ -49,6 +47,14 @@ export class Kills {
     if (grace === 0 && !jobs.table.hasNeighbours(job)) return killExecutor(job, 'kill');
     const options = { grace, reason: reason?.code ?? 'cancelled', surely: surely || reason?.code === 'limit' };
     jobs.stopping.ask(job, job.executor, options, begun);
+  }
+
+  /** The coordinator is about to kill these jobs for a timeout. */
+  overdue(session: Session, { code, counters }: Overdue): void {
+    for (const counter of counters) {
+      const job = this.#jobs.table.get(session, counter);
+      if (job !== undefined) storyOf(job).overdue = code === 'timeout' ? silent : overdue;
+    }
   }
 
   /** The coordinator no longer wants the job. It ends silently. */
@@ -156,7 +162,8 @@ function gone(job: Job): Promise<void> {
   return new Promise((resolve) => job.exitListeners.push(resolve));
 }
 
-/** Whether the job's timeout has expired. Its coordinator may notice that first, and then kills without a reason. */
+/** Whether the job's timeout has expired. A coordinator of an earlier build may notice that first, and then kills without saying so. */
 function isOverdue(job: Job, now: number): boolean {
-  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity) - maxCastDelay;
+  const early = job.session.supports('attempt-facts') ? 0 : maxCastDelay;
+  return now - timedSince(job, now) >= (job.task.timeLeft ?? Infinity) - early;
 }

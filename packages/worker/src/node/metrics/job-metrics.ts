@@ -1,10 +1,11 @@
 import type { Clock, ErrorCode } from '@muster/rexi';
-import { shownName } from '@muster/rexi';
+import { failureCodes, shownName } from '@muster/rexi';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
 import type { JobEntry } from '../../executor/executor.ts';
 import type { Job } from '../jobs/job.ts';
 import type { Reason } from '../jobs/job.ts';
+import { isOwn, succeededOf } from '../jobs/job.ts';
 import type { KillCause } from './kill-cause.ts';
 import { killCauseOf, killCauses } from './kill-cause.ts';
 
@@ -27,6 +28,7 @@ export class JobMetrics {
   readonly #series: Map<string, JobSeries> = new Map();
   #latest: JobSeries | undefined;
   readonly #ended: Family<Counter, readonly [string, string]>;
+  readonly #failed: Family<Counter, readonly [string]>;
   readonly #kills: Family<Counter, readonly [string]>;
   readonly #cleanups: Family<Histogram, readonly [string]>;
 
@@ -34,6 +36,7 @@ export class JobMetrics {
     this.#clock = clock;
     this.registry = registry;
     this.#ended = registry.counter('muster_jobs_ended_total');
+    this.#failed = registry.counter('muster_jobs_failed_total');
     this.#kills = registry.counter('muster_kills_total');
     this.#cleanups = registry.histogram('muster_cleanup_duration_seconds');
     // From 0 on: the first one would not count as an increase otherwise.
@@ -42,7 +45,7 @@ export class JobMetrics {
 
   /** The node has these jobs. Their series begin at 0. */
   know(entries: Iterable<JobEntry>): void {
-    for (const entry of entries) this.#of(entry);
+    for (const entry of entries) if (!isOwn(entry)) this.#of(entry);
   }
 
   /** A cast was refused. `entry`: the node's job. Undefined: it has none of this name, which may be any text. */
@@ -50,28 +53,37 @@ export class JobMetrics {
     this.#ended.of(entry === undefined ? otherValue : shownName(entry.name), code).add();
   }
 
-  /** The job has its executor. */
-  began(job: Job): void {
-    this.#of(job.entry).wait.observe((job.began ?? job.since) - job.since);
+  /** An attempt has failed. */
+  failed(entry: JobEntry | undefined): void {
+    this.#failed.of(entry === undefined ? otherValue : shownName(entry.name)).add();
   }
 
-  rows({ entry }: Job, count: number): void {
-    this.#of(entry).rows?.add(count);
+  itemFailed({ entry }: Job, code: ErrorCode): void {
+    this.#ended.of(shownName(entry.name), code).add();
+  }
+
+  /** The job has its executor. */
+  began(job: Job): void {
+    if (!job.isOwn) this.#of(job.entry).wait.observe((job.began ?? job.since) - job.since);
+  }
+
+  rows(job: Job, count: number): void {
+    if (!job.isOwn) this.#of(job.entry).rows?.add(count);
   }
 
   /** The job was told to end. `since`: when the cause came about. */
   told(job: Job, reason: Reason | undefined): void {
     const since = reason?.since ?? job.dyingSince ?? job.since;
     job.killed = { cause: killCauseOf(reason), since };
-    if (!isOrder(job.entry)) this.#kills.of(job.killed.cause).add();
+    if (!job.isOwn) this.#kills.of(job.killed.cause).add();
   }
 
   /** Nothing of the job is left. */
   over(job: Job): void {
     const { entry, outcome, began, killed, task } = job;
-    if (isOrder(entry)) return;
+    if (job.isOwn) return;
     const series = this.#of(entry);
-    if (outcome === undefined) series.succeeded.add();
+    if (outcome === undefined) series.succeeded.add(succeededOf(job));
     else this.#ended.of(shownName(entry.name), outcome).add();
     const now = this.#clock.now();
     series.parked?.add(parkedSeconds(job, now));
@@ -98,6 +110,9 @@ export class JobMetrics {
       wait: this.registry.histogram('muster_job_wait_seconds').of(lane),
     };
     this.#series.set(name, series);
+    // Prometheus sees no increase in the first value of a series.
+    this.#failed.of(shown);
+    for (const code of failureCodes) this.#ended.of(shown, code);
     return series;
   }
 }
@@ -105,9 +120,4 @@ export class JobMetrics {
 /** How long a stream has had no credit until now, or until it was told to end. */
 export function parkedSeconds({ parkedMs, parkedSince, dyingSince }: Job, now: number): number {
   return (parkedMs + (parkedSince === undefined ? 0 : (dyingSince ?? now) - parkedSince)) / 1_000;
-}
-
-/** Whether it only asks about an actor, and so is no job of a user. */
-function isOrder({ actor }: JobEntry): boolean {
-  return actor?.order !== undefined;
 }

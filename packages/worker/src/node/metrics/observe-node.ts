@@ -72,8 +72,7 @@ function jobsByState({ agent, executors }: RequestedNode): [string, string, numb
   };
   for (const { lane } of executors.jobs.values()) countsOf(lane);
   // There may be a hundred thousand.
-  for (const { entry, state } of agent.jobs.all)
-    if (entry.actor?.order === undefined) countsOf(entry.lane)[shownState[state]] += 1;
+  for (const { entry, state, isOwn } of agent.jobs.all) if (!isOwn) countsOf(entry.lane)[shownState[state]] += 1;
   return [...lanes].flatMap(([lane, counts]) =>
     jobStates.map((state): [string, string, number] => [lane, state, counts[state]]),
   );
@@ -82,7 +81,8 @@ function jobsByState({ agent, executors }: RequestedNode): [string, string, numb
 /** For how long running streams have waited, which is counted at their end. */
 function* parkedNow({ agent, clock }: RequestedNode): Generator<[string, number]> {
   const now = clock.now();
-  for (const job of agent.jobs.all) if (job.entry.stream) yield [shownName(job.entry.name), parkedSeconds(job, now)];
+  for (const job of agent.jobs.all)
+    if (job.entry.stream && !job.isOwn) yield [shownName(job.entry.name), parkedSeconds(job, now)];
 }
 
 function oldestCleanups({ agent, clock }: RequestedNode): [KillCause, number][] {

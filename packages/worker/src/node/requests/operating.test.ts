@@ -302,9 +302,7 @@ describe('an operator', () => {
       refs: [refs[0]],
       why: 'too slow',
     });
-    expect(await operator.ask('node-errors')).toMatchObject([
-      { ref: refs[0], code: 'killed', detail: 'operator ann@desk' },
-    ]);
+    expect(await operator.ask('node-errors')).toEqual([]);
   });
 
   it('kills all jobs of a coordinator: queued, running and blocked; other jobs and the session continue', async () => {

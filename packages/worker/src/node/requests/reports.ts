@@ -145,9 +145,14 @@ function jobOf(job: Job, now: number, name: string | undefined): JobFacts {
   };
 }
 
-export function errorFacts({ agent, clock }: RequestedNode): FailureFacts[] {
+export function errorFacts({ agent, clock }: RequestedNode, value: unknown): FailureFacts[] {
+  const { search } = fieldsOf(value, { search: aText });
+  const { failures } = agent.jobs.exits;
   const now = clock.now();
-  return agent.jobs.exits.failures.list.map(({ at, ...failure }) => ({ ...failure, age: Math.round(now - at) }));
+  return (search === undefined ? failures.list : failures.find(search)).map(({ at, ...failure }) => ({
+    ...failure,
+    age: Math.round(now - at),
+  }));
 }
 
 /** The links of coordinators and their guardians, which share their incarnation. */

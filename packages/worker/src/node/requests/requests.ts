@@ -43,7 +43,7 @@ const answers: Readonly<Record<OperationName, RequestHandler>> = {
   'node-info': nodeFacts,
   'node-sessions': (node, _peer, read) => sessionFacts(node, read()),
   'node-jobs': (node, _peer, read) => jobFacts(node, read()),
-  'node-errors': errorFacts,
+  'node-errors': (node, _peer, read) => errorFacts(node, read()),
   'node-config': ({ shell }) => shell.config(),
   'node-events': (node, peer, read) => events(node, peer, read()),
   'node-executors': (node, _peer, read) => executorFacts(node, read()),

@@ -1,0 +1,77 @@
+import { duration, printable } from '@muster/base/text';
+import type { FailureFacts } from '@muster/rexi';
+import { read } from './arguments.ts';
+import type { Command } from './command.ts';
+import { complain, failuresOf, looking, lookingOptions, lookingUsage, printJson } from './looking.ts';
+import { errorLines, errorsOf, nothing } from './views.ts';
+
+type Failure = FailureFacts & { readonly node: string };
+
+/** How many failures a search shows in full. */
+const mostInFull = 10;
+
+export const errors: Command = {
+  says: 'the last 100 failed attempts of each node, newest first',
+  usage: `muster errors: the last 100 failed attempts of each node, and the newest of them in full.
+
+  muster errors --nodes A,B --secret FILE [options]
+
+  --search TEXT        only those with this reference, trace, correlation id, id of a queued job, run or job name;
+                       up to ${mostInFull} in full
+${lookingUsage}`,
+  run(argv, terminal) {
+    const args = read(argv, { ...lookingOptions, search: 'text' });
+    const search = args.text('search');
+    return looking(args, 'observer', terminal, async (observer) => {
+      const found = await observer.errors({ search });
+      const all = errorsOf(found);
+      if (args.is('json')) printJson(terminal, { errors: all, failures: failuresOf(found.failures) });
+      else if (search !== undefined && all.length === 0)
+        terminal.out(`${nothing(`No recent failure fits ${JSON.stringify(search)}`, found)}\n`);
+      else {
+        const inFull = all.slice(0, search === undefined ? 1 : mostInFull);
+        const hint = all.length > inFull.length ? ['', 'To see another one in full, add --search REF.'] : [];
+        const lines = [...errorLines(found), ...inFull.flatMap((one) => ['', ...detailLines(one, all)]), ...hint];
+        terminal.out(`${lines.join('\n')}\n`);
+      }
+      return complain(terminal, found.failures) ? 1 : 0;
+    });
+  },
+};
+
+/** `all`: where its other attempts are looked for. */
+function detailLines(failure: Failure, all: readonly Failure[]): string[] {
+  const { job, node, age, ref, code, message, trace, attempt, where, stack, causes = [], lines, args } = failure;
+  const others = all.filter((other) => other !== failure && seriesOf(other) === seriesOf(failure) && other.ref !== ref);
+  const fields: [string, string | undefined][] = [
+    ['ref', ref],
+    ['code', code],
+    ['where', where],
+    [
+      'attempt',
+      attempt && `${attempt.number}${attempt.of === undefined ? '' : ` of ${attempt.of}`} (${attempt.series})`,
+    ],
+    ['also failed', others.slice(0, mostInFull).map(attemptLine).join('\n') || undefined],
+    ['trace', trace?.traceparent?.split('-')[1]],
+    ['correlation', trace?.correlationId],
+    ['arguments', args],
+    ['error', stack ?? message],
+    ...causes.map((cause): [string, string] => ['caused by', cause]),
+    [
+      'log',
+      lines === undefined ? 'shown, with arguments, by nodes with --show-job-data' : lines.join('\n') || undefined,
+    ],
+  ];
+  const rows = fields.flatMap(([name, text]) =>
+    (text?.split('\n') ?? []).map((line, at) => `  ${(at === 0 ? name : '').padEnd(12)} ${line}`),
+  );
+  return [`${job} failed on ${node}, ${duration(age)} ago`, ...rows].map(printable);
+}
+
+function seriesOf({ attempt, ref }: Failure): string {
+  return attempt?.series ?? ref;
+}
+
+function attemptLine({ attempt, node, age, code, ref }: Failure): string {
+  return `attempt ${attempt?.number ?? 1} on ${node}, ${duration(age)} ago: ${code} (${ref})`;
+}

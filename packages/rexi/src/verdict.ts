@@ -1,0 +1,49 @@
+import type { ErrorCode } from '@muster/base';
+import { valueExpected } from './job-name.ts';
+import { shardMoved } from './stored-shards.ts';
+
+/** How an attempt has ended, as far as it is known. */
+export interface AttemptEnd {
+  /** Undefined: with a value. */
+  readonly code?: string | undefined;
+  readonly detail?: string | undefined;
+  /** It is Muster's own traffic, such as the wait of a queue's runner. */
+  readonly isOwn?: boolean | undefined;
+  /** It came from a queue. */
+  readonly isQueued?: boolean | undefined;
+  /** What the job has thrown. */
+  readonly thrown?: unknown;
+}
+
+/** `stopped`: it was cancelled, refused or postponed. `own`: it was no attempt of a user's job. */
+export type Verdict = 'succeeded' | 'failed' | 'stopped' | 'own';
+
+/** The codes of attempts that threw, crashed, or exceeded a limit or timeout. */
+export const failureCodes: readonly ErrorCode[] = [
+  'job_failed',
+  'invalid_args',
+  'not_serializable',
+  'executor_lost',
+  'poisoned',
+  'protocol_error',
+  'limit',
+  'deadline',
+  'timeout',
+];
+
+/** The one rule for what counts as a failed attempt, in commands, dashboard and metrics. */
+export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd): Verdict {
+  if (isOwn === true) return 'own';
+  if (code === undefined) return 'succeeded';
+  const { code: thrownCode, later } = (thrown ?? {}) as { readonly code?: unknown; readonly later?: unknown };
+  // The caller learns that the job gives rows, or where the log of an actor is, and asks again.
+  if (thrownCode === valueExpected || (code === 'maintenance' && detail === 'elsewhere')) return 'own';
+  if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
+  // An actor or executor that cannot start has crashed. The other two are refusals.
+  if (code === 'unavailable') return detail === 'lane' || detail === shardMoved ? 'stopped' : 'failed';
+  // A queue waits for a node that has the job.
+  if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
+  // It has run, and its value has found no room.
+  if (code === 'overloaded') return detail === 'objects' ? 'failed' : 'stopped';
+  return failureCodes.includes(code as ErrorCode) ? 'failed' : 'stopped';
+}

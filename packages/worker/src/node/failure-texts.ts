@@ -1,0 +1,88 @@
+/** What a job has thrown, logged and got, as short texts. All of it comes from user code, which must not keep the node busy or fill it. */
+import { unescape } from 'node:querystring';
+import { inspect } from 'node:util';
+import type { FailureFacts } from '@muster/rexi';
+import { lineCodec } from '../log/line-codec.ts';
+import { maxShownArgs } from '../wire/report.ts';
+
+/** Characters, and the number of causes. */
+const most = { head: 1_000, stack: 4_000, cause: 1_000, causes: 5, line: 300, args: 1_000 };
+
+/** A copy, since a slice would keep the whole text in memory. It also has no half of a surrogate pair, which could not be sent. */
+export function clipped(text: string, max: number): string {
+  return Buffer.from(text.length > max ? `${text.slice(0, max - 1)}…` : text).toString();
+}
+
+/** Undefined: there is none, or it has too many entries to be read here. */
+export function decoded(packed: Uint8Array | undefined): unknown {
+  try {
+    return packed === undefined || packed.length === 0 ? undefined : lineCodec.unpack(packed);
+  } catch {
+    return undefined;
+  }
+}
+
+/** `showsData`: causes that are no errors may be shown, although they are values of the job. */
+export function errorTexts(error: unknown, showsData: boolean): Pick<FailureFacts, 'where' | 'stack' | 'causes'> {
+  if (!(error instanceof Error)) return {};
+  const found = new Set<unknown>([error]);
+  for (const one of found) {
+    if (!(one instanceof Error)) continue;
+    const { cause, errors } = one as { readonly cause?: unknown; readonly errors?: unknown };
+    for (const inner of [cause, ...(Array.isArray(errors) ? (errors.slice(0, most.causes) as unknown[]) : [])])
+      if (inner !== undefined && found.size <= most.causes) found.add(inner);
+  }
+  const causes = [...found].slice(1).map((cause) => {
+    if (cause instanceof Error) return stackOf(cause, most.cause);
+    return showsData || typeof cause === 'string' ? valueText(cause, most.cause) : 'a value that is no error';
+  });
+  const stack = stackOf(error, most.stack);
+  const where = thrownAt([stack, ...causes].join('\n'));
+  return { ...(where !== undefined && { where }), stack, ...(causes.length > 0 && { causes }) };
+}
+
+/** They say nothing about a job, and are most of its stack. */
+const ownFrames = /\n {4}at [^\n]*?(?:[/\\]node_modules[/\\]muster[/\\]|node:async_hooks)[^\n]*/g;
+
+/** A long message leaves room for the frames. */
+function stackOf({ name, message, stack }: Error, max: number): string {
+  const text = typeof stack === 'string' ? stack : '';
+  const frames = text.indexOf('\n    at ');
+  const head = frames < 0 ? text || `${name}: ${message}` : text.slice(0, frames);
+  const rest = frames < 0 ? '' : text.slice(frames, frames + 4 * max).replaceAll(ownFrames, '');
+  return clipped(clipped(head, rest === '' ? max : Math.min(most.head, max / 2)) + rest, max);
+}
+
+export function lineText(packed: Uint8Array): string {
+  const { message = 'an invalid line', fields } = (decoded(packed) ?? {}) as { message?: unknown; fields?: unknown };
+  const text = valueText(message, most.line);
+  return fields === undefined ? text : clipped(`${text} ${valueText(fields, most.line)}`, most.line);
+}
+
+export function argsText(packed: Uint8Array): string | undefined {
+  if (packed.length > maxShownArgs) return `${packed.length} bytes, too many to show`;
+  const args = decoded(packed);
+  return args === undefined ? undefined : valueText(args, most.args);
+}
+
+function valueText(value: unknown, max: number): string {
+  const options = { depth: 3, breakLength: Infinity, compact: true, maxArrayLength: 20, maxStringLength: 200 };
+  try {
+    return clipped(typeof value === 'string' ? value : inspect(value, options), max);
+  } catch {
+    return 'it cannot be shown';
+  }
+}
+
+const maxLine = 500;
+const framePattern = /^ {4}at (?:.*?\()?(file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\]).*?:\d+:\d+)/i;
+
+/** The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. */
+export function thrownAt(stack: string): string | undefined {
+  for (const line of stack.split('\n')) {
+    const [, scheme, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
+    if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place))
+      return scheme === undefined ? place : unescape(place);
+  }
+  return undefined;
+}

@@ -1,0 +1,140 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { operate } from '@muster/coordinator';
+import { dashboard } from '@muster/dashboard';
+import { Engine } from '@muster/engine';
+import type { FailureFacts } from '@muster/rexi';
+import { afterAll, describe, expect, it } from 'vitest';
+import { main } from '../../packages/muster/dist/commands/main.js';
+import { Lab } from '../harness/lab.ts';
+import { failureOf, until } from '../harness/wait.ts';
+
+const jobs = fileURLToPath(new URL('../fixtures/jobs/failures.mjs', import.meta.url));
+const lab = new Lab({ spares: 0 });
+const node = await lab.node('a', { jobs, args: ['--health-port', '0', '--peers', 'none', '--show-job-data'] });
+const cluster = await lab.cluster([node.address]);
+const observer = operate({ nodes: [node.address], secret: lab.secret });
+afterAll(async () => {
+  await observer.close();
+  await lab.close();
+});
+
+async function failures(search?: string): Promise<readonly FailureFacts[]> {
+  return (await observer.errors({ search })).answers.flatMap(({ value }) => value);
+}
+
+async function some(search: string, count: number): Promise<readonly FailureFacts[]> {
+  await until(`${count} failures of ${search} are listed`, async () => (await failures(search)).length >= count);
+  return failures(search);
+}
+
+const done = async (): Promise<number> => (await observer.nodes()).answers[0]?.value.ended?.done ?? 0;
+
+describe('No failure is', () => {
+  it('a postponed or cancelled job, a job that turns out to give rows, or the traffic of queues and runs', async () => {
+    const before = await done();
+    const queued = await cluster.queue('work').add('postpones', {});
+    await queued.result();
+    for await (const row of cluster.stream('decorated', {})) expect(row).toBe(1);
+    const engine = new Engine(cluster, { run: 'good', secrets: { token: 'abcdef' } });
+    engine.register('deploy', { args: { how: 'works' } });
+    expect(await engine.execute().done).toMatchObject({ status: 'completed' });
+    const stop = new AbortController();
+    await failureOf(cluster.call('slow', {}, { signal: stop.signal, onProgress: () => stop.abort() }));
+    expect([await failures(), (await done()) - before]).toEqual([[], 3]);
+  });
+});
+
+describe('A failure', () => {
+  it('is each timeout, whichever side notices it first', async () => {
+    await failureOf(cluster.call('slow', {}, { timeout: 300 }));
+    await failureOf(cluster.call('slow', {}, { messageTimeout: 300, retry: { timeout: 0 } }));
+    expect((await some('slow', 2)).map(({ code }) => code)).toEqual(['timeout', 'deadline']);
+  });
+
+  it('is each failed item of a batch, with its own lines and arguments', async () => {
+    const before = await done();
+    for await (const _ of cluster.map('odd', [1, 2, 3, 4, 5], { batch: 5, partial: true }));
+    const items = (await failures('odd')).map(({ args, lines }) => [args, lines]);
+    expect(items.sort()).toEqual([
+      ['2', ['item 2']],
+      ['4', ['item 4']],
+    ]);
+    expect((await done()) - before).toBe(3);
+  });
+
+  it('shows its stack, causes, last lines and attempts, and is found by its trace and correlation id', async () => {
+    const id = 'ab'.repeat(16);
+    const trace = { traceparent: `00-${id}-${'cd'.repeat(8)}-01`, correlationId: 'order-17' };
+    await failureOf(cluster.call('charge', { card: 42, lines: 1_000 }, { trace, retry: { job_failed: 1 } }));
+    const [second, first] = await failures(id);
+    expect(second).toMatchObject({
+      where: expect.stringMatching(/failures\.mjs:13:\d+$/) as unknown,
+      causes: [expect.stringContaining('The bank says no.')],
+      args: '{ card: 42, lines: 1000 }',
+      attempt: { number: 2, series: first?.ref },
+    });
+    expect([second?.lines?.length, second?.lines?.at(-1)]).toEqual([20, 'charging { line: 1000 }']);
+
+    let output = '';
+    const terminal = {
+      out: (text: string) => void (output += text),
+      err: String,
+      isScreen: false,
+      pause,
+      end: new AbortController().signal,
+    };
+    await main(
+      ['errors', '--search', 'order-17', '--nodes', node.address, '--secret', lab.secretFile],
+      terminal,
+      String,
+    );
+    for (const text of [id, 'failures.mjs:13:', 'The bank says no.', 'line: 1000', 'attempt 1 on a'])
+      expect(output).toContain(text);
+    expect(output).not.toContain('odd');
+
+    const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##') });
+    const ask = async (path: string): Promise<string> =>
+      (await page.fetch(new Request(`http://localhost/api/${path}`))).text();
+    const [found, shown] = [await ask('errors?search=order-17'), await ask(`failure?ref=${second?.ref}`)];
+    await page.close();
+    expect(JSON.parse(found)).toMatchObject({ list: [{ job: 'charge', count: 2 }] });
+    expect(JSON.parse(shown)).toMatchObject({
+      failure: { args: '{ card: ##, lines: 1000 }' },
+      attempts: { length: 2 },
+    });
+    expect(shown).not.toContain('card 42');
+  });
+
+  it('of a queued job names its attempt', async () => {
+    const { id } = await cluster.queue('work').add('charge', { card: 7 }, { attempts: 1 });
+    expect(await some(id, 1)).toMatchObject([{ attempt: { number: 1, of: 1, series: `work/${id}` } }]);
+  });
+
+  it.each([
+    ['throws', 'job_failed', Infinity],
+    ['uncaught', 'job_failed', Infinity],
+    ['hangs', 'deadline', 500],
+  ])('is a checkpoint that %s, once, and without the secrets of its run', async (how, code, timeout) => {
+    const engine = new Engine(cluster, { run: `run-${how}`, secrets: { token: 'very-secret' } });
+    engine.register('deploy', { args: { how }, ...(timeout < Infinity && { timeout }) });
+    expect(await engine.execute().done).toMatchObject({ status: 'failed' });
+    const all = await failures();
+    expect(all.slice(0, 2).filter(({ job, ref }) => job === 'deploy' && ref === all[0]?.ref)).toMatchObject([{ code }]);
+    expect(JSON.stringify(all)).not.toContain('very-secret');
+    const told = {
+      message: '*** was refused.',
+      lines: ['using ***'],
+      where: expect.stringContaining('failures.mjs') as unknown,
+    };
+    expect(all[0]).toMatchObject(code === 'job_failed' ? { ...told, attempt: { series: `run-${how}/deploy` } } : {});
+  });
+});
+
+it('The metrics count the same failures, and nothing of queues and runs', async () => {
+  const page = await (await fetch(String(node.lines('ready')[0]?.['metrics']))).text();
+  const counts = Array.from(page.matchAll(/^muster_jobs_failed_total{.*} (\d+)$/gm), ([, count]) => Number(count));
+  expect(counts.reduce((sum, count) => sum + count)).toBe((await failures()).length);
+  expect(page).toContain('muster_jobs_failed_total{muster_job="postpones"} 0');
+  expect(page).not.toMatch(/muster_job="(work\.|runs\.|deploy\?)/);
+});
