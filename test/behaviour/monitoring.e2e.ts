@@ -271,7 +271,7 @@ it('The OpenTelemetry SDK reads counters, gauges and histograms with its own one
     point?.value,
   ]);
   expect(shown).toEqual([
-    ['muster.jobs.ended', '1', { 'muster.job': 'add', 'error.type': 'limit' }, 3],
+    ['muster.jobs.ended', '', { 'muster.job': 'add', 'error.type': 'limit' }, 3],
     ['muster.job.duration', 's', { 'muster.job': 'add' }, expect.objectContaining({ count: 1, sum: 0.02 }) as unknown],
     ['muster.objects.bytes', 'By', {}, 4_096],
   ]);

@@ -105,7 +105,8 @@ interface Span {
 }
 
 function dataOf({ name, type, help, samples }: MetricFamily, span: Span): MetricData {
-  const unit = name.includes('_seconds') ? 's' : name.includes('_bytes') ? 'By' : '1';
+  // Not `1`: to Prometheus, a gauge with that unit is a ratio.
+  const unit = name.includes('_seconds') ? 's' : name.includes('_bytes') ? 'By' : '';
   const base = {
     descriptor: { name: openTelemetryName(name), description: help, unit, valueType: double },
     aggregationTemporality: cumulative,

@@ -94,7 +94,7 @@ export class Coordinator {
       ...(options.memory !== undefined && { windowBudget: options.memory }),
     });
     this.#secret = secretBytes(options.secret);
-    this.metrics = new RequestMetrics(clock, (job) => this.incarnation?.members.jobs.has(job) === true);
+    this.metrics = new RequestMetrics(clock, () => this.incarnation?.members.jobs);
     this.#objects = new ClusterObjects({
       clock,
       codec: () => objectCodec,

@@ -23,6 +23,10 @@ export class JobFacts {
     return this.#jobs.has(job);
   }
 
+  get names(): Iterable<string> {
+    return this.#jobs.keys();
+  }
+
   /** Whether the job is a generator. Undefined: unknown, or nodes differ. Then the node decides. */
   isStream(job: string): boolean | undefined {
     const { nodes = 0, stream = 0 } = this.#jobs.get(job) ?? {};

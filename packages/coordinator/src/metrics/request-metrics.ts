@@ -1,6 +1,7 @@
 import type { Clock, ClusterError, Trace } from '@muster/base';
 import type { Counter, Family, Histogram } from '@muster/metrics';
 import { otherValue, Registry } from '@muster/metrics';
+import { shownJobs } from '@muster/rexi';
 import type { MissingPart } from '../contract/results.ts';
 import type { CopyReason } from '../explain/request-plan.ts';
 
@@ -11,6 +12,11 @@ interface RequestSeries {
   readonly duration: Histogram;
   readonly rows: Counter;
   readonly attempts: Readonly<Record<CopyReason, Counter>>;
+}
+
+interface KnownJobs {
+  readonly names: Iterable<string>;
+  has(job: string): boolean;
 }
 
 /** A request that is over. */
@@ -35,7 +41,7 @@ export class RequestMetrics {
   /** What lists of nodes have changed. */
   readonly listed: Family<Counter, readonly [string]> = this.registry.counter('muster_discovery_changes_total');
   readonly #clock: Clock;
-  readonly #knows: (job: string) => boolean;
+  readonly #jobs: () => KnownJobs | undefined;
   readonly #requests: Family<Counter, readonly [string, string]> = this.registry.counter('muster_requests_ended_total');
   readonly #missing: Family<Counter, readonly [string, string]> = this.registry.counter(
     'muster_request_parts_missing_total',
@@ -43,10 +49,14 @@ export class RequestMetrics {
   #latest: RequestSeries | undefined;
   readonly #series: Map<string, RequestSeries> = new Map();
 
-  /** `knows`: whether a node has the job. Callers may ask for any text, and only jobs are worth a series. */
-  constructor(clock: Clock, knows: (job: string) => boolean) {
+  /** `jobs`: those that a node has. Callers may ask for any text, and only jobs are worth a series. */
+  constructor(clock: Clock, jobs: () => KnownJobs | undefined) {
     this.#clock = clock;
-    this.#knows = knows;
+    this.#jobs = jobs;
+    // Prometheus sees no increase in the first value of a series, so these begin at 0.
+    this.registry.observed('muster_requests_ended_total', () =>
+      shownJobs(jobs()?.names ?? []).map((job) => [job, 'job_failed', 0] as const),
+    );
   }
 
   /** A node was asked. */
@@ -66,7 +76,7 @@ export class RequestMetrics {
   #of(asked: string): RequestSeries {
     const known = this.#latest?.job === asked ? this.#latest : this.#series.get(asked);
     if (known !== undefined) return (this.#latest = known);
-    if (asked === otherValue || this.#knows(asked)) return this.#begin(asked);
+    if (asked === otherValue || this.#jobs()?.has(asked) === true) return this.#begin(asked);
     return this.#of(otherValue);
   }
 

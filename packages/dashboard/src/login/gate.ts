@@ -67,6 +67,11 @@ export class Gate {
     const fields = new URLSearchParams(await askOf(request, response).body());
     const isOwn = site === undefined || site === 'same-origin';
     const person = isOwn ? await this.#logins.check(fields.get('name') ?? '', fields.get('password') ?? '') : undefined;
+    if (person === 'busy') {
+      const page = form('The login is busy: too many try at the moment. Try again in a few seconds.');
+      await send(response, reply(503, 'text/html; charset=utf-8', page, { 'retry-after': '3' }));
+      return true;
+    }
     if (person === undefined) {
       await send(response, reply(403, 'text/html; charset=utf-8', form('Name or password is wrong.')));
       return true;

@@ -51,9 +51,9 @@ export class Logins {
     if (this.#all.size === 0) throw new ClusterError('bad_options', 'The file of logins is empty.');
   }
 
-  /** Undefined: the name or the password is wrong, or too many others try. */
-  async check(name: string, password: string): Promise<Person | undefined> {
-    if (this.#waiting >= 20) return undefined;
+  /** Undefined: the name or the password is wrong. `busy`: too many others try, and nothing was checked. */
+  async check(name: string, password: string): Promise<Person | 'busy' | undefined> {
+    if (this.#waiting >= 20) return 'busy';
     this.#waiting += 1;
     const checked = this.#turn.then(() => this.#check(name, password));
     this.#turn = checked.catch(() => undefined);

@@ -2,7 +2,7 @@ import { ClusterError } from '@muster/base';
 import { isLoopback } from '@muster/rexi';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 
 export interface PageAddress {
   readonly port: number;
@@ -57,7 +57,7 @@ export async function servePages({ port, host = '127.0.0.1', option, answer }: P
     },
     (request, response) => respond(request, response, isLocal, answer),
   );
-  server.maxConnections = maxConnections;
+  makeRoom(server);
   const { family, address, port: bound } = await listen(server, { port, host, option });
   const authority = `${family === 'IPv6' ? `[${address}]` : address}:${bound}`;
   isLocal = isLoopback(authority);
@@ -70,6 +70,18 @@ export async function servePages({ port, host = '127.0.0.1', option, answer }: P
         server.closeAllConnections();
       }),
   };
+}
+
+/** The oldest connection gives way to a new one. A probe asks at once, so connections that stay silent cannot keep it out. */
+function makeRoom(server: Server): void {
+  const open = new Set<Socket>();
+  server.on('connection', (socket) => {
+    open.add(socket.once('close', () => open.delete(socket)));
+    if (open.size <= maxConnections) return;
+    const [oldest = socket] = open;
+    open.delete(oldest);
+    oldest.destroy();
+  });
 }
 
 /** A page with an object as JSON. */
