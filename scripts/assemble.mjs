@@ -42,6 +42,9 @@ const internal = new Set([
 ]);
 
 const readJson = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+/** The one that nodes announce. The packages of the workspace have none of their own. */
+const [, version] =
+  /const version = '(.+)'/.exec(readFileSync(join(root, 'packages/rexi/src/capabilities.ts'), 'utf8')) ?? [];
 const descriptions = new Map(names.map((name) => [name, readJson(`packages/${name}/package.json`)]));
 
 /** `./dist/index.js` of a package, from the root of the one that is made. */
@@ -76,7 +79,7 @@ function* entries() {
 export function packageOf() {
   const shown = [...entries()].filter(({ entry }) => entry !== undefined);
   const typed = shown.filter(({ types }) => types !== undefined);
-  const { version, dependencies } = descriptions.get('muster');
+  const { dependencies } = descriptions.get('muster');
   const all = [...descriptions.values()];
   const merged = (field) => Object.assign({}, ...all.map((description) => description[field]));
   const outside = Object.entries({ ...merged('dependencies'), ...dependencies }).filter(
@@ -143,8 +146,6 @@ export function assemble(compatible, to = root) {
           const path = posix.relative(posix.dirname(here), there);
           return `${quote}${path.startsWith('.') ? path : `./${path}`}${quote}`;
         })
-        // Commands look there for their version.
-        .replaceAll('"../../package.json"', '"../../../package.json"')
         .replace(/\n\/\/# sourceMappingURL=\S+\s*$/, '\n');
       // Declarations name each other with the endings of their sources, which are not there.
       if (file.endsWith('.d.ts')) declarations.set(here, placed.replace(/(["'])(\.[^"'\n]+)\.ts\1/g, '$1$2.js$1'));
@@ -186,7 +187,6 @@ function reached(declarations) {
 
 /** Programs of the first release import `@muster/store/server` and the like. */
 function keepNames(folder) {
-  const { version } = descriptions.get('muster');
   for (const name of released) {
     const { exports, license, engines, description } = descriptions.get(name);
     const to = join(folder, name);

@@ -276,7 +276,9 @@ describe('muster-worker', () => {
     expect(tree.output).toMatch(/^node x: .*\n├─ executors [^]*│ {2}├─ images [^]*\n└─ listener/);
     expect(JSON.parse(config.output)).toMatchObject({ lease: 2_000, heartbeat: 1_000 });
     expect(help.output).toContain('--jobs FILE');
-    const manifest = JSON.parse(readFileSync(join(command, '../../../package.json'), 'utf8')) as { version: string };
+    const manifest = JSON.parse(readFileSync(join(command, '../../../../../package.json'), 'utf8')) as {
+      version: string;
+    };
     expect(version.output.trim()).toBe(manifest.version);
     expect([config, help, version, tree].map(({ ending }) => ending?.code)).toEqual([0, 0, 0, 0]);
   });

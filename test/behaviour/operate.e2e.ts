@@ -463,7 +463,7 @@ describe('muster says', () => {
     const all = await Promise.all(names.map((name) => muster(name, '--help')));
     expect(codes([help, ...all])).toEqual(Array(names.length + 1).fill(0));
     all.forEach(({ output }, i) => expect(output).toMatch(new RegExp(`^muster ${names[i]}: [^]*--help`)));
-    const manifest = JSON.parse(readFileSync(join(root, 'packages/muster/package.json'), 'utf8')) as {
+    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
       version: string;
     };
     const [version, wrong] = [start(['--version']), start(['dance'])];

@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { ownBuild } from '@muster/rexi';
 import { build as esbuild } from 'esbuild';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +11,7 @@ import webpack from 'webpack';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble, packageOf } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
-import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+import { copyPrograms, pages, readPage, root, shownIn } from '../harness/pages.ts';
 
 const lab = new Lab({ spares: 0 });
 const project = join(lab.dir, 'project');
@@ -76,6 +77,12 @@ describe('The package that people install', () => {
   it("is described by the workspace's package.json, from which npm installs it where a Git URL is given", () => {
     const described = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as unknown;
     expect(described).toMatchObject(packageOf() as object);
+  });
+
+  it('has the version that its nodes announce, and the pages name its file', () => {
+    const named = pages.flatMap((page) => readPage(page).match(/muster-\d[\w.]*\.tgz/g) ?? []);
+    expect(packageOf()).toMatchObject({ version: ownBuild.version });
+    expect([...new Set(named)]).toEqual([`muster-${ownBuild.version}.tgz`]);
   });
 
   it.each<[string, { moduleResolution?: string; ignoreDeprecations?: string }]>([

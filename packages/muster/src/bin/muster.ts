@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import { writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
+import { ownBuild } from '@muster/rexi';
 import { main } from '../commands/main.ts';
 
 const end = new AbortController();
@@ -48,9 +48,8 @@ const terminal = {
   pause: (ms: number): Promise<void> => sleep(ms, undefined, { signal: end.signal }).catch(() => undefined),
   end: end.signal,
 };
-const version = (): string => String(createRequire(import.meta.url)('../../package.json').version);
 
-process.exitCode = await main(process.argv.slice(2), terminal, version);
+process.exitCode = await main(process.argv.slice(2), terminal, () => ownBuild.version);
 
 // The module of a run may keep something open, such as a pool of connections.
 if (['run', 'runs'].includes(process.argv[2] ?? '')) {

@@ -1,7 +1,6 @@
-import { createRequire } from 'node:module';
 import { setFlagsFromString } from 'node:v8';
 import { ClusterError, systemClock } from '@muster/base';
-import { readSecretFile } from '@muster/rexi';
+import { ownBuild, readSecretFile } from '@muster/rexi';
 import type { ObjectServer } from '../server/object-server.ts';
 import { objectServer } from '../server/settings.ts';
 import type { FirstWord, OwnedSettings } from '../server/start.ts';
@@ -30,7 +29,7 @@ export async function run(onSignal: OnSignal): Promise<void> {
 async function obey(onSignal: OnSignal): Promise<void> {
   const { only, secret, ...settings } = readOptions(process.argv.slice(2));
   if (only === 'help') return console.log(usage);
-  if (only === 'version') return console.log(String(createRequire(import.meta.url)('../../package.json').version));
+  if (only === 'version') return console.log(ownBuild.version);
   if (only === 'owned') return serveOwner(onSignal);
   const server = await objectServer({ ...settings, secret: readSecretFile(secret) });
   // Node may hear only in the next turn of a signal that came while modules were loaded.

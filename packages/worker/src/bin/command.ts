@@ -1,6 +1,5 @@
-import { ClusterError, constants, formatsWritten } from '@muster/rexi';
+import { ClusterError, constants, formatsWritten, ownBuild } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
-import { createRequire } from 'node:module';
 import { text } from 'node:stream/consumers';
 import type { WorkerNode } from '../node/start.ts';
 import { describeNode } from '../node/describe.ts';
@@ -75,7 +74,7 @@ async function obey(signals: Signals): Promise<void> {
 
 async function informationFor(options: WorkerOptions): Promise<string> {
   if (options.only === 'help') return usage;
-  if (options.only === 'version') return String(createRequire(import.meta.url)('../../package.json').version);
+  if (options.only === 'version') return ownBuild.version;
   if (options.only === 'config') return JSON.stringify(constants(options.constants), undefined, 2);
   await loadJobObjects();
   return [describeNode(nodeOptions(options)), ...describeSystem()].join('\n');
