@@ -158,11 +158,24 @@ describe('For any distribution of rows, a measure equals plain JavaScript', () =
         const found = over(parts, quantiles(shares, same<number>))!;
         expect(over([all], quantiles(shares, same<number>))).toEqual(found);
         return shares.every((share, at) => {
-          const exact = all[Math.max(0, Math.ceil(share * all.length) - 1)]!;
+          const exact = all.find((_, rank) => (rank + 1) / all.length >= share)!;
           return found[at] === exact || Math.abs(found[at]! - exact) <= 0.01 * Math.abs(exact);
         });
       }),
     );
+  });
+
+  it('for quantiles whose share of the rows is a whole number, however the product is rounded', () => {
+    for (let percent = 1; percent < 100; percent += 1) {
+      const rows = Array.from({ length: 100 }, (_, n) => (n < percent ? 0 : 5_000));
+      expect(over([rows], quantiles([percent / 100], same<number>))).toEqual([0]);
+    }
+  });
+
+  it('for the most frequent of long values', () => {
+    const [a, b, c] = ['x'.repeat(300), `${'x'.repeat(300)}y`, '€'.repeat(85)];
+    const found = over([[a, b, c], [b, c], [b]], frequent(3, same<string>));
+    expect(found).toEqual([b, c, a].map((value, at) => ({ value, count: 3 - at, atMost: 3 - at })));
   });
 
   it('for the most frequent of more values than it has counters, within its bounds', () => {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { plainCopy } from './keep.ts';
 import { compareStrictly, textOfValue } from './order.ts';
 
@@ -19,7 +20,7 @@ interface Counter {
 /** Counters for the most frequent values (Misra and Gries). */
 export interface Tally {
   readonly max: number;
-  /** By the text of the value. */
+  /** By the text of the value, or by the hash of a long one. */
   readonly counters: Map<string, Counter>;
   /** What was taken from each counter to make room. No value has lost more. */
   lost: number;
@@ -28,9 +29,14 @@ export interface Tally {
 /** So many counters stay when room is made. Hence `lost` is less than a thousandth of the rows. */
 const kept = 1_000;
 
+/** A key of a Map travels with at most 256 bytes, and a character takes up to three. */
+const longestText = 85;
+
 /** Changes `tally`. */
 export function tallied(tally: Tally, value: unknown): Tally {
-  add(tally, textOfValue(value), { value, count: 1, weight: 1 });
+  const text = textOfValue(value);
+  const key = text.length > longestText ? `#${createHash('sha256').update(text).digest('base64')}` : text;
+  add(tally, key, { value, count: 1, weight: 1 });
   return withRoom(tally);
 }
 

@@ -45,6 +45,7 @@ export function quantilesOf({ shares, counts, min, max }: Sketch): number[] | un
   const all = buckets.reduce((sum, [, count]) => sum + count, 0);
   return shares.map((share) => {
     let left = Math.ceil(share * all);
+    if ((left - 1) / all >= share) left -= 1; // 0.55 * 100 is a little more than 55.
     if (left <= 1) return min;
     if (left >= all) return max;
     const [bucket = 0] = buckets.find(([, count]) => (left -= count) <= 0) ?? [];
