@@ -38,6 +38,9 @@ async function cluster3() {
     async *custom(_: unknown, ctx: JobContext) {
       yield* partials(ctx, [1], { of: { mine: own(() => 0, Math.max) } });
     },
+    async wait(_: unknown, { signal }: JobContext) {
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    },
     async *plain() {
       yield 1;
     },
@@ -177,6 +180,20 @@ describe('groups, when a node is lost', () => {
     data.offset = 1;
     await world.nodes.get('w1')?.crash();
     await expect(world.run(rest())).rejects.toThrow(/gave other groups/);
+  });
+
+  it('runs a shard again if the only node with groups drains, and so cannot combine them', async () => {
+    const { world, cluster, ask, objects, reduce } = await cluster3();
+    const options = { over: [0], orderBy: [] };
+    const expected = await reduce(options, 9);
+    const groups = ask(options, 9);
+    await world.clock.pass(100);
+    const node = ids.find((id) => objects([id]) > 0) as string;
+    cluster.call('wait', undefined, { node }).catch(() => undefined);
+    await world.clock.pass(100);
+    void world.nodes.get(node)?.agent.drain(30_000);
+    await world.clock.pass(100);
+    expect(await world.run(groups.toArray())).toEqual(expected);
   });
 
   it('fails if a shard has no other replica', async () => {

@@ -1,5 +1,6 @@
 import { ClusterError, isObject, pause } from '@muster/base';
 import type { Bundle, BundleRow } from '@muster/rexi';
+import { parseObjectKey } from '@muster/store';
 import type { Coordinator } from '../hub/coordinator.ts';
 import type { PartSpec } from '../placement/placement.ts';
 import type { Part } from '../request/part.ts';
@@ -53,11 +54,12 @@ export class ShardBundles implements PartBuffer<Output> {
 
   async #mended(doubted: Promise<readonly Output[]>): Promise<readonly Output[]> {
     const outputs = await doubted;
-    const { resolver } = this.#coordinator;
+    const { resolver, incarnation } = this.#coordinator;
     // The bundles of a part belong to one session, and go together.
-    const exist = await Promise.all(
-      outputs.map(async ({ bundles: [{ key }] }) => resolver.exists(key, {}).catch(() => false)),
-    );
+    const keys = outputs.map(({ bundles: [{ key }] }) => key);
+    // Reducers run where bundles are. If none of those nodes takes a job any more, the bundles are of no use.
+    const allDrain = keys.every((key) => incarnation?.node(parseObjectKey(key).node)?.state === 'draining');
+    const exist = await Promise.all(keys.map(async (key) => !allDrain && resolver.exists(key, {}).catch(() => false)));
     if (!exist.includes(false)) return outputs;
     // Which of several overlapping parts answer is decided for all of them together.
     const kept = this.#parts[0]?.range === undefined ? outputs.filter((_, at) => exist[at]) : [];
