@@ -302,13 +302,16 @@ describe('Shards that move', () => {
     expect(left).toEqual(['a']);
   });
 
-  it('may be split, after which an old map gives an error once', async () => {
+  it('may be split, after which only a service that does not follow gets an error, once', async () => {
     const stage = await Stage.open();
     const [mover, old] = [await stage.service(first), await stage.service(first)];
     await stage.run(stage.moveTo(mover, ['a', 'b']));
+    const follower = await stage.service(first);
+    await stage.run(follower.cluster.followShards());
     const split = splitShard(first, first.shards[0]?.id ?? '');
     for (const node of ['a', 'b']) for (const { id } of split.shards) stage.disks.get(node)?.set(id, rowsOf(id));
     await stage.run(mover.cluster.moveShards(rebalance(split, names), jobs));
+    expect(await stage.run(read(follower))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
     await expect(stage.run(read(old))).rejects.toThrow(/no whole replica/);
     expect(await stage.run(read(old))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
   });

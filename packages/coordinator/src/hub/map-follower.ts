@@ -25,7 +25,7 @@ export interface MapAnswer {
 }
 
 /** Milliseconds between two questions for a newer map. Each goes to one node. */
-const interval = 1_000;
+export const followInterval = 1_000;
 const maxUnpacked = 2 ** 24;
 
 export function packMap(map: ShardMap, codec: ValueCodec): Uint8Array {
@@ -129,7 +129,7 @@ export class MapFollower implements MapSource {
   }
 
   #poll(): void {
-    this.#timer = this.#options.clock.after(interval, () => {
+    this.#timer = this.#options.clock.after(followInterval, () => {
       const nodes = this.#options.incarnation()?.nodes.filter(keepsMaps) ?? [];
       const node = nodes[(this.#turn += 1) % nodes.length];
       if (node !== undefined) this.#ask(node).catch(() => undefined); // The next node is asked soon.

@@ -2,7 +2,7 @@ import { ClusterError, pause } from '@muster/base';
 import type { StoredMap } from '@muster/rexi';
 import { storedPart } from '@muster/rexi';
 import type { Coordinator } from '../hub/coordinator.ts';
-import { packMap, unpackMap } from '../hub/map-follower.ts';
+import { followInterval, packMap, unpackMap } from '../hub/map-follower.ts';
 import { callAt } from '../operations/call.ts';
 import { streamAt } from '../operations/scatter.ts';
 import type { MovePlan } from '../placement/rebalance.ts';
@@ -88,6 +88,7 @@ class Move {
     await this.#atEach(nodes, ({ node, adopt }) => claim.order(node, { do: 'hold', shards: adopt }));
     await this.#each(copies, concurrency, (copy) => this.#copy(copy));
     await this.#switch(nodes, { term: claim.term, bytes: packMap(this.#plan.map, codec) });
+    if (nodes.some(({ forget }) => forget.length > 0)) await this.#awaitFollowers();
     await this.#atEach(nodes, (steps) => this.#clear(steps));
     return { copied: copies.length, dropped: this.#done - copies.length, left: [...claim.absent].sort() };
   }
@@ -171,6 +172,11 @@ class Move {
       this.#done += 1;
       this.#tell({ step: 'drop', shard: shard.id, node });
     }
+  }
+
+  /** A request cannot go over from a shard to its pieces. So services get time to learn of a split before nodes refuse the shard. */
+  async #awaitFollowers(): Promise<void> {
+    for (let waited = 0; waited < 2 * followInterval; waited += patience) await this.#wait({});
   }
 
   async #awaitReaders(node: string): Promise<void> {

@@ -24,7 +24,7 @@ export interface MoveOptions {
 }
 
 export interface MoveProgress {
-  /** `wait`: for another mover, or for jobs that still read a retired replica at `node`. */
+  /** `wait`: for another mover, for services to learn of a split, or for jobs that still read a retired replica at `node`. */
   readonly step: 'wait' | 'copy' | 'switch' | 'drop';
   readonly shard?: number | string;
   readonly node?: string;
