@@ -29,7 +29,7 @@ function watchedJobs(threw: string[]): object {
       }
     };
   };
-  const all = Object.entries(jobs as Record<string, Run | { run?: Run }>).map(([name, job]) => {
+  const all = Object.entries(jobs as unknown as Record<string, Run | { run?: Run }>).map(([name, job]) => {
     if (typeof job === 'function') return [name, watched(job)];
     return [name, job.run === undefined ? job : { ...job, run: watched(job.run) }];
   });
