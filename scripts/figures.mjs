@@ -22,7 +22,7 @@ good, whether more is better or less.
 Many results are not for default jobs, but for another [isolation](../guides/write-a-job.md#options):
 
 - \`inline\` jobs are off by default, and cannot be killed. They are used by results with \`inline\` in their name, and by \`scatter\` and
-  \`gather/fan-out\` without \`processes\`, and in parts of \`metrics\`.
+  \`gather/fan-out\` without \`processes\` or \`exclusive\`, and in parts of \`metrics\`.
 - \`shared\` is the default only of generators. Functions with it are used by results with \`shared\` in their name, \`scatter/…/processes\`,
   \`call/64-in-flight\`, the other calls of \`gather\`, \`fairness\`, \`stream/dispatch\`, \`actors\`, and \`queue\` except \`queue/exclusive\`.
 
@@ -33,6 +33,7 @@ A rival "from a process behind" or "and processes" hands its work to another pro
 /** What most people ask first: the result for jobs with default options, one rival in it, and what readers call that. */
 const first = [
   ['One call', 'call/exclusive/p50', 'moleculer TCP', 'Moleculer, no job process'],
+  ['A scatter of 64 jobs over 4 nodes', 'scatter/64/exclusive', 'grpc-js and processes', 'grpc-js with job processes'],
   ['Rows of 100 bytes from one node', 'rows/100B/1node/by-row', 'grpc-js', 'grpc-js'],
   [
     'Background jobs from a backlog',
@@ -68,6 +69,14 @@ const further = [
     '64 bare processes that get their signal directly',
     '64 processes, killed directly',
   ],
+  [
+    'Ten queries of TPC-H on four shards',
+    'queries/tpch',
+    'one process, combined by hand',
+    'one process, combined by hand',
+  ],
+  ['Ten million groups', 'queries/groups', 'one process with a Map', 'one process with a Map'],
+  ['A map of 200,000 small items', 'queries/map', 'p-map over tinypool processes', 'p-map over tinypool processes'],
   ['Objects of 10 KB into the object server', 'store/server/put/10KB', 'ioredis', 'Redis with ioredis'],
   ['300 MB into a pipeline', 'batch/put/300MB', 'BullMQ', 'BullMQ'],
 ];
@@ -93,7 +102,7 @@ function verdict(ratio) {
 function summary() {
   return `# Figures
 
-The README has [the headline figures](../../README.md#how-fast-it-is): calls, rows, background jobs and kills. Here are further ones, also for jobs with
+The README has [the headline figures](../../README.md#how-fast-it-is): calls, scatters, rows, background jobs and kills. Here are further ones, also for jobs with
 default options:
 
 ${tableOf(further)}
@@ -128,7 +137,8 @@ function sections() {
 
 /** Two rounds of these say too little, since their processes compete for the processors. */
 const noisy = ['queue', 'rows', 'call', 'scatter', 'kill', 'executors', 'start'];
-const flagsOf = (name) => (noisy.includes(name) ? [] : ['--quick']);
+/** `--quick` would make the data of queries smaller. */
+const flagsOf = (name) => (name === 'queries' ? ['--rounds', '3'] : noisy.includes(name) ? [] : ['--quick']);
 
 function measure(asked) {
   const [name] = asked.split('/');

@@ -56,6 +56,13 @@ export async function fanOut(of, rounds) {
         [alike, order],
       ])),
     );
+    if (width !== 64 || of !== 'scatter') continue;
+    results.push(
+      ...(await compareAll(`${name}/exclusive`, rounds, [
+        [muster, { ...order, job: 'exclusive' }],
+        [alike, order],
+      ])),
+    );
   }
   for (const side of [muster, grpc, alike, floor, nats?.side]) await side?.close();
   await nats?.broker.close();
