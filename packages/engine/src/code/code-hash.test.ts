@@ -76,6 +76,27 @@ describe('The code of a checkpoint has changed with', () => {
       'the order of parameters that are members',
       { 'j.ts': `class M { constructor(«private x, private y|private y, private x») {} } ${a('M')}` },
     ],
+    [
+      'a member that a method of another object uses',
+      `const b = { f() { this.n } }, s = { ...b, n: «1|2» }; ${a('s.f()')}`,
+    ],
+    ['a member that a wrapped method uses', `const s = { n: «1|2», f: retry(function () { this.n }) }; ${a('s.f()')}`],
+    ['any member, if a method passes its object on', `const s = { n: «1|2», f() { g(this) } }; ${a('s.f()')}`],
+    ['a member that a getter uses', `const s = { n: «1|2», get m() { return this.n } }, { m } = s; ${a('m.length')}`],
+    ['an object that contains itself', `const s = { f() { this.s.f(«1|2») } }; s.s = s; ${a('s.f()')}`],
+    ['one of two instances', `const u = given ?? new URL(base); u.pathname = '«a|b»'; ${a('u.href')}`],
+    ['a default in a pattern', `const s = {}, n = «1|2»; ${a('const { d: { x = n } } = s')}`],
+    ['the rest of a pattern', `const s = { n: 1, m: «1|2» }; ${a('const { n, ...rest } = s')}`],
+    ['the start of a loop', `const l = []; for (let i = «0|1»; i < 3; i++) l.push(i); ${a('l')}`],
+    ['what a loop skips', `const l = []; for (const x of m) { if (x === «1|2») continue; l.push(x) } ${a('l')}`],
+    ['another variable of a loop', `const l = []; for (const [k, v] of m) l.push(«k|v»); ${a('l')}`],
+    ['a change of a variable of a block', `let n; { let k = 1; if (c) k += «1|2»; n = k } ${a('n')}`],
+    ['the branch of a condition', `let n; if (c) «n = 1|{} else n = 1»; ${a('n')}`],
+    ['a condition before `&&`', `let n; «c|d» && (n = 1); ${a('n')}`],
+    [
+      'another function of a package that a file exports',
+      { 'j.mjs': `import { rm, cp } from './m.mjs'; ${a('«rm|cp»()')}`, 'm.mjs': `export * from 'fs'` },
+    ],
     ['an item that is set', `const l = [0]; l[1] = «1|2»; ${a('l.join()')}`],
     ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
     ['a condition', `let n = 1; if («true|false») n = 2; ${a('return n')}`],
@@ -240,6 +261,55 @@ describe('The code of a checkpoint has not changed with', () => {
     ],
     ['a pattern in the place of a member', `const s = load(), «n = s.x|{ x: n } = s»; ${a('n')}`],
     ['a member beside an instance', `const s = { u: new URL(base) }; s.n = «1|2»; ${a('s.u.href')}`],
+    [
+      'a member that its method does not use',
+      `const s = { n: 1, f() { this.n }«|, g() {}» }; «|s.m = 1;» ${a('s.f()')}`,
+    ],
+    [
+      'another checkpoint beside one whose callback uses `this`',
+      { 'j.cjs': 'module.exports = { a: checkpoint(() => db.where(function () { g(this) }))«|, b: checkpoint(f)» }' },
+    ],
+    [
+      'another export beside a compiled async function',
+      {
+        'j.js': `const h = require('./h.js'); exports.a = checkpoint(() => (0, h.f)())`,
+        'h.js': 'exports.__esModule = true; exports.f = f; function f() { return __awaiter(this, g) } «|exports.n = 1»',
+      },
+    ],
+    [
+      'a member that its pattern does not take',
+      `const s = { d: { x: 1 }«|, m: 2» }; ${a('const { d: { x }, n = 1 } = s')}`,
+    ],
+    ['another variable of a pattern', `const { d: [x«|, y»]«|, m» } = load(); ${a('x')}`],
+    [
+      'the name of the variable of a loop that fills a list',
+      `const l = []; for (const «x|t» of m) l.push(«x|t»); ${a('l')}`,
+    ],
+    [
+      'a variable of a block that hides a constant',
+      `const l = [1]; ${a('l')} «|if (main) { const l = []; l.push(2) }»`,
+    ],
+    [
+      'other work under the same condition',
+      `const s = {}; if (c) «s.n = 1|{ s.n = 1; s.m = 2 } else f()»; ${a('s.n')}`,
+    ],
+    ['other work in the same loop', `const l = []; for (const x of m) { l.push(x); «|for (;;) break» } ${a('l')}`],
+    [
+      'another member of an object from a block',
+      `let s; try { const k = f(); s = { n: k«|, m: 2» } } catch { «|g()» } ${a('s.n')}`,
+    ],
+    ['freezing a list', `const l = «[1]|Object.freeze([1])»; ${a('l.join()')}`],
+    [
+      'a move of an instance to CommonJS',
+      {
+        'j.mjs': `«const p = new Pool()|import p from './p.cjs'»; ${a('p.query()')}`,
+        'p.cjs': 'module.exports = new Pool()',
+      },
+    ],
+    [
+      'the exports of a package',
+      { 'j.mjs': `export * from './s.mjs'; «|export * from 'muster/engine/jobs'»`, 's.mjs': a('') },
+    ],
     ['another member of a frozen object', `const s = Object.freeze({ n: 1«|, m: 2» }); ${a('s.n')}`],
     [
       'the names that a bundler gives',

@@ -1,9 +1,9 @@
 /** A hash of all code that an export of the jobs module uses, and of nothing else. */
 import { createHash } from 'node:crypto';
-import type { Origin } from './module.ts';
+import type { Origin } from './assignments.ts';
 import { exported, Module } from './module.ts';
 import type { Reference } from './references.ts';
-import { referenceOf, referencesIn, scriptsIn, variablesIn } from './references.ts';
+import { membersOfThis, referenceOf, referencesIn, scriptsIn, variablesIn } from './references.ts';
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, keyOf, parse, textOf } from './syntax.ts';
 
@@ -17,6 +17,15 @@ export interface LoadedFiles {
 }
 
 type Path = readonly string[];
+
+interface Member {
+  readonly module: Module;
+  readonly name: string;
+  readonly path: Path;
+}
+
+/** Ends the paths of objects that contain themselves. A shorter path only makes more count. */
+const longestPath = 8;
 
 /** The names of a project's own files, as opposed to packages. */
 const ownName = /^(?:[.#~]|@\/)/;
@@ -68,10 +77,17 @@ class Walk {
   readonly #found: Map<Syntax, { readonly at: number; readonly module: Module }> = new Map();
   /** Variables that are being followed: they may refer to each other. */
   readonly #open: Set<string> = new Set();
-  /** Those whose `this` was followed. */
-  readonly #methods: Set<Syntax> = new Set();
+  /** The variables whose members are being followed, from the outside in. */
+  readonly #holders: Member[] = [];
+  /** What methods take from their `this`. */
+  readonly #ofThis: Set<string> = new Set();
+  /** Those of them that are still to be followed. */
+  readonly #waiting: Member[] = [];
   /** Files that count as a whole. */
   readonly #scripts: Set<Module> = new Set();
+  /** The lengths of the paths that are being followed into the exports of ES modules. */
+  readonly #namespaces: number[] = [];
+  #packageStars: number = 0;
   runsScripts: boolean = false;
 
   constructor(code: Code) {
@@ -94,6 +110,7 @@ class Walk {
         this.runsScripts ||= reference === undefined || script !== undefined;
         this.#script(script);
       }
+      for (let next; (next = this.#waiting.shift());) this.#follow(next.module, { ...next, is: 'variable' }, []);
     }
     return createHash('sha256').update(this.#parts.join('\n')).digest('base64url').slice(0, 16);
   }
@@ -101,6 +118,12 @@ class Walk {
   #follow(module: Module, { is, name, path: first }: Reference, rest: Path): void {
     const path = [...first, ...rest];
     if (is !== 'variable') return this.#module(module, { is, name, path });
+    this.#holders.push({ module, name, path });
+    this.#member(module, name, path);
+    this.#holders.pop();
+  }
+
+  #member(module: Module, name: string, path: Path): void {
     if (module.isCommonJs && name === 'exports') return this.#variable(module, exported, path);
     if (module.isCommonJs && name === 'module' && path[0] === 'exports')
       return this.#variable(module, exported, path.slice(1));
@@ -122,10 +145,13 @@ class Walk {
       return;
     }
     if (path.length === 0 && module.isScript) this.#script(module);
-    const hasDefault = is === 'require' && module.originsOf(exported).some(({ at }) => at[0] === 'default');
-    const isWhole = module.isCommonJs && path[0] === 'default' && !hasDefault;
+    const [parts, stars] = [this.#parts.length, this.#packageStars];
+    const hasDefault = module.originsOf(exported).some(({ at }) => at[0] === 'default');
+    const isWhole = module.isCommonJs && path[0] === 'default' && !(is === 'require' && hasDefault);
     this.#variable(module, exported, isWhole ? path.slice(1) : path);
-    if (isWhole && path.length > 1) this.#variable(module, exported, path);
+    if (isWhole && path.length > 1 && (is === 'require' || hasDefault)) this.#variable(module, exported, path);
+    if (this.#parts.length === parts && this.#packageStars > stars && this.#found.size > 0)
+      this.#parts.push(path.join(' '));
   }
 
   #script(module: Module | undefined): void {
@@ -150,11 +176,10 @@ class Walk {
   }
 
   #variable(module: Module, name: string, wanted: Path): void {
-    const isWhole = (_: string, depth: number): boolean =>
-      (name !== exported || depth > 0) && module.originsOf(name).some((origin) => sharesMembers(origin, wanted, depth));
-    const end = wanted.findIndex(isWhole);
+    const end = wanted.findIndex((_, depth) =>
+      module.originsOf(name).some((origin) => sharesMembers(origin, wanted, depth)),
+    );
     const path = end === -1 ? wanted : wanted.slice(0, end);
-    if (end !== -1) this.#parts.push(wanted.slice(end).join('.'));
     const origins = module
       .originsOf(name)
       .filter(({ at }) => at.every((part, depth) => (path[depth] ?? part) === part));
@@ -166,14 +191,23 @@ class Walk {
     // An export of the module's own hides those of `export *`.
     const isNamed =
       name === exported && !module.isCommonJs && path.length > 0 && origins.some(({ at }) => at.length > 0);
-    for (const origin of origins) if (!isNamed || origin.at.length > 0) this.#origin(module, origin, path);
-    // A method that is assigned, as in `exports.up = function () { this.sql() }`.
-    for (const { at, value } of origins) {
-      if (at.length !== 1 || 'is' in value || value.type !== 'FunctionExpression' || this.#methods.has(value)) continue;
-      this.#methods.add(value);
-      for (const member of new Set(membersOfThis(value))) this.#variable(module, name, [member]);
+    const isNamespace = name === exported && module.isEsModule;
+    if (isNamespace) this.#namespaces.push(wanted.length);
+    for (const origin of origins) {
+      const { at, value } = origin;
+      if (isNamed && at.length === 0) continue;
+      if (name === exported && at.length === 0 && path.length > 0 && 'is' in value) this.#star(module, value, wanted);
+      else this.#origin(module, origin, at.length > path.length ? path : wanted);
     }
+    if (isNamespace) this.#namespaces.pop();
     this.#open.delete(key);
+  }
+
+  /** Nobody knows which names `export *` takes from a package, so that counts only for a name that no file has. */
+  #star(from: Module, reference: Reference, path: Path): void {
+    const module = this.#loaded(from, reference);
+    if (module === undefined) this.#packageStars++;
+    else this.#variable(module, exported, path);
   }
 
   #origin(module: Module, { at, value, takes, heads }: Origin, path: Path): void {
@@ -190,19 +224,35 @@ class Walk {
     if (reference?.is === 'variable' && !isDeclared(module, reference.name))
       this.#parts.push([reference.name, ...reference.path, ...path].join('.'));
     if (reference !== undefined) return this.#follow(module, reference, path);
-    const [frozen] =
-      calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object' ? (node.arguments ?? []) : [];
-    if (frozen !== undefined) return this.#value(module, frozen, path);
+    if (unfrozen(node) !== node) return this.#value(module, unfrozen(node), path);
     const [key, ...rest] = path;
-    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype || needsOthers(node, key)) {
+    if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype) {
       this.#add(module, node);
+      this.#noteThis(membersOfThis(node, module.loaders), path.length);
       return void this.#parts.push(path.join('.'));
     }
     for (const property of node.properties ?? []) {
       const name = keyOf(property);
       if (property.argument !== undefined) this.#value(module, property.argument, path);
-      else if (name === undefined) this.#add(module, property);
       else if (name === key) this.#value(module, property.value as Syntax, rest);
+      else if (name === undefined) {
+        this.#add(module, property);
+        this.#noteThis(membersOfThis(property, module.loaders), rest.length);
+      }
+    }
+  }
+
+  /** `this` is the object from which a method was taken. `left`: how much of the path comes behind the method. */
+  #noteThis(members: readonly Path[], left: number): void {
+    const holder = this.#holders.find(({ path }) => path.length > left);
+    if (holder === undefined) return;
+    for (const member of members) {
+      // Compilers pass `this` on in each async function, which does not mean that it uses all of its module.
+      if (member.length === 0 && this.#namespaces.includes(left + 1)) continue;
+      const next = { ...holder, path: [...holder.path.slice(0, -left - 1), ...member].slice(0, longestPath) };
+      const key = JSON.stringify([next.module.path, next.name, next.path]);
+      if (!this.#ofThis.has(key)) this.#waiting.push(next);
+      this.#ofThis.add(key);
     }
   }
 
@@ -224,21 +274,19 @@ function isDeclared(module: Module, name: string): boolean {
 /** Whether the member at this depth may depend on any beside it that the module sets, as the `href` of a URL does on its `pathname`. */
 function sharesMembers({ at, takes, value }: Origin, path: Path, depth: number): boolean {
   if (takes.length > 0 || 'is' in value || at.length > depth || at.some((key, i) => key !== path[i])) return false;
-  let holder: Syntax | undefined = value;
-  for (const key of path.slice(at.length, depth))
-    holder = holder?.properties?.findLast((property) => keyOf(property) === key)?.value as Syntax | undefined;
-  return holder !== undefined && (/^(?:New|Array|Class)[ED]/.test(holder.type) || needsOthers(holder, path[depth]));
+  return isInstance(value, path.slice(at.length, depth));
 }
 
-function needsOthers({ properties = [] }: Syntax, key: string | undefined): boolean {
-  return properties.some((property) => keyOf(property) === key && usesThis(property));
+/** Whether this member of a value may be a list, a class or made with `new`. */
+function isInstance(value: Syntax, path: Path): boolean {
+  const node = unfrozen(value);
+  if (/^(?:Conditional|Logical)/.test(node.type)) return childrenOf(node).some((each) => isInstance(each, path));
+  if (path.length === 0) return /^(?:New|Array|Class)[ED]/.test(node.type);
+  const member = node.properties?.findLast((property) => keyOf(property) === path[0])?.value as Syntax | undefined;
+  return member !== undefined && isInstance(member, path.slice(1));
 }
 
-function membersOfThis(node: Syntax): string[] {
-  const key = node.object?.type === 'ThisExpression' ? keyOf(node) : undefined;
-  return key === undefined ? childrenOf(node).flatMap(membersOfThis) : [key];
-}
-
-function usesThis(node: Syntax): boolean {
-  return node.type === 'ThisExpression' || childrenOf(node).some(usesThis);
+function unfrozen(node: Syntax): Syntax {
+  const isFrozen = calledBy(node) === 'freeze' && node.callee?.object?.name === 'Object';
+  return (isFrozen ? node.arguments?.[0] : undefined) ?? node;
 }

@@ -16,6 +16,7 @@ const interop = /^(?:__import(?:Star|Default)|__toESM|_interop\w+)$/;
 /** Undefined: the expression is more than a reference. */
 export function referenceOf(node: Syntax | undefined, loaders: Loaders): Reference | undefined {
   if (node?.type === 'Identifier') return { is: 'variable', name: node.name ?? '', path: [] };
+  if (node?.type === 'ThisExpression') return { is: 'variable', name: 'this', path: [] };
   if (node?.type === 'MemberExpression') {
     const [key, object] = [keyOf(node), referenceOf(node.object, loaders)];
     return key === undefined ? undefined : object && { ...object, path: [...object.path, key] };
@@ -81,33 +82,54 @@ export function* referencesIn(
   const file = fileOf(node, loaders);
   if (file !== undefined) yield { is: 'import', name: file, path: [] };
   const taken = node.type === 'VariableDeclarator' ? referenceOf(node.init, loaders) : undefined;
-  const members = taken && membersOf(node.id);
-  if (taken !== undefined && members !== undefined) {
-    if (isFree(taken)) for (const key of members.values()) yield { ...taken, path: [...taken.path, key] };
+  if (taken !== undefined && node.id?.type !== 'Identifier') {
+    for (const { path, beside } of partsOf(node.id)) {
+      if (isFree(taken)) yield { ...taken, path: [...taken.path, ...path] };
+      for (const code of beside) yield* referencesIn(code, loaders, outer);
+    }
     return;
   }
   const own = declaredBy(node);
+  if (/^(?:Function|ClassBody)/.test(node.type)) own.push('this');
   const scopes = own.length === 0 ? outer : [...outer, new Set(own)];
   for (const child of usesOf(node)) yield* referencesIn(child, loaders, scopes);
 }
 
 /** The children of a node, without names that are no variables. */
-function usesOf(node: Syntax): Syntax[] {
+export function usesOf(node: Syntax): Syntax[] {
   if (/^(?:MetaProperty|BreakStatement|ContinueStatement)$/.test(node.type)) return [];
   if (node.type === 'LabeledStatement') return [node.body as Syntax];
   return childrenOf(node).filter((child) => child !== node.property || node.computed === true);
 }
 
-/** The keys by variable, for a pattern like `{ a, b: c }`. Undefined: it is another kind of pattern. */
-export function membersOf(pattern: Syntax | undefined): ReadonlyMap<string, string> | undefined {
-  if (pattern?.type !== 'ObjectPattern') return undefined;
-  const members = new Map<string, string>();
-  for (const property of pattern.properties ?? []) {
-    const [key, name] = [keyOf(property), (property.value as Syntax | undefined)?.name];
-    if (key === undefined || name === undefined) return undefined;
-    members.set(name, key);
-  }
-  return members;
+/** What a pattern takes from a value. */
+export interface Part {
+  /** A variable. For a rest or a computed key, the pattern that has it. */
+  readonly target: Syntax;
+  readonly path: readonly string[];
+  /** Its defaults, and the pattern if that is the target. */
+  readonly beside: readonly Syntax[];
+}
+
+export function partsOf(target: Syntax | undefined, path: Part['path'] = [], beside: Part['beside'] = []): Part[] {
+  if (target === undefined) return [];
+  if (target.type === 'Identifier') return [{ target, path, beside }];
+  if (target.right !== undefined) return partsOf(target.left, path, [...beside, target.right]);
+  return (target.properties ?? target.elements ?? []).flatMap((child, at) => {
+    if (child === null) return [];
+    const [key, inner] = target.properties ? [keyOf(child), child.value as Syntax] : [String(at), child];
+    if (key === undefined || child.type === 'RestElement')
+      return [{ target: child, path, beside: [...beside, target] }];
+    return partsOf(inner, [...path, key], beside);
+  });
+}
+
+/** What the functions that are this value, or that it wraps, take from their `this`. */
+export function membersOfThis(node: Syntax, loaders: Loaders): (readonly string[])[] {
+  if (/^(?:Arrow|Class|Object)/.test(node.type)) return [];
+  if (!isFunction(node)) return childrenOf(node).flatMap((child) => membersOfThis(child, loaders));
+  const references = childrenOf(node).flatMap((child) => [...referencesIn(child, loaders)]);
+  return references.flatMap(({ is, name, path }) => (is === 'variable' && name === 'this' ? [path] : []));
 }
 
 /** The identifiers that mean a variable of this code. Two variables of one name have different symbols. */
@@ -118,12 +140,17 @@ export function* variablesIn(
   const { type, name = '' } = node;
   const variable = type === 'Identifier' ? outer.findLast((scope) => scope.has(name))?.get(name) : undefined;
   if (variable !== undefined) yield [node, variable];
+  const own = localsOf(node);
+  const scopes = own.length === 0 ? outer : [...outer, new Map(own.map((each) => [each, Symbol(each)]))];
+  for (const child of childrenOf(node)) yield* variablesIn(child, scopes);
+}
+
+/** The variables that are seen only in this node. */
+export function localsOf(node: Syntax): string[] {
   const declared = declaredBy(node);
   // A `var`, and the name of a declared function or class, are seen outside too.
   const wider = new Set(declared.length === 0 ? [] : [...hoisted(node), ...declaredIn(node)]);
-  const own = declared.filter((each) => !wider.has(each));
-  const scopes = own.length === 0 ? outer : [...outer, new Map(own.map((each) => [each, Symbol(each)]))];
-  for (const child of childrenOf(node)) yield* variablesIn(child, scopes);
+  return declared.filter((each) => !wider.has(each));
 }
 
 /** The variables whose scope is this node. */

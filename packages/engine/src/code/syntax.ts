@@ -152,9 +152,21 @@ export function nameOf(node: Syntax | undefined): string | undefined {
 }
 
 export function childrenOf(node: Syntax): Syntax[] {
-  return Object.values(node)
-    .flat()
-    .filter((part): part is Syntax => typeof part === 'object' && part !== null && 'type' in part);
+  return Object.values(node).flat().filter(isNode);
+}
+
+/** A copy with other children. Those for which `map` gives undefined are left out. */
+export function withChildren(node: Syntax, map: (child: Syntax) => Syntax | undefined): Syntax {
+  const mapped = (part: unknown): unknown => {
+    if (!Array.isArray(part)) return isNode(part) ? map(part) : part;
+    const items = part.map(mapped).filter((item) => item !== undefined);
+    return items.length === 0 ? undefined : items;
+  };
+  return { ...node, ...Object.fromEntries(Object.entries(node).map(([key, part]) => [key, mapped(part)])) };
+}
+
+function isNode(part: unknown): part is Syntax {
+  return typeof part === 'object' && part !== null && 'type' in part;
 }
 
 /** Variables are numbered, since bundlers give them other names when other code is added. */

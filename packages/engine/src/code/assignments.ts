@@ -1,0 +1,160 @@
+/** Finds what a statement does to the variables of its module while that is loaded. */
+import type { Loaders, Reference } from './references.ts';
+import { localsOf, namesIn, partsOf, referenceOf, referencesIn, usesOf } from './references.ts';
+import type { Syntax } from './syntax.ts';
+import { calledBy, childrenOf, isFunction, keyOf, withChildren } from './syntax.ts';
+
+/** Something that gives a variable, or a member of it, a value while the module is loaded. */
+export interface Origin {
+  /** The member that gets the value. */
+  readonly at: readonly string[];
+  readonly value: Syntax | Reference;
+  /** The member of the value that is taken. */
+  readonly takes: readonly string[];
+  /** What else decides on the value: defaults, and the conditions and loops around it. */
+  readonly heads: readonly Syntax[];
+}
+
+export interface Assignment extends Origin {
+  readonly name: string;
+  readonly value: Syntax;
+}
+
+interface Placed extends Assignment {
+  readonly node: Syntax;
+  /** The outermost condition, loop or block with variables that is around it. */
+  readonly root: Syntax | undefined;
+  /** The variables of the blocks and loops around it. */
+  readonly locals: readonly string[];
+}
+
+/** Methods that change an array, a map or a set. */
+const changing = /^(?:push|unshift|splice|sort|reverse|set|add|delete|clear)$/;
+const loop = /^(?:While|DoWhile|For\w*)Statement$/;
+const choice = /^(?:(?:If|Switch|Try)Statement|(?:Logical|Conditional)Expression)$/;
+
+export function assignmentsIn(statement: Syntax, loaders: Loaders): Assignment[] {
+  const all = [...placedIn(statement, loaders, undefined, [])];
+  const ofLocals = new Set(all.filter(({ name, locals }) => locals.includes(name)));
+  return all.filter((each) => !ofLocals.has(each)).map((each) => withSetting(each, [...ofLocals], loaders));
+}
+
+/** Functions may never be called, so what they do does not count. */
+function* placedIn(node: Syntax, loaders: Loaders, root: Placed['root'], locals: Placed['locals']): Generator<Placed> {
+  for (const assignment of madeBy(node, loaders)) yield { ...assignment, node, root, locals };
+  if (isFunction(node)) return;
+  // A file of a bundle that is loaded when it is needed.
+  const late = /^__esm(?:Min)?$/.test(calledBy(node)) ? node.arguments?.map(bodyOf) : undefined;
+  const own = localsOf(node);
+  const isRoot = own.length > 0 || loop.test(node.type) || choice.test(node.type);
+  for (const child of late ?? childrenOf(node))
+    yield* placedIn(child, loaders, root ?? (isRoot ? node : undefined), [...locals, ...own]);
+}
+
+/** By this node itself, not by its children. */
+function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
+  const { type, left, right, callee, operator, arguments: [first, second, third] = [] } = node;
+  const method = callee?.type === 'MemberExpression' ? (keyOf(callee) ?? '') : '';
+  /** `value`: what the target has afterwards, if that is all that happens. */
+  const to = (target: Syntax | undefined, value: Syntax = node): Assignment[] => {
+    const found = referenceOf(target, loaders);
+    if (found !== undefined) return [{ name: found.name, at: found.path, value, takes: [], heads: [] }];
+    if (target?.object !== undefined) return to(target.object);
+    return namesIn(target).map((name) => ({ name, at: [], value: node, takes: [], heads: [] }));
+  };
+  // Its own name is no use of the variable.
+  if (type === 'VariableDeclarator' && node.init === undefined) return to(node.id, { type });
+  if (/Declara(?:tor|tion)$/.test(type))
+    return partsOf(node.id).flatMap(({ target, path, beside }) =>
+      node.init === undefined || target.name === undefined
+        ? to(target)
+        : [{ name: target.name, at: [], value: node.init, takes: path, heads: beside }],
+    );
+  if (type === 'AssignmentExpression') return isPlaceholder(node) ? [] : to(left, operator === '=' ? right : node);
+  if (type === 'UpdateExpression' || operator === 'delete') return to(node.argument);
+  if (changing.test(method)) return to(callee?.object);
+  if (callee?.object?.name === 'Object' && method === 'defineProperty' && first && second)
+    return to({ type: 'MemberExpression', object: first, property: second, computed: true }, described(third));
+  if (callee?.object?.name === 'Object' && method === 'assign')
+    return node.arguments?.slice(1).flatMap((value) => to(first, value)) ?? [];
+  // A compiled enum or namespace: `(function (E) { … })(E || (E = {}))`.
+  return callee && isFunction(callee) && first?.operator === '||' ? to(first.left) : [];
+}
+
+/**
+ * Adds the root as a head, without the statements that have no say in this assignment. The value stays apart, since
+ * only a member of it may count. In its place the root lists the local variables that it uses, and the value has their numbers.
+ */
+function withSetting(placed: Placed, ofLocals: readonly Placed[], loaders: Loaders): Assignment {
+  const { root, locals, value, heads } = placed;
+  if (root === undefined) return placed;
+  const named = [value, ...heads].flatMap((code) => [...referencesIn(code, loaders)]).map(({ name }) => name);
+  const used = [...new Set(named)].filter((name) => locals.includes(name));
+  const hole = { type: 'Assignment', elements: used.map((name) => ({ type: 'Identifier', name })) };
+  const kept = new Map<Syntax, Syntax>([[placed.node, hole]]);
+  for (;;) {
+    const setting = only(kept, root);
+    const names = new Set(identifiersIn(setting).map(({ name }) => name));
+    const more = ofLocals.filter(({ name, node }) => names.has(name) && !kept.has(node));
+    if (more.length === 0)
+      return {
+        ...placed,
+        value: numbered(value, used),
+        heads: [...heads.map((head) => numbered(head, used)), setting],
+      };
+    for (const { node } of more) kept.set(node, node);
+  }
+}
+
+/** With what `kept` has in the place of its keys, and without the statements that neither have one of them nor jump. */
+function only(kept: ReadonlyMap<Syntax, Syntax>, node: Syntax): Syntax {
+  if (kept.has(node) || isFunction(node)) return kept.get(node) ?? node;
+  const holds = (code: Syntax): boolean => kept.has(code) || childrenOf(code).some(holds);
+  const rest = withChildren(node, (child) =>
+    !/(?:Statement|Declara\w+|Clause)$/.test(child.type) || holds(child) || jumps(child)
+      ? only(kept, child)
+      : undefined,
+  );
+  const [first, second] = childrenOf(rest);
+  return rest.type === 'BlockStatement' && first !== undefined && second === undefined ? first : rest;
+}
+
+/** Whether a `break` or `continue` may lead out of it. `ending`: those that end at something inside, unless they have a label. */
+function jumps(node: Syntax, ending: readonly string[] = []): boolean {
+  const both = ['BreakStatement', 'ContinueStatement'];
+  if (both.includes(node.type)) return 'label' in node || !ending.includes(node.type);
+  const inner = node.type === 'SwitchStatement' ? [...ending, 'BreakStatement'] : ending;
+  return !isFunction(node) && childrenOf(node).some((child) => jumps(child, loop.test(node.type) ? both : inner));
+}
+
+function identifiersIn(node: Syntax): Syntax[] {
+  return node.type === 'Identifier' ? [node] : usesOf(node).flatMap(identifiersIn);
+}
+
+function numbered(code: Syntax, names: readonly string[]): Syntax {
+  if (names.length === 0) return code;
+  const variables = new Set(identifiersIn(code).filter(({ name = '' }) => names.includes(name)));
+  const copy = (node: Syntax): Syntax =>
+    variables.has(node) ? { ...node, name: String(names.indexOf(node.name ?? '')) } : withChildren(node, copy);
+  return copy(code);
+}
+
+/** The value of a property with this descriptor. Undefined: it takes more than an expression. */
+function described(descriptor: Syntax | undefined): Syntax | undefined {
+  const part = (key: string) =>
+    descriptor?.properties?.find((each) => keyOf(each) === key)?.value as Syntax | undefined;
+  const body = part('get')?.body as Syntax | undefined;
+  if (body?.type !== 'BlockStatement') return body ?? part('value');
+  const [only] = childrenOf(body);
+  return only?.type === 'ReturnStatement' ? only.argument : undefined;
+}
+
+/** Of a function, or of the only method of an object. */
+function bodyOf(node: Syntax): Syntax {
+  return (((node.properties?.[0]?.value ?? node) as Syntax).body as Syntax | undefined) ?? node;
+}
+
+/** Compilers begin a module with `exports.a = exports.b = void 0`. */
+function isPlaceholder({ type, right, operator }: Syntax): boolean {
+  return type === 'AssignmentExpression' && right !== undefined ? isPlaceholder(right) : operator === 'void';
+}
