@@ -61,39 +61,64 @@ type Call<Args, Options, Result> = (...given: Given<Args, Options>) => Result;
 /** A reference to the value, or the one that the job itself has returned. */
 type Kept<Value> = Value extends ObjectRef ? Value : ObjectRef<Value>;
 
+/** The types of `ctx.part` and of progress. `unknown`: the job declares neither. */
+type OwnOf<J> =
+  FunctionOf<J> extends (args: never, context: infer Context) => unknown
+    ? Context extends { readonly part: infer Part; progress(value: infer Progress): void }
+      ? [unknown, unknown] extends [Part, Progress]
+        ? unknown
+        : [Part, Progress]
+      : unknown
+    : unknown;
+
+/** Options whose `parts` and `onProgress` have the types that the job declares. */
+type For<Own, Options> = Own extends [infer Part, infer Progress]
+  ? { [Name in keyof Options]: Declared<Name, Options[Name], Part, Progress> }
+  : Options;
+
+type Declared<Name, Usual, Part, Progress> = Name extends 'parts'
+  ? readonly Part[]
+  : Name extends 'onProgress'
+    ? Usual extends (value: never, ...rest: infer Rest) => void
+      ? (value: Wire<Progress>, ...rest: Rest) => void
+      : Usual
+    : Usual;
+
 /** With `result: 'key'`, the value stays at its node and a reference is returned. */
-type CallForKey<Args, Value> = (
+type CallForKey<Args, Value, Own> = (
   args: Sendable<Args>,
-  options: CallOptions & { readonly result: 'key' },
+  options: For<Own, CallOptions> & { readonly result: 'key' },
 ) => Promise<Kept<Value>>;
 
 /** With `result: 'auto'` or `{ inlineUpTo }`, the size of the value decides. */
-type CallForEither<Args, Value> = (
+type CallForEither<Args, Value, Own> = (
   args: Sendable<Args>,
-  options: CallOptions & { readonly result: 'auto' | InlineUpTo },
+  options: For<Own, CallOptions> & { readonly result: 'auto' | InlineUpTo },
 ) => Promise<Value | Kept<Value>>;
 
 /** One value: itself, by reference, or as its size decides. */
-type One<Args, Value> = CallForKey<Args, Value> & CallForEither<Args, Value> & Call<Args, CallOptions, Promise<Value>>;
+type One<Args, Value, Own> = CallForKey<Args, Value, Own> &
+  CallForEither<Args, Value, Own> &
+  Call<Args, For<Own, CallOptions>, Promise<Value>>;
 
-interface AllVerb<Args, Value> {
+interface AllVerb<Args, Value, Own> {
   /**
    * One answer from every shard, node or value of `parts`. Failed parts come with their `error`.
    * @example
    * const sizes = await cluster.jobs.size.all({ unit: 'kB' }, { parts: ['a.log', 'b.log'], partial: true });
    */
-  (args: Sendable<Args>, options: AllOptions & { readonly partial: true }): Promise<PartOutcome<Value>[]>;
+  (args: Sendable<Args>, options: For<Own, AllOptions> & { readonly partial: true }): Promise<PartOutcome<Value>[]>;
   /**
    * One answer from every shard, node or value of `parts`.
    * @example
    * for (const { node, value } of await cluster.jobs.freeSpace.all(undefined, { over: 'nodes' })) console.log(node, value);
    */
-  (...given: Given<Args, AllOptions>): Promise<PartReply<Value>[]>;
+  (...given: Given<Args, For<Own, AllOptions>>): Promise<PartReply<Value>[]>;
 }
 
 type Items<Item> = Iterable<Item | Promise<Item>> | AsyncIterable<Item>;
 
-interface MapVerb<Args, Value> {
+interface MapVerb<Args, Value, Own> {
   /**
    * Runs the job for each item, and returns each item with its `value` or its `error`.
    * @example
@@ -101,20 +126,20 @@ interface MapVerb<Args, Value> {
    */
   <Item extends Sendable<Args>>(
     items: Items<Item>,
-    options: MapOptions & { readonly partial: true },
+    options: For<Own, MapOptions> & { readonly partial: true },
   ): MapStream<MapOutcome<Item, Value>>;
   /**
    * Runs the job for each item of a list, a stream or any other iterable, and returns the values.
    * @example
    * for await (const thumbnail of cluster.jobs.thumbnail.map(files, { concurrency: 8 })) console.log(thumbnail);
    */
-  (items: Items<Sendable<Args>>, options?: MapOptions & { readonly partial?: false }): MapStream<Value>;
+  (items: Items<Sendable<Args>>, options?: For<Own, MapOptions> & { readonly partial?: false }): MapStream<Value>;
   /** Values or outcomes, as `partial` says. */
-  (items: Items<Sendable<Args>>, options: MapOptions): MapStream<Value | MapOutcome<Sendable<Args>, Value>>;
+  (items: Items<Sendable<Args>>, options: For<Own, MapOptions>): MapStream<Value | MapOutcome<Sendable<Args>, Value>>;
 }
 
 /** With `partial`, the result also says what is missing. */
-interface FoldVerb<Args, Row> {
+interface FoldVerb<Args, Row, Own> {
   /**
    * Combines the rows or values of all parts with your function. The result also says what is `missing`.
    * @example
@@ -125,145 +150,145 @@ interface FoldVerb<Args, Row> {
    */
   <Result>(
     args: Sendable<Args>,
-    options: FoldOptions<Row, Result> & { readonly partial: true },
+    options: For<Own, FoldOptions<Row, Result>> & { readonly partial: true },
   ): Promise<PartialResult<Result>>;
   /**
    * Combines the rows or values of all parts with your function.
    * @example
    * const files = await cluster.jobs.countFiles.reduce({ folder }, { initial: 0, reduce: (sum, n) => sum + n });
    */
-  <Result>(args: Sendable<Args>, options: FoldOptions<Row, Result>): Promise<Result>;
+  <Result>(args: Sendable<Args>, options: For<Own, FoldOptions<Row, Result>>): Promise<Result>;
 }
 
 /** With a `groupLevel`, only the first elements of a group's key are there. */
-type GroupsVerb<Args, Key extends GroupKey, Results> = ((
+type GroupsVerb<Args, Key extends GroupKey, Results, Own> = ((
   args: Sendable<Args>,
-  options: GroupsOptions<Results> & { readonly partial: true },
+  options: For<Own, GroupsOptions<Results>> & { readonly partial: true },
 ) => Promise<PartialResult<Group<Partial<Key>, Results>[]>>) &
   ((
     args: Sendable<Args>,
-    options: GroupsOptions<Results> & { readonly groupLevel: number },
+    options: For<Own, GroupsOptions<Results>> & { readonly groupLevel: number },
   ) => Promise<Group<Partial<Key>, Results>[]>) &
-  Call<Args, GroupsOptions<Results>, Promise<Group<Key, Results>[]>>;
+  Call<Args, For<Own, GroupsOptions<Results>>, Promise<Group<Key, Results>[]>>;
 
-type ReduceVerb<Args, Row> = [Row] extends [GroupPart<infer Key, infer Results>]
-  ? GroupsVerb<Args, Key, Results> & FoldVerb<Args, Row>
-  : FoldVerb<Args, Row>;
+type ReduceVerb<Args, Row, Own> = [Row] extends [GroupPart<infer Key, infer Results>]
+  ? GroupsVerb<Args, Key, Results, Own> & FoldVerb<Args, Row, Own>
+  : FoldVerb<Args, Row, Own>;
 
-type GroupStreamVerb<Args, Row> = [Row] extends [GroupPart<infer Key, infer Results>]
+type GroupStreamVerb<Args, Row, Own> = [Row] extends [GroupPart<infer Key, infer Results>]
   ? ((
       args: Sendable<Args>,
-      options: GroupStreamOptions<Results> & { readonly groupLevel: number },
+      options: For<Own, GroupStreamOptions<Results>> & { readonly groupLevel: number },
     ) => RowReader<Group<Partial<Key>, Results>>) &
-      Call<Args, GroupStreamOptions<Results>, RowReader<Group<Key, Results>>>
+      Call<Args, For<Own, GroupStreamOptions<Results>>, RowReader<Group<Key, Results>>>
   : never;
 
 /** What you can do with a job that returns one value. */
-export interface FunctionVerbs<Args, Value> {
+export interface FunctionVerbs<Args, Value, Own = unknown> {
   /**
    * The same as calling the job directly. If an attempt fails, another node or replica is tried.
    * @example
    * const sum = await cluster.jobs.add.one({ a: 1, b: 2 }); // or cluster.jobs.add({ a: 1, b: 2 })
    */
-  readonly one: One<Args, Value>;
+  readonly one: One<Args, Value, Own>;
   /**
    * Asks a second replica if the first is slow, and returns whichever answers first.
    * @example
    * const user = await cluster.jobs.findUser.hedged({ id: 7 }, { shard: 3 });
    */
-  readonly hedged: Call<Args, HedgedOptions & { readonly result?: 'value' }, Promise<Value>>;
+  readonly hedged: Call<Args, For<Own, HedgedOptions> & { readonly result?: 'value' }, Promise<Value>>;
   /**
    * Asks all replicas, and returns the answer on which enough of them agree.
    * @example
    * const { value } = await cluster.jobs.balance.quorum({ account: 7 }, { shard: 3, read: 2 });
    */
-  readonly quorum: Call<Args, QuorumOptions<Value>, Promise<QuorumResult<Value>>>;
+  readonly quorum: Call<Args, For<Own, QuorumOptions<Value>>, Promise<QuorumResult<Value>>>;
   /**
    * One answer from every shard, node or value of `parts`.
    * @example
    * for (const { node, value } of await cluster.jobs.freeSpace.all(undefined, { over: 'nodes' })) console.log(node, value);
    */
-  readonly all: AllVerb<Args, Value>;
+  readonly all: AllVerb<Args, Value, Own>;
   /**
    * Runs the job for each item of a list, a stream or any other iterable, also an endless one. Leaving the loop stops everything.
    * @example
    * for await (const thumbnail of cluster.jobs.thumbnail.map(files, { concurrency: 8 })) console.log(thumbnail);
    */
-  readonly map: MapVerb<Args, Value>;
+  readonly map: MapVerb<Args, Value, Own>;
   /**
    * Runs the job on every node, and counts the answers.
    * @example
    * const { nodes, replied } = await cluster.jobs.clearCache.broadcast(undefined, { partial: true });
    */
-  readonly broadcast: Call<Args, BroadcastOptions, Promise<BroadcastResult<Value>>>;
+  readonly broadcast: Call<Args, For<Own, BroadcastOptions>, Promise<BroadcastResult<Value>>>;
   /**
    * One value from every shard, node or value of `parts`, as they arrive.
    * @example
    * for await (const count of cluster.jobs.countFiles.scatter({ folder }, { over: 'nodes' })) console.log(count);
    */
-  readonly scatter: Call<Args, ScatterOptions<Value>, RowStream<Value>>;
+  readonly scatter: Call<Args, For<Own, ScatterOptions<Value>>, RowStream<Value>>;
   /**
    * Combines the values of all parts into one.
    * @example
    * const files = await cluster.jobs.countFiles.reduce({ folder }, { initial: 0, reduce: (sum, n) => sum + n });
    */
-  readonly reduce: FoldVerb<Args, Value>;
+  readonly reduce: FoldVerb<Args, Value, Own>;
 }
 
 /** What you can do with a job that yields rows. */
-export interface GeneratorVerbs<Args, Row> {
+export interface GeneratorVerbs<Args, Row, Own = unknown> {
   /**
    * The rows of one job, from one node or shard. Leaving the loop stops the job.
    * @example
    * for await (const line of cluster.jobs.lines.stream({ file: 'a.log' }, { limit: 100 })) console.log(line);
    */
-  readonly stream: Call<Args, StreamOptions, RowStream<Row>>;
+  readonly stream: Call<Args, For<Own, StreamOptions>, RowStream<Row>>;
   /**
    * Asks all replicas of a ring, and returns the rows of the first ones that are ready and together cover all keys.
    * @example
    * const names = await cluster.jobs.names.cover().toArray();
    */
-  readonly cover: Call<Args, CoverOptions<Row>, RowStream<Row>>;
+  readonly cover: Call<Args, For<Own, CoverOptions<Row>>, RowStream<Row>>;
   /**
    * The rows of all shards or nodes in one order, in which each job must yield them.
    * @example
    * for await (const { name } of cluster.jobs.nearest.merge({ to: 'Bern' }, { by: 'km', limit: 10 })) console.log(name);
    */
-  readonly merge: Call<Args, MergeOptions<Row>, RowStream<Row>>;
+  readonly merge: Call<Args, For<Own, MergeOptions<Row>>, RowStream<Row>>;
   /**
    * The rows of all shards or nodes as they arrive, in turn from each.
    * @example
    * for await (const hit of cluster.jobs.search.unordered({ text: 'error' })) console.log(hit);
    */
-  readonly unordered: Call<Args, UnorderedOptions, RowStream<Row>>;
+  readonly unordered: Call<Args, For<Own, UnorderedOptions>, RowStream<Row>>;
   /**
    * Runs the job on every shard or node at the same time, and returns their rows: in one order with `merge`, otherwise as they arrive.
    * @example
    * const hits = cluster.jobs.search.scatter({ text: 'error' }, { merge: { by: 'time' }, limit: 100 });
    * for await (const { time, line } of hits) console.log(time, line);
    */
-  readonly scatter: Call<Args, ScatterOptions<Row>, RowStream<Row>>;
+  readonly scatter: Call<Args, For<Own, ScatterOptions<Row>>, RowStream<Row>>;
   /**
    * Combines the rows of all shards or nodes: groups if the job yields `partials`, otherwise with your function.
    * @example
    * for (const { key, value } of await cluster.jobs.byCountry.reduce()) console.log(key, value.cities);
    * const bytes = await cluster.jobs.files.reduce({ folder }, { initial: 0, reduce: (sum, { size }) => sum + size });
    */
-  readonly reduce: ReduceVerb<Args, Row>;
+  readonly reduce: ReduceVerb<Args, Row, Own>;
   /**
    * The groups of a job that yields `partials`, as a stream. The nodes combine, filter and sort them, so there may be millions.
    * @example
    * for await (const { key, value } of cluster.jobs.byCountry.groups()) console.log(key, value.cities);
    */
-  readonly groups: GroupStreamVerb<Args, Row>;
+  readonly groups: GroupStreamVerb<Args, Row, Own>;
 }
 
 /** What you can do with one job. */
 export type JobVerbs<J> = [FunctionOf<J>] extends [never]
   ? never
   : [RowsOf<J>] extends [never]
-    ? One<ArgsOf<J>, Wire<ValueOf<J>>> & FunctionVerbs<ArgsOf<J>, Wire<ValueOf<J>>>
-    : GeneratorVerbs<ArgsOf<J>, Wire<RowsOf<J>>>;
+    ? One<ArgsOf<J>, Wire<ValueOf<J>>, OwnOf<J>> & FunctionVerbs<ArgsOf<J>, Wire<ValueOf<J>>, OwnOf<J>>
+    : GeneratorVerbs<ArgsOf<J>, Wire<RowsOf<J>>, OwnOf<J>>;
 
 /** All jobs of a module by name, except names that every value has: no node loads those as jobs. */
 export type ClusterJobs<Jobs> = {

@@ -32,7 +32,10 @@ export interface Description extends CodePrint {
 }
 
 /** A checkpoint as its module exports it. */
-export type CheckpointJob = ReturnType<typeof job<CheckpointOrder, Promise<unknown>>>;
+export type CheckpointJob<Args = never, Result = unknown> = {
+  /** With the context of a checkpoint, as in a unit test, this is its own function. */
+  readonly run: (args: Args, ctx: CheckpointContext) => Result;
+} & ReturnType<typeof job<CheckpointOrder, Promise<unknown>>>;
 
 /** What a node tells a checkpoint when it loads the jobs module. */
 interface Place {
@@ -57,10 +60,10 @@ export function describerOf(name: string): string {
  *   ctx.document.set(database, { version: to });
  * });
  */
-export function checkpoint<Args>(
-  work: (args: Args, ctx: CheckpointContext) => unknown,
+export function checkpoint<Args, Result = unknown>(
+  work: (args: Args, ctx: CheckpointContext) => Result,
   { lane, limits, check, version }: CheckpointSettings = {},
-): CheckpointJob {
+): CheckpointJob<Args, Result> {
   const source = work.toString();
   const file = callerFile(checkpoint);
   rememberSource(file, source);
@@ -98,18 +101,20 @@ export function checkpoint<Args>(
       return { ...outcome, ran };
     };
   };
+  const unplaced = runAt();
   return job<CheckpointOrder, Promise<unknown>>({
     isolation: 'exclusive',
     ...(lane !== undefined && { lane }),
     ...(limits !== undefined && { limits }),
-    run: runAt(),
+    run: (given, ctx) =>
+      'document' in ctx ? (work(given as Args, ctx as unknown as CheckpointContext) as never) : unplaced(given, ctx),
     ...{
       [Symbol.for('muster.job.place')]: (place: Place) => {
         const run = runAt(place);
         return { run, about: { name: describerOf(place.name), run } };
       },
     },
-  });
+  }) as CheckpointJob<Args, Result>;
 }
 
 const codes: WeakMap<object, Promise<Code>> = new WeakMap();

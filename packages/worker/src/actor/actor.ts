@@ -106,7 +106,7 @@ type Checked<Schemas, Name> = Name extends keyof Schemas
   : never;
 
 /** The options of `actor`. */
-export interface ActorOptions<State, Handlers, Schemas = object, Event = never> extends ActorManner {
+export interface ActorOptions<State, Handlers, Schemas = object, Event = never, Snapshot = never> extends ActorManner {
   /**
    * Creates the state for this key, at the first message and after each crash. For a durable actor, recorded events are
    * applied to it afterwards, so it must always return the same state.
@@ -132,7 +132,7 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never> 
    */
   readonly snapshot?: (state: State) => unknown;
   /** Creates the state from the latest snapshot instead of `init`. Its type is the result of `snapshot`. */
-  readonly restore?: (key: string, snapshot: never, ctx: ActorContext) => State | Promise<State>;
+  readonly restore?: (key: string, snapshot: Snapshot, ctx: ActorContext) => State | Promise<State>;
   /**
    * Called between two messages when a linked actor has ended. Without it, this actor ends too. An error crashes the
    * actor.
@@ -147,13 +147,14 @@ export interface ActorOptions<State, Handlers, Schemas = object, Event = never> 
 }
 
 /** A kind of actors, exported from a jobs module. */
-export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown> {
+export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, Event = never, Snapshot = never> {
   readonly [actorMark]: true;
   /** Only for type inference. Does not exist at run time. */
   readonly '~handlers'?: Handlers;
   /** The same for the callers' arguments if a schema transforms them. */
   readonly '~args'?: Schemas;
-  readonly options: ActorOptions<State, Handlers, Schemas, never>;
+  /** What `actor` was given. Unit tests call `init`, `apply` and the `handlers` here. */
+  readonly options: ActorOptions<State, Handlers, Schemas, Event, Snapshot>;
 }
 
 /**
@@ -166,8 +167,8 @@ export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown> {
  * });
  * // In a service: await cluster.actor<typeof counter>('counter', '/home').call('add', 1);
  */
-export function actor<State, Handlers, Schemas = object, Event = never>(
-  options: ActorOptions<State, Handlers, Schemas, Event>,
-): Actor<State, Handlers, Schemas> {
+export function actor<State, Handlers, Schemas = object, Event = never, Snapshot = never>(
+  options: ActorOptions<State, Handlers, Schemas, Event, Snapshot>,
+): Actor<State, Handlers, Schemas, Event, Snapshot> {
   return Object.freeze({ [actorMark]: true as const, options });
 }

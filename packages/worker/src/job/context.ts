@@ -24,9 +24,19 @@ export interface JobShard {
   readonly range?: readonly [unknown, unknown];
 }
 
+/** The types that a job may declare for its context. Those that it leaves out are `unknown`. */
+export interface ContextTypes {
+  /** Of `ctx.part`, and of the caller's `parts`. */
+  readonly part?: unknown;
+  /** Of the row in `ctx.startAfter`. */
+  readonly startAfter?: unknown;
+  /** Of what `ctx.progress` takes, and the caller's `onProgress` gets. */
+  readonly progress?: unknown;
+}
+
 /**
- * What a job gets beside its arguments. `JobContext<typeof jobs>` types `ctx.cluster`. Functions may be taken out, as in
- * `const { log } = ctx`; after the job has ended they do nothing.
+ * What a job gets beside its arguments. `JobContext<typeof jobs>` types `ctx.cluster`, and `JobContext<unknown, { part: string }>` types
+ * `ctx.part`. Functions may be taken out, as in `const { log } = ctx`; after the job has ended they do nothing.
  * @example
  * export async function countFiles({ folder }: { folder: string }, ctx: JobContext) {
  *   const names = await readdir(folder);
@@ -35,7 +45,7 @@ export interface JobShard {
  * }
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- a job that does not say may ask for any job
-export interface JobContext<Jobs = any> {
+export interface JobContext<Jobs = any, Types extends ContextTypes = ContextTypes> {
   /**
    * Aborted, with the reason, when the job is killed or cancelled. A job that does not end within 250 ms is killed with its process.
    * @example
@@ -51,11 +61,11 @@ export interface JobContext<Jobs = any> {
   /** The shard that the job works on, if the request has shards. */
   readonly shard: JobShard | undefined;
   /** The job's own value, if the caller gave a list of `parts`. */
-  readonly part: unknown;
+  readonly part: Types['part'];
   /** Which job of which queue this is, and which attempt. Undefined: it was called. */
   readonly queued?: Queued | undefined;
   /** In a `resumable` job, the last row that the caller has: continue after it. Undefined: start at the beginning. */
-  readonly startAfter: unknown;
+  readonly startAfter: Types['startAfter'] | undefined;
   /** How many elements of the groups' keys the caller asks for; `partials` uses it. Undefined: all. */
   readonly groupLevel: number | undefined;
   /** When the job's time is up, on the clock of `performance.now()`. Undefined: never. */
@@ -84,7 +94,7 @@ export interface JobContext<Jobs = any> {
    * ctx.progress({ done: 3, total: 10 });
    * @throws ClusterError `not_serializable`; `limit` if it is too large.
    */
-  progress(value: unknown): void;
+  progress(value: Types['progress']): void;
   /** Says that the job is alive although it has nothing to send. Resets the caller's `messageTimeout`. */
   ping(): void;
   /**

@@ -9,9 +9,9 @@ export const jobMark: unique symbol = Symbol.for('muster.job');
 
 /**
  * A job with options. `Input` is what callers pass; a schema may turn it into something else for `run`. `Result` is what `run` returns: a promise
- * of a value, or an async generator of rows.
+ * of a value, or an async generator of rows. `Args` and `Context` are what `run` takes.
  */
-export interface Job<Input = unknown, Result = unknown> {
+export interface Job<Input = unknown, Result = unknown, Args = never, Context = JobContext> {
   readonly [jobMark]: true;
   /** For inference only: never there at run time. */
   readonly '~types'?: { readonly input: Input; readonly result: Result };
@@ -23,7 +23,8 @@ export interface Job<Input = unknown, Result = unknown> {
   readonly resumable: boolean | undefined;
   readonly ranged: boolean | undefined;
   readonly stream: boolean | undefined;
-  readonly run: (args: never, ctx: JobContext) => Result;
+  /** The job's own function, for unit tests. It checks no schema, and fetches no references. */
+  readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** What a job gets for references in its arguments: the references, lazy values, or the values. */
@@ -60,24 +61,24 @@ interface Manner {
 }
 
 /** Options of `job` with checked arguments. */
-export interface CheckedJobOptions<Input, Args, Result> extends Manner {
+export interface CheckedJobOptions<Input, Args, Result, Context = JobContext> extends Manner {
   /** Any Standard Schema (Zod, Valibot, ArkType, …). Arguments that do not fit end the call with `invalid_args` before the job runs. */
   readonly args: StandardSchema<Input, Args>;
-  readonly run: (args: Args, ctx: JobContext) => Result;
+  readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** Options of `job`. */
-export interface JobOptions<Args, Result> extends Manner {
+export interface JobOptions<Args, Result, Context = JobContext> extends Manner {
   /** The job gets references in its arguments as they are. */
   readonly args?: 'refs' | undefined;
-  readonly run: (args: Args, ctx: JobContext) => Result;
+  readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** Options of `job` for jobs that expect plain values, and whose callers may pass references instead. */
-export interface JobOfValues<Args, Result> extends Manner {
+export interface JobOfValues<Args, Result, Context = JobContext> extends Manner {
   /** `values` fetches them before the job runs, `lazy` when the job first uses one. */
   readonly args: 'lazy' | 'values';
-  readonly run: (args: Args, ctx: JobContext) => Result;
+  readonly run: (args: Args, ctx: Context) => Result;
 }
 
 /** Each argument, or a reference to it. */
@@ -94,12 +95,18 @@ export type OrRefs<Args> = { [K in keyof Args]: Args[K] | ObjectRef<Args[K]> };
  *   },
  * });
  */
-export function job<Input, Args, Result>(options: CheckedJobOptions<Input, Args, Result>): Job<Input, Result>;
-export function job<Args, Result>(options: JobOptions<Args, Result>): Job<Args, Result>;
-export function job<Args, Result>(options: JobOfValues<Args, Result>): Job<OrRefs<Args>, Result>;
+export function job<Input, Args, Result, Context extends JobContext = JobContext>(
+  options: CheckedJobOptions<Input, Args, Result, Context>,
+): Job<Input, Result, Args, Context>;
+export function job<Args, Result, Context extends JobContext = JobContext>(
+  options: JobOptions<Args, Result, Context>,
+): Job<Args, Result, Args, Context>;
+export function job<Args, Result, Context extends JobContext = JobContext>(
+  options: JobOfValues<Args, Result, Context>,
+): Job<OrRefs<Args>, Result, Args, Context>;
 export function job<Args, Result>(
   options: CheckedJobOptions<unknown, Args, Result> | JobOptions<Args, Result> | JobOfValues<Args, Result>,
-): Job<unknown, Result> {
+): Job<unknown, Result, Args> {
   const { args, isolation, lane, limits, idempotent, resumable, ranged, stream, run, ...rest } = options;
   // Unknown options stay in the object. The node that loads the module rejects them, and can name the job.
   return Object.freeze({
@@ -120,13 +127,13 @@ export function job<Args, Result>(
 /** What a caller passes to a job, whether bare or made by `job()`. */
 export type InputOf<J> = J extends { readonly '~types'?: { readonly input: infer Input; readonly result: unknown } }
   ? Input
-  : J extends (args: infer Args, ctx: JobContext) => unknown
+  : J extends (args: infer Args, ctx: never) => unknown
     ? Args
     : never;
 
 type Returned<J> = J extends { readonly '~types'?: { readonly input: unknown; readonly result: infer Result } }
   ? Result
-  : J extends (args: never, ctx: JobContext) => infer Result
+  : J extends (args: never, ctx: never) => infer Result
     ? Result
     : never;
 
