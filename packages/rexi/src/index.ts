@@ -29,7 +29,7 @@ export { placeOf, rendezvous, ringSize } from './key-hash.ts';
 export { CallerContext } from './caller-context.ts';
 export { makeDirectory } from './make-directory.ts';
 export { readMemory } from './read-memory.ts';
-export { ownFile } from './build/bundled.ts';
+export { expectNode, ownFile } from './build/bundled.ts';
 export { KeptBuild } from './build/kept-build.ts';
 export { formatsWritten, storedVersion } from './formats.ts';
 export { SerialMap } from './serial-map.ts';

@@ -1,5 +1,5 @@
 import { holdProcess, systemClock, systemEntropy } from '@muster/base';
-import { checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
+import { expectNode, checkTls, jobWaits, prepareTransport, wsTransport } from '@muster/rexi';
 import { sharedProcess, spawnGuardian } from '../guardian/spawn.ts';
 import type { ConnectOptions, Seams } from '../hub/connect-options.ts';
 import { certificates, checkConnect, checkNodes, secretBytes } from '../hub/connect-options.ts';
@@ -21,6 +21,7 @@ import { Cluster } from './cluster.ts';
  * @throws ClusterError `bad_options`, `not_serializable` (a shard's range), `unreachable`, `unauthorized`, `version_mismatch`, `unavailable`
  */
 export async function connect<Jobs = Record<string, never>>(options: ConnectOptions): Promise<Cluster<Jobs>> {
+  expectNode();
   const { clock = systemClock, entropy = systemEntropy, spawn = spawnGuardian } = checkConnect(options).seams ?? {};
   const { id = 'coordinator' } = options;
   const tls = certificates(options);

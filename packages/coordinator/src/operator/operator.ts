@@ -1,6 +1,6 @@
 import { ClusterError, systemClock, systemEntropy } from '@muster/base';
 import type { KillOrder, LogLevel, OperationAnswers, OperationTakes } from '@muster/rexi';
-import { isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
+import { expectNode, isFoundBy, mayAsk, newIdentity, wsTransport } from '@muster/rexi';
 import type { OperatedNode } from './operated-node.ts';
 import { OperatedNodes } from './operated-nodes.ts';
 import type { OperateOptions, OperatingRole, ResolvedOptions } from './options.ts';
@@ -301,6 +301,7 @@ export class Operator implements AsyncDisposable {
  * @throws ClusterError `bad_options`
  */
 export function operate(options: OperateOptions): Operator {
+  expectNode();
   return new Operator(resolveOptions(options), options.seams);
 }
 

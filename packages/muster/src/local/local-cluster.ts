@@ -3,8 +3,10 @@ import { ClusterError, isInteger, isObject, shown } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
 import { connectWhen } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
+import { expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
 import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +16,7 @@ import { NodeProcess } from './node-process.ts';
 /** Options of `Cluster.local`. */
 export interface LocalOptions {
   /**
-   * The module that exports the jobs.
+   * The module that exports the jobs. It may be TypeScript; if there is no `jobs.js`, `jobs.ts` is taken.
    * @example
    * jobs: new URL('jobs.js', import.meta.url)
    */
@@ -38,7 +40,7 @@ export interface LocalOptions {
   /**
    * Options of Node for the processes that run jobs. Default: none.
    * @example
-   * execArgv: ['--enable-source-maps', '--import', './tracer.mjs']
+   * execArgv: ['--import', './tracer.mjs']
    */
   readonly execArgv?: readonly string[];
   /** Bytes for stored objects on each node. Default 1 GiB. */
@@ -99,6 +101,7 @@ const startTime = 35_000;
  * has printed; whatever `connect` throws
  */
 export async function localCluster<Jobs = Record<string, never>>(options: LocalOptions): Promise<Cluster<Jobs>> {
+  expectNode();
   const { nodes: count = 2, shards, timeout, constants, output = true } = checked(options);
   const nodes = new LocalNodes(await mkdtemp(join(tmpdir(), 'muster-local-')));
   try {
@@ -132,8 +135,8 @@ class LocalNodes {
   async start(count: number, { jobs, ...options }: LocalOptions): Promise<void> {
     const secretFile = join(this.#dir, 'secret');
     await writeFile(secretFile, this.secret, { mode: 0o600 });
-    const module = jobs instanceof URL ? fileURLToPath(jobs) : jobs;
-    const args = argsOf(options);
+    const module = sourceOf(jobs instanceof URL ? fileURLToPath(jobs) : jobs);
+    const args = [...sourceMapsOf(module), ...argsOf(options)];
     // In files, because all users see a command line.
     for (const name of stores.filter((each) => options[each] !== undefined)) {
       const file = join(this.#dir, `${name}.json`);
@@ -172,6 +175,23 @@ class LocalNodes {
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
     await Promise.all(this.#nodes.map((node) => node.stop()));
     await rm(this.#dir, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+/** A service names its jobs module alike, whether it was compiled or runs from its sources. */
+function sourceOf(module: string): string {
+  const source = module.replace(/js$/, 'ts');
+  return !existsSync(module) && existsSync(source) ? source : module;
+}
+
+/** Source maps slow the start of each executor, so only a module that has one gets them. */
+function sourceMapsOf(module: string): string[] {
+  try {
+    return /^\/\/# sourceMappingURL=/m.test(readFileSync(module, 'utf8'))
+      ? ['--node-options=--enable-source-maps']
+      : [];
+  } catch {
+    return []; // The node says what is wrong with it.
   }
 }
 

@@ -34,3 +34,17 @@ export async function withRequire<T>(module: Promise<T>): Promise<T> {
     );
   }
 }
+
+/**
+ * Bun has other child processes and WebSockets, on which the clean-up of jobs depends.
+ * @throws ClusterError `bad_options` under Bun
+ */
+export function expectNode(): void {
+  // oxlint-disable-next-line no-restricted-globals -- only the process knows
+  const { bun } = process.versions;
+  if (bun === undefined) return;
+  throw new ClusterError(
+    'bad_options',
+    `Muster needs Node, and this is Bun ${bun}. Start this program with "node", or with "npx tsx" if it is TypeScript.`,
+  );
+}

@@ -1,6 +1,6 @@
 import type { ClusterError } from '@muster/rexi';
 import type { MetricsSnapshot } from '@muster/metrics';
-import { shownJobs } from '@muster/rexi';
+import { expectNode, shownJobs } from '@muster/rexi';
 import type { ChildInfo } from '../supervisor/spec.ts';
 import { checkOptions } from './check-options.ts';
 import type { NodeOptions } from './options.ts';
@@ -57,6 +57,7 @@ export interface WorkerNode {
  * cannot be loaded.
  */
 export async function startNode(options: NodeOptions): Promise<WorkerNode> {
+  expectNode();
   checkOptions(options);
   const tree = await NodeTree.start(options);
   const { identity, executors, listener, constants } = tree;
