@@ -161,7 +161,7 @@ const mayImport = {
     job: ['actor', 'type executor', 'type imprint'], // upward: executor
     executor: ['actor', 'addon', 'imprint', 'job', 'nested', 'reaper', 'watchdog', 'wire'],
     pool: ['addon', 'executor', 'imprint', 'job', 'log', 'reaper', 'wire'],
-    inline: ['executor', 'job', 'pool', 'wire'],
+    inline: ['executor', 'imprint', 'job', 'pool', 'wire'],
     node: ['actor', 'executor', 'inline', 'job', 'log', 'nested', 'pool', 'reaper', 'supervisor', 'wire'],
     bin: ['actor', 'addon', 'init', 'job', 'log', 'node', 'pool', 'reaper'],
   },

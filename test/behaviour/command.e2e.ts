@@ -245,7 +245,7 @@ describe('muster-worker with a wrong option', () => {
       '--jobs',
       open('jobs.ts', 'export const one = async (): Promise<number> => 1;', 0o644),
     );
-    expect(errors).toMatch(/cannot run TypeScript \(.*jobs\.ts\); compile it, or use Node/);
+    expect(errors).toMatch(/jobs\.ts .*cannot run this TypeScript by itself; run "npm install -D tsx"/);
     expect(ending?.code).toBe(1);
   });
 

@@ -359,7 +359,7 @@ describe('the pool', () => {
     async () => {
       using data = new DataDir();
       const started = startPool({ jobs: jobsFile('typed.ts'), node: 'typed', dataDir: data.path });
-      await expect(started).rejects.toThrow(/cannot run TypeScript.*compile it, or use Node 22\.18 or newer/);
+      await expect(started).rejects.toThrow(/cannot run this TypeScript by itself; run "npm install -D tsx"/);
     },
   );
 

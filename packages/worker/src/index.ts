@@ -10,6 +10,13 @@ export * from './jobs.ts';
 // For other commands that read a secret from a file.
 export { readSecret } from './bin/secret.ts';
 
+// For commands that load a module of the user.
+export { importModule } from './imprint/typescript.ts';
+
+// For `muster/testing`.
+export { Locals } from './executor/locals.ts';
+export { loadJobs } from './job/load.ts';
+
 // For `muster actors`.
 export { entriesOf, explain, StoredActors } from './actor/log-archive.ts';
 export { moveLogs } from './actor/move-logs.ts';

@@ -4,6 +4,7 @@ import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
 import { read, type Arguments } from '../commands/arguments.ts';
+import { importModule } from '@muster/worker';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
 
@@ -96,7 +97,7 @@ async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
 /** The default export of a module. */
 async function load(path: string): Promise<unknown> {
   try {
-    return await ((await import(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
+    return await ((await importModule(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);

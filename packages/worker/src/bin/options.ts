@@ -16,7 +16,7 @@ export const usage = `muster-worker: runs a worker node of Muster.
   muster-worker reload --data-dir DIR     makes a node of this machine load its jobs again (--help says more)
 
   --id NAME            the node's name, unique in the cluster
-  --jobs FILE          the module that exports the jobs (.ts needs Node 22.18). SIGHUP loads it again
+  --jobs FILE          the module that exports the jobs (.ts needs tsx or Node 22.18). SIGHUP loads it again
   --secret FILE        file with the cluster secret, with mode 0600 or as containers mount secrets; - reads standard input
   --listen ADDRESS     where to listen (default ws://127.0.0.1:0, a free port; wss:// with TLS)
   --advertise A,B      other host:port under which the node can be dialled, for proxies and port mappings

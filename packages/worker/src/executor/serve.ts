@@ -2,6 +2,7 @@ import { Socket } from 'node:net';
 import type { Reader } from '@muster/rexi';
 import { formatsWritten, onJobWaits, readMemory, spoil, systemClock } from '@muster/rexi';
 import { loadAsBefore } from '../imprint/load.ts';
+import { importModule } from '../imprint/typescript.ts';
 import type { LoadedJob } from '../job/load.ts';
 import { loadJobs } from '../job/load.ts';
 import { outsideWaits } from '../nested/outside-waits.ts';
@@ -123,7 +124,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     leftovers.follow([socket, process.stdout, process.stderr]);
     // Without symbolic links, so that the loaded module stays the same when a link changes.
     const entry = anew ? import.meta.resolve(jobs) : jobs;
-    const loaded = asNoJob(() => (anew ? (import(entry) as Promise<object>) : loadAsBefore(jobs, imprint)));
+    const loaded = asNoJob(() => (anew ? importModule(entry) : loadAsBefore(jobs, imprint)));
     const table = loadJobs(await loaded, async () => {
       // Loaded only when needed.
       const { loadedFiles } = await import('../imprint/loaded-files.ts');
@@ -158,7 +159,7 @@ async function load({ jobs, node, dataDir, imprint, anew }: Init, watching: Prom
     onJobWaits(outsideWaits(runtime, () => runtime?.running));
     send({ type: 'loaded', jobs: JSON.stringify([...table.values()].map(entryOf)), unkept, understands: announced });
   } catch (error) {
-    giveUp(brokenMessage(await withPosition(withHint(error, jobs), jobs)), 1);
+    giveUp(brokenMessage(await withPosition(error, jobs)), 1);
   }
 }
 
@@ -180,22 +181,17 @@ async function keep(dir: string, entry: string): Promise<string> {
   }
 }
 
-/** Adds a solution to Node's error for TypeScript files. */
-function withHint(error: unknown, jobs: string): unknown {
-  const { code } = error as { readonly code?: unknown };
-  if (code !== 'ERR_UNKNOWN_FILE_EXTENSION' || !/\.[cm]?ts$/.test(jobs)) return error;
-  return new Error(
-    `Node ${process.versions.node} cannot run TypeScript (${jobs}); compile it, or use Node 22.18 or newer.`,
-  );
-}
+/** Under `muster dev --inspect`, an actor may wait at a breakpoint while it starts. */
+const patience = Symbol.for('muster.debugged') in globalThis && { startMs: 86_400_000 };
 
 function entryOf(job: LoadedJob): object {
-  const { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged } = job;
+  const { name, stream, isolation, lane, limits, idempotent, resumable, ranged } = job;
+  const actor = job.actor && { ...job.actor, rules: { ...job.actor.rules, ...patience } };
   return { name, stream, isolation, lane, limits, actor, idempotent, resumable, ranged };
 }
 
-/** The stack frame of a module that is being loaded, which is outside any function. */
-const loadingFrame = /^ +at (file:.+:\d+):\d+$/m;
+/** The stack frame of a module that is being loaded, which is outside any function. A source map makes a path of its URL. */
+const loadingFrame = /^ +at (?:<anonymous> \()?((?:file:|(?!.*node_modules)(?:\/|[A-Z]:\\)).+:\d+):\d+\)?$/m;
 
 /** Adds the line that threw to the message, because a reload shows only the message. */
 function brokenMessage(error: unknown): FromExecutor {

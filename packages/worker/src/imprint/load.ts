@@ -2,6 +2,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Imprint } from './imprint.ts';
 import { isCurrent, readImprint } from './imprint.ts';
+import { importModule } from './typescript.ts';
 
 /**
  * Loads a jobs module as it was when its imprint was taken. Usually the files have not changed and are loaded directly.
@@ -9,18 +10,18 @@ import { isCurrent, readImprint } from './imprint.ts';
  */
 export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   const imprint = readImprint(dir);
-  if (imprint === undefined) return (await import(jobs)) as object;
+  if (imprint === undefined) return importModule(jobs);
   if (isCurrent(imprint, dir)) {
-    const loaded = (await import(imprint.entry)) as object;
+    const loaded = await importModule(imprint.entry);
     if (isCurrent(imprint, dir)) return loaded;
     throw new Error('its files have changed while it was loaded');
   }
   const doubt = join(dir, 'doubt');
   const isDoubted = existsSync(doubt);
   try {
-    if (isDoubted) return (await import(jobs)) as object;
+    if (isDoubted) return await importModule(jobs);
     await useCopies(imprint, dir);
-    return (await import(imprint.entry)) as object;
+    return await importModule(imprint.entry);
   } catch (error) {
     // If the old version cannot be loaded, the next executor tries the current files, and the one after it the old
     // version again, until one of them loads.
@@ -30,7 +31,7 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   }
 }
 
-let usesCopies = false;
+let replaying: Promise<void> | undefined;
 
 /** From now on, this process loads files that have changed from their copies. */
 export async function useCopies(imprint: Imprint, dir: string): Promise<void> {
@@ -38,6 +39,5 @@ export async function useCopies(imprint: Imprint, dir: string): Promise<void> {
   const { replay } = await import('./replay.ts');
   // A job must share these with its executor, which has loaded only a part of them. The imprint may have those of another build.
   await Promise.all([import('@muster/rexi'), import('@muster/rexi/reduction'), import('@muster/store')]);
-  if (!usesCopies) replay(imprint, dir);
-  usesCopies = true;
+  await (replaying ??= replay(imprint, dir));
 }

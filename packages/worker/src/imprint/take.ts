@@ -10,7 +10,7 @@ import { edge, imprintFile, stampOf } from './imprint.ts';
 const maxBytes = 64 * 2 ** 20;
 
 /** Other files, such as native code, are loaded from their original location. */
-const copied = /\.(?:[cm]?[jt]s|json)$/;
+const copied = /\.(?:[cm]?[jt]s|[jt]sx|json)$/;
 
 /**
  * The names that a source file may import. Names in dynamic imports count only if they are relative. False matches in

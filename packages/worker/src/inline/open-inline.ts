@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import type { Clock } from '@muster/rexi';
 import type { Executors, Task } from '../executor/executor.ts';
 import { urlOf } from '../pool/launcher.ts';
+import { importModule } from '../imprint/typescript.ts';
 import { loadJobs } from '../job/load.ts';
 import { InlineExecutor } from './inline-executor.ts';
 import type { Hold } from './loop-watch.ts';
@@ -27,7 +28,7 @@ export async function openInline(executors: Executors, options: OpenInlineOption
   const { jobs, clock, node, dataDir, held, ignored, warn } = options;
   if (![...executors.jobs.values()].some(({ isolation }) => isolation === 'inline')) return executors;
   try {
-    const table = loadJobs((await import(urlOf(jobs))) as object);
+    const table = loadJobs(await importModule(urlOf(jobs)));
     const inline = new InlineExecutor({
       node,
       dataDir: resolve(dataDir),

@@ -1,0 +1,86 @@
+/* oxlint-disable no-restricted-globals -- this shell sets up the loader of its process */
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+const typeScript = /\.(?:[cm]?ts|tsx)$/;
+
+/** An option of Node with which the user has chosen a compiler. */
+const ownCompiler =
+  /(?:^|\s)(?:--(?:experimental-)?loader\b|(?:-r|--require|--import)[=\s](?:\S*[/@"])?(?:tsx|ts-node|swc|esbuild|jiti|tsimp)\b)/;
+
+/** Undefined: nobody has asked yet. */
+let hasTsx: Promise<boolean> | undefined;
+
+/** Imports a module of the user, which may be TypeScript. @throws what the import throws; an error that says what to install */
+export async function importModule(url: string): Promise<object> {
+  const isCompiled = await prepareFor(url);
+  try {
+    return (await import(url)) as object;
+  } catch (error) {
+    throw isCompiled ? error : withAdvice(error, url);
+  }
+}
+
+/** Lets the project's `tsx` compile what this process loads from now on, if the module needs that. Resolves with whether it does. */
+export async function prepareFor(url: string): Promise<boolean> {
+  if (!typeScript.test(url)) return false;
+  return (hasTsx ??= useTsx(fileURLToPath(url)));
+}
+
+async function useTsx(module: string): Promise<boolean> {
+  if (ownCompiler.test([...process.execArgv, process.env['NODE_OPTIONS']].join(' '))) return true;
+  const tsx = tsxFor(module, stripsTypes());
+  if (tsx === undefined) return false;
+  // It would look in the working directory, which is a temporary one.
+  const [config] = above(module, 'tsconfig.json');
+  if (config !== undefined) process.env['TSX_TSCONFIG_PATH'] ??= config;
+  await import(pathToFileURL(tsx).href);
+  return true;
+}
+
+/** The path of `tsx`, if it is to compile this module. Where Node can do without, a `tsx` that only came with another package does not count. */
+export function tsxFor(module: string, canDoWithout: boolean): string | undefined {
+  try {
+    if (canDoWithout && !module.endsWith('.tsx') && !above(module, 'package.json').some(namesTsx)) return undefined;
+    return createRequire(module).resolve('tsx');
+  } catch {
+    return undefined;
+  }
+}
+
+function namesTsx(file: string): boolean {
+  const { dependencies, devDependencies } = JSON.parse(readFileSync(file, 'utf8')) as Record<string, object>;
+  return 'tsx' in { ...dependencies, ...devDependencies };
+}
+
+/** The files of this name in the folders above a path, the nearest first. */
+function above(path: string, name: string): string[] {
+  const dir = dirname(path);
+  if (dir === path) return [];
+  return [...(existsSync(join(dir, name)) ? [join(dir, name)] : []), ...above(dir, name)];
+}
+
+function stripsTypes(): boolean {
+  return Boolean((process.features as { readonly typescript?: unknown }).typescript);
+}
+
+/** Node only removes types. It knows no `enum`, and finds `a.ts` under no other name. */
+function withAdvice(error: unknown, url: string): unknown {
+  if (!(error instanceof Error)) return error;
+  const { code, url: missing = '' } = error as { readonly code?: unknown; readonly url?: string };
+  const isNamedOtherwise = (): boolean =>
+    missing.startsWith('file:') &&
+    [missing.replace(/js$/, 'ts'), `${missing}.ts`, `${missing}/index.ts`].some((one) => existsSync(new URL(one)));
+  const isOfTypeScript =
+    (code === 'ERR_UNKNOWN_FILE_EXTENSION' && typeScript.test(error.message)) ||
+    code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX';
+  const needsTsx = typeScript.test(url)
+    ? isOfTypeScript || isNamedOtherwise() || (error instanceof SyntaxError && !stripsTypes())
+    : false;
+  if (!needsTsx && !isOfTypeScript) return error;
+  const also = needsTsx ? '' : ', and make the module itself a .ts file';
+  const text = `Node ${process.versions.node} cannot run this TypeScript by itself; run "npm install -D tsx" in your project${also}. Node says: ${error.message}`;
+  return new Error(text, { cause: error });
+}

@@ -1,0 +1,69 @@
+import { buildSync } from 'esbuild';
+import { Cluster } from 'muster';
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, it, vi } from 'vitest';
+import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/pages.ts';
+import { failureOf } from '../harness/wait.ts';
+
+const lab = new Lab();
+afterAll(() => (vi.unstubAllEnvs(), lab.close()));
+vi.stubEnv('TSX_DISABLE_CACHE', '1');
+
+const rates = `export enum Rate { Euro = 2 }
+interface Order { currency: string }
+export function convert({ currency }: Order): never {
+  throw new RangeError('no rate for ' + currency);
+}`;
+
+function project(name: string, files: Readonly<Record<string, string>>): string {
+  const dir = join(lab.dir, name);
+  for (const [file, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(dir, file)), { recursive: true });
+    writeFileSync(join(dir, file), text);
+  }
+  return dir;
+}
+
+async function stackOf(cluster: Cluster): Promise<string | undefined> {
+  return ((await failureOf(cluster.call('convert', { currency: 'X' }))).cause as Error).stack;
+}
+
+it.each(['module', 'commonjs'])(
+  'The tsx of a project of type %s runs its jobs and checkpoints, with their lines, also when the files are gone',
+  async (type) => {
+    const dir = project(type, {
+      'package.json': JSON.stringify({ type, devDependencies: { tsx: '4' } }),
+      'tsconfig.json': '{ "compilerOptions": { "paths": { "~/*": ["./src/*"] } } }',
+      'src/rates.ts': rates,
+      'src/jobs.ts': `import { checkpoint } from '@muster/engine/jobs';
+        import { Rate } from '~/rates';
+        export { convert } from './rates.js';
+        export const step = checkpoint(async (): Promise<Rate> => Rate.Euro);
+        export const exit = async () => process.exit(1);`,
+    });
+    mkdirSync(join(dir, 'node_modules'));
+    symlinkSync(join(root, 'node_modules/@muster'), join(dir, 'node_modules/@muster'));
+    symlinkSync(join(root, 'node_modules/tsx-for-tests'), join(dir, 'node_modules/tsx'));
+    await using cluster = await Cluster.local({ jobs: join(dir, 'src/jobs.js'), nodes: 1, spares: 0, executors: 1 });
+    const codeOfStep = async (): Promise<unknown> =>
+      ((await cluster.call('step', { do: 'describe', args: [] })) as { readonly parsed: unknown }).parsed;
+    const code = await codeOfStep();
+    expect(code).toEqual(expect.any(String));
+    expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
+
+    rmSync(join(dir, 'src'), { recursive: true });
+    await failureOf(cluster.call('exit', undefined, { node: 'n1' }));
+    expect(await stackOf(cluster)).toContain(join(dir, 'src/rates.ts:4:9'));
+    expect(await codeOfStep()).toBe(code);
+  },
+);
+
+it('A compiled jobs module has the lines of its source in stacks', async () => {
+  const dir = project('compiled', { 'jobs.mts': rates });
+  const jobs = join(dir, 'dist/jobs.mjs');
+  buildSync({ entryPoints: [join(dir, 'jobs.mts')], outfile: jobs, sourcemap: true });
+  await using cluster = await Cluster.local({ jobs, nodes: 1, spares: 0 });
+  expect(await stackOf(cluster)).toContain(join(dir, 'jobs.mts:4:9'));
+});
