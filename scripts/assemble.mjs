@@ -47,6 +47,37 @@ const [, version] =
   /const version = '(.+)'/.exec(readFileSync(join(root, 'packages/rexi/src/capabilities.ts'), 'utf8')) ?? [];
 const descriptions = new Map(names.map((name) => [name, readJson(`packages/${name}/package.json`)]));
 
+/**
+ * msgpackr is a part of the package. As a dependency it would bring msgpackr-extract, whose install script npm and pnpm warn of. These are
+ * the compiled files of that addon, and what chooses among them. None of them has a script.
+ */
+const nativeStrings = {
+  ...Object.fromEntries(
+    ['darwin-arm64', 'darwin-x64', 'linux-arm', 'linux-arm64', 'linux-x64', 'win32-x64'].map((system) => [
+      `@msgpackr-extract/msgpackr-extract-${system}`,
+      readJson('package.json').overrides['msgpackr-extract'],
+    ]),
+  ),
+  'node-gyp-build-optional-packages': '5.2.2',
+};
+
+/** Takes the place of msgpackr's main module, which is imported only for its addon. If that is missing, the import fails, and may. */
+const loadsAddon = `import { setExtractor } from './unpack.js';
+const { createRequire } = process.getBuiltinModule('node:module');
+const load = createRequire(import.meta.url ?? 'file:///');
+const folder = load('node:path').dirname(load.resolve('./addon/package.json'));
+if (process.env.MSGPACKR_NATIVE_ACCELERATION_DISABLED?.toLowerCase() !== 'true')
+  setExtractor(load('node-gyp-build-optional-packages')(folder).extractStrings);
+`;
+
+function includeMsgpackr(write) {
+  for (const file of ['pack.js', 'unpack.js', 'LICENSE'])
+    write(`./lib/msgpackr/${file}`, readFileSync(join(root, 'node_modules/msgpackr', file), 'utf8'));
+  write('./lib/msgpackr/index.js', loadsAddon);
+  write('./lib/msgpackr/both.js', "export * from './pack.js';\nexport { Unpackr } from './unpack.js';\n");
+  write('./lib/msgpackr/addon/package.json', '{ "name": "msgpackr-extract" }\n');
+}
+
 /** `./dist/index.js` of a package, from the root of the one that is made. */
 const inLib = (name, file) => file.replace('./dist/', `./lib/${name}/`);
 /** What a CommonJS module is told of the types: the same declarations, below a package.json that calls them CommonJS. */
@@ -83,7 +114,7 @@ export function packageOf() {
   const all = [...descriptions.values()];
   const merged = (field) => Object.assign({}, ...all.map((description) => description[field]));
   const outside = Object.entries({ ...merged('dependencies'), ...dependencies }).filter(
-    ([name]) => !name.startsWith('@muster/'),
+    ([name]) => !name.startsWith('@muster/') && name !== 'msgpackr',
   );
   const byName = (list) => Object.fromEntries(list.toSorted(([a], [b]) => (a < b ? -1 : 1)));
   return {
@@ -112,6 +143,7 @@ export function packageOf() {
         .flatMap(([name, { bin = {} }]) => Object.entries(bin).map(([command, file]) => [command, inLib(name, file)])),
     ),
     dependencies: byName(outside),
+    optionalDependencies: nativeStrings,
     peerDependencies: merged('peerDependencies'),
     peerDependenciesMeta: merged('peerDependenciesMeta'),
   };
@@ -122,7 +154,7 @@ function places() {
   const found = new Map([...entries()].map(({ id, code }) => [id, code]));
   for (const [name, { imports = {} }] of descriptions)
     for (const [id, to] of Object.entries(imports)) found.set(id, inLib(name, to.default));
-  return found;
+  return found.set('msgpackr', './lib/msgpackr/index.js').set('msgpackr/pack', './lib/msgpackr/both.js');
 }
 
 /** Writes lib/ below `to`, and the small packages with the names that were released in `compatible`. */
@@ -140,7 +172,7 @@ export function assemble(compatible, to = root) {
       const here = `./lib/${name}/${file.replaceAll(sep, '/')}`;
       const text = readFileSync(join(root, 'packages', name, 'dist', file), 'utf8');
       const placed = optional(text, here)
-        .replace(/(["'])(@muster\/[a-z/]+|#[a-z]+)\1/g, (whole, quote, id) => {
+        .replace(/(["'])(@muster\/[a-z/]+|#[a-z]+|msgpackr(?:\/pack)?)\1/g, (whole, quote, id) => {
           const there = modules.get(id);
           if (there === undefined) throw new Error(`${here} imports ${id}, which no package exports.`);
           const path = posix.relative(posix.dirname(here), there);
@@ -157,6 +189,7 @@ export function assemble(compatible, to = root) {
     write(forRequire(file), declarations.get(file));
   }
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
+  includeMsgpackr(write);
   if (compatible !== undefined) keepNames(compatible);
 }
 

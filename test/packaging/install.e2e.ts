@@ -49,7 +49,7 @@ beforeAll(async () => {
   assemble(compatible);
   await install(root, 'muster');
   await install(join(compatible, 'store'), '@muster/store');
-  linkDependencies(modules, '@types');
+  linkDependencies(modules, '@types', '@msgpackr-extract', 'node-gyp-build-optional-packages');
   writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
 }, 120_000);
 afterAll(() => lab.close());
@@ -83,6 +83,24 @@ describe('The package that people install', () => {
     const named = pages.flatMap((page) => readPage(page).match(/muster-\d[\w.]*\.tgz/g) ?? []);
     expect(packageOf()).toMatchObject({ version: ownBuild.version });
     expect([...new Set(named)]).toEqual([`muster-${ownBuild.version}.tgz`]);
+  });
+
+  it('brings no install script, of which npm and pnpm would warn', () => {
+    type Entry = { dependencies?: object; optionalDependencies?: object; hasInstallScript?: boolean };
+    const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
+      packages: Record<string, Entry>;
+    };
+    const namesIn = (entry: Entry = {}): string[] =>
+      Object.keys({ ...entry.dependencies, ...entry.optionalDependencies });
+    const all = new Set(namesIn(packageOf() as Entry));
+    // Grows during the loop.
+    for (const name of all) for (const other of namesIn(packages[`node_modules/${name}`])) all.add(other);
+    expect([...all].filter((name) => packages[`node_modules/${name}`]?.hasInstallScript)).toEqual([]);
+  });
+
+  it('finds the native decoder of strings all the same', async () => {
+    const program = `const at = './node_modules/muster/lib/msgpackr/'; await import(at + 'index.js'); console.log((await import(at + 'unpack.js')).isNativeAccelerationEnabled);`;
+    expect(await outputOf(process.execPath, ['--input-type=module', '--eval', program])).toBe('true\n');
   });
 
   it.each<[string, { moduleResolution?: string; ignoreDeprecations?: string }]>([

@@ -1,0 +1,85 @@
+import { checkpoint } from '@muster/engine/jobs';
+import { Document } from '@muster/engine';
+import { describe, expect, expectTypeOf, it } from 'vitest';
+import type { JobContext } from './jobs.ts';
+import { actor, job } from './jobs.ts';
+import { testContext } from './testing.ts';
+
+describe('The context of a unit test', () => {
+  it('gives a job its part, and keeps copies of what it reports', async () => {
+    const shout = job({
+      async run({ end }: { end: string }, ctx: JobContext<unknown, { part: string; progress: { done: number } }>) {
+        const progress = { done: 0 };
+        for (; progress.done < 2; progress.done += 1) ctx.progress(progress);
+        ctx.log('shouted', { end });
+        return ctx.part.toUpperCase() + end;
+      },
+    });
+    const ctx = testContext({ part: 'hey' });
+    expect(await shout.run({ end: '!' }, ctx)).toBe('HEY!');
+    expect(ctx.seen.progress).toEqual([{ done: 0 }, { done: 1 }]);
+    expect(ctx.seen.logs).toEqual([{ message: 'shouted', fields: { end: '!' } }]);
+    // @ts-expect-error -- the part is a string
+    await expect(shout.run({ end: '!' }, testContext({ part: 1 }))).rejects.toThrow(TypeError);
+    // @ts-expect-error -- so is the argument
+    expect(await shout.run({ end: 1 }, ctx)).toBe('HEY1');
+  });
+
+  it('refuses what could not travel, and an option that it does not know', () => {
+    expect(() => testContext().progress(() => 1)).toThrow(expect.objectContaining({ code: 'not_serializable' }));
+    expect(() => testContext({ parts: [] } as never)).toThrow(/parts/);
+  });
+
+  it('keeps objects and loaded values', async () => {
+    const ctx = testContext({ jobs: { read: ({ ref }: { ref: { get(): unknown } }) => ref.get() } });
+    expect(await ctx.cluster.jobs.read({ ref: await ctx.store.put([1]) })).toEqual([1]);
+    expect([await ctx.local('a', () => 1), await ctx.local('a', () => 2)]).toEqual([1, 1]);
+  });
+
+  it('calls and streams the jobs that it was given, and says what needs a cluster', async () => {
+    const jobs = {
+      double: async (n: number) => 2 * n,
+      async *both(n: number, { cluster }: JobContext) {
+        yield* [n, (await cluster.jobs.double(n)) as number];
+      },
+    };
+    const { cluster } = testContext({ jobs });
+    expect(await cluster.jobs.both.stream(2).toArray()).toEqual([2, 4]);
+    await expect(cluster.call('other')).rejects.toMatchObject({ code: 'unknown_job' });
+    expect(() => cluster.scatter('both')).toThrow(/use Cluster\.local/);
+  });
+
+  it('applies the events of an actor, and lists its reminders and timers', async () => {
+    const { options } = actor({
+      durable: true,
+      init: (_key, ctx) => (ctx.after(5, () => 1), { sum: 0 }),
+      apply: (state, event: { by: number }) => void (state.sum += event.by),
+      snapshot: (state) => state.sum,
+      restore: (_key, sum: number) => ({ sum }),
+      handlers: {
+        async add(state, by: number, ctx) {
+          ctx.record({ by });
+          ctx.remind('reset', 1_000);
+          return state.sum;
+        },
+      },
+    });
+    const ctx = testContext({ apply: (event: { by: number }) => options.apply?.(state, event) });
+    const state: { sum: number } = await options.init('a', ctx);
+    expect(await options.handlers.add(state, 3, ctx)).toBe(3);
+    expect(ctx.seen).toMatchObject({ events: [{ by: 3 }], timers: [{ ms: 5 }] });
+    expect([...ctx.seen.reminders.keys()]).toEqual(['reset']);
+    expect(await options.restore?.('a', 7, ctx)).toEqual({ sum: 7 });
+  });
+
+  it('gives a checkpoint a document', async () => {
+    const migrate = checkpoint(async ({ to }: { to: number }, { document, attempt }) => {
+      document.set(await document.one('/'), { version: to });
+      return attempt;
+    });
+    const document = new Document();
+    const attempt = await document.update((change) => migrate.run({ to: 2 }, testContext({ document: change })));
+    expectTypeOf(attempt).toEqualTypeOf<number>();
+    expect([attempt, (await document.one('/')).fields]).toEqual([1, { version: 2 }]);
+  });
+});

@@ -1,0 +1,158 @@
+// For unit tests of jobs, actors and checkpoints.
+import { aFunction, anObject, checkOptions, ClusterError, systemClock } from '@muster/base';
+import type { Transaction } from '@muster/engine';
+import { Document } from '@muster/engine';
+import type { CheckpointContext } from '@muster/engine/jobs';
+import type { Caller } from '@muster/rexi';
+import { ValueCodec, verbsOf } from '@muster/rexi';
+import { MemoryConnector, refHook, Store } from '@muster/store';
+import { Locals, loadJobs } from '@muster/worker';
+import type { ActorContext, JobContext, MessageContext } from '@muster/worker/jobs';
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+type Plain = 'signal' | 'ref' | 'node' | 'trace' | 'shard' | 'queued' | 'groupLevel' | 'deadline' | 'dataDir';
+
+/** Fields of the context that a test sets, and what stands in for the cluster. */
+export interface TestContextOptions<Part = unknown, Row = unknown>
+  extends
+    Partial<Pick<JobContext, Plain>>,
+    Partial<Pick<ActorContext, 'key'>>,
+    Partial<Pick<CheckpointContext, 'document' | 'isDryRun' | 'attempt' | 'secrets'>> {
+  readonly part?: Part;
+  readonly startAfter?: Row;
+  /** The jobs that `ctx.cluster` can call and stream: your module, or functions in their place. Default: none. */
+  readonly jobs?: object;
+  /** Gets each event of `ctx.record`, to change the state of a durable actor. Default: events are only listed. */
+  readonly apply?: (event: never) => void;
+}
+
+/** What the code under test has done with its context, in order. */
+interface Seen {
+  readonly logs: { readonly message: string; readonly fields?: Readonly<Record<string, unknown>> }[];
+  readonly progress: unknown[];
+  readonly events: unknown[];
+  /** Those that are set now, by name. */
+  readonly reminders: Map<string, { readonly when: number | Date; readonly message: unknown }>;
+  /** What `ctx.after` has planned, and nobody has cancelled. The test calls `run`. */
+  readonly timers: { readonly ms: number; readonly run: () => unknown }[];
+  isDeleted: boolean;
+}
+
+/** A context for a job, an actor, a message or a checkpoint. */
+// oxlint-disable-next-line typescript/no-explicit-any -- it fits whichever jobs a context declares
+export type TestContext<Part = never, Row = never> = JobContext<any, { part: Part; startAfter: Row }> &
+  Omit<MessageContext<unknown>, keyof JobContext> &
+  ActorContext &
+  Omit<CheckpointContext, Exclude<keyof JobContext, 'log' | 'progress'>> & { readonly seen: Seen };
+
+/**
+ * Makes a context with which a test calls a job, a handler of an actor or a checkpoint in its own process. `ctx.seen` has what that has logged,
+ * reported and recorded. Objects and the document are in memory.
+ * @example
+ * const ctx = testContext({ part: 'cat.png' });
+ * assert.equal(await resize.run({ width: 320 }, ctx), 'cat-320.png');
+ * assert.deepEqual(ctx.seen.progress, [100]);
+ * @throws ClusterError `bad_options`
+ */
+export function testContext<Part = never, Row = never>(
+  options: TestContextOptions<Part, Row> = {},
+): TestContext<Part, Row> {
+  const connector = new MemoryConnector();
+  const store = new Store({ name: 'test', connector });
+  return contextOf(checked(options), { store, locals: new Locals(systemClock) }) as TestContext<Part, Row>;
+}
+
+/** What a job shares with those that it asks for. */
+interface Node {
+  readonly store: Store;
+  readonly locals: Locals;
+}
+
+const absent = { trace: undefined, shard: undefined, queued: undefined, groupLevel: undefined, deadline: undefined };
+const usual = { ref: 'test', node: 'test', key: 'test', isDryRun: false, attempt: 1, secrets: {} };
+
+function checked(options: TestContextOptions): TestContextOptions {
+  const any = { holds: () => true, is: 'any value' };
+  const names = [...Object.keys({ ...absent, ...usual }), 'signal', 'dataDir', 'document', 'part', 'startAfter'];
+  const rules = { ...Object.fromEntries(names.map((name) => [name, any])), jobs: anObject, apply: aFunction };
+  checkOptions(options, rules, { of: 'testContext' });
+  return options;
+}
+
+function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> {
+  const { jobs, apply, signal = new AbortController().signal, ...given } = options;
+  const { store, locals } = node;
+  const seen: Seen = { logs: [], progress: [], events: [], reminders: new Map(), timers: [], isDeleted: false };
+  const user = { title: 'a test', isKept: false, isOver: false };
+  const codec = new ValueCodec({ refs: refHook(store) });
+  // As on a cluster, it is a copy, and throws for what cannot travel.
+  const sent = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
+  const child = (): JobContext => contextOf({ signal, ...(jobs && { jobs }) }, node);
+  const document: Transaction = given.document ?? new Document().begin();
+  let { dataDir } = given;
+  return {
+    ...{ ...absent, ...usual, part: undefined, startAfter: undefined, ...given, signal, document, seen },
+    get dataDir() {
+      return (dataDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
+    },
+    store: { put: (value) => store.put(value), ref: (from) => store.ref(from) },
+    cluster: clusterOf(jobs, child, sent),
+    log: (message, fields) => void seen.logs.push(sent({ message, ...(fields && { fields }) })),
+    progress: (value: unknown) => void seen.progress.push(sent(value)),
+    ping: () => undefined,
+    local: (key, load, how) => locals.get(user, key, load, how),
+    dropLocal: (key) => locals.drop(user, key),
+    record(...events) {
+      seen.events.push(...sent(events));
+      for (const event of sent(events)) apply?.(event as never);
+    },
+    saved: () => Promise.resolve(),
+    remind: (name, when, message) => void seen.reminders.set(name, { when, message: sent(message) }),
+    cancelReminder: (name) => void seen.reminders.delete(name),
+    delete() {
+      seen.isDeleted = true;
+      seen.reminders.clear();
+    },
+    after(ms, run) {
+      const timer = { ms, run };
+      seen.timers.push(timer);
+      return { cancel: () => void (seen.timers.includes(timer) && seen.timers.splice(seen.timers.indexOf(timer), 1)) };
+    },
+  };
+}
+
+/** Runs single jobs here, with their schemas. All that needs nodes says so. */
+function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(value: T) => T): JobContext['cluster'] {
+  const start = async (name: string, args: unknown): Promise<unknown> => {
+    const job = jobs && loadJobs(jobs).get(name);
+    if (job === undefined)
+      throw new ClusterError('unknown_job', `There is no job "${name}"; pass it in testContext({ jobs }).`);
+    const result = (await job.schema?.['~standard'].validate(sent(args))) ?? { value: sent(args) };
+    if (result.issues === undefined) return job.run(result.value, child());
+    throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`);
+  };
+  const call = async (name: string, args: unknown): Promise<unknown> => sent(await start(name, args));
+  async function* rows(name: string, args: unknown): AsyncGenerator {
+    for await (const row of (await start(name, args)) as AsyncIterable<unknown>) yield sent(row);
+  }
+  const stream = (name: string, args: unknown): AsyncIterable<unknown> => {
+    const all = rows(name, args);
+    const toArray = async (): Promise<unknown[]> => {
+      const list = [];
+      for await (const row of all) list.push(row);
+      return list;
+    };
+    return Object.assign(all, { toArray });
+  };
+  const refusing = (verb: string) => (): never => {
+    throw new ClusterError(
+      'bad_options',
+      `ctx.cluster has no "${verb}" in a unit test; use Cluster.local for this job.`,
+    );
+  };
+  const others = 'hedged quorum all broadcast scatter cover merge unordered groups reduce map actor queue'.split(' ');
+  const caller = { ...Object.fromEntries(others.map((verb) => [verb, refusing(verb)])), call, stream };
+  return { ...caller, jobs: verbsOf(caller as unknown as Caller) } as unknown as JobContext['cluster'];
+}
