@@ -1,8 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
-import { connect, nodesFrom } from '@muster/coordinator';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
-import { certificates, clusterSecret, nameIn } from '../commands/looking.ts';
+import { clusterOf as connected } from '../commands/looking.ts';
 
 /** One of the things that `muster actors` does. */
 export interface Action {
@@ -20,14 +19,5 @@ export const clusterOptions: Options = {
 
 /** Connects as a service does. @throws ClusterError */
 export function clusterOf(args: Arguments): Promise<Cluster> {
-  const tls = certificates(args, '--coordinator');
-  const id = tls && nameIn(tls.cert);
-  const nodes = nodesFrom(args.need('nodes'), { secure: tls !== undefined });
-  return connect({
-    reminders: false,
-    nodes,
-    secret: clusterSecret(args.need('secret')),
-    ...(tls && { tls }),
-    ...(id !== undefined && { id }),
-  });
+  return connected(args, { reminders: false });
 }

@@ -10,6 +10,7 @@ import { inspect } from 'node:util';
 import type { Arguments } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
+import { located } from '../commands/whereabouts.ts';
 import type { Action } from './action.ts';
 import { clusterOf, clusterOptions } from './action.ts';
 import type { ActorLog } from './backup-file.ts';
@@ -188,7 +189,7 @@ function partsOf(actor: string): { readonly kind: string; readonly key: string }
 }
 
 async function withSource(args: Arguments, work: (source: Source) => Promise<void>): Promise<0> {
-  if ((args.text('logs') === undefined) === (args.text('nodes') === undefined))
+  if ((args.text('logs') === undefined) === (located(args).text('nodes') === undefined))
     throw badUsage('Name either a running cluster with --nodes, or a log store with --logs.');
   if (args.text('logs') !== undefined) return withStore(args, 'read', work);
   const { entriesOf } = await import('@muster/worker');

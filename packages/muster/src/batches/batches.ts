@@ -3,12 +3,11 @@ import { badUsage } from '@muster/base/cli';
 import { duration, many, printable, table } from '@muster/base/text';
 import type { BatchError, StorageConfig } from '@muster/batch';
 import type * as Operator from '@muster/batch/operator';
-import { connect, nodesFrom } from '@muster/coordinator';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { read, type Arguments } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
-import { clusterSecret, printJson } from '../commands/looking.ts';
+import { clusterOf, printJson } from '../commands/looking.ts';
 import { asideLines, batchLines } from './lines.ts';
 
 /** What to print: as JSON, and for people. */
@@ -95,8 +94,7 @@ async function ofCatalog(args: Arguments): Promise<Said> {
   if (args.text('remove') !== undefined) throw badUsage('--remove is an option of --checkpoints (see --help).');
   if (args.text('partition') !== undefined && verb !== 'aside' && verb !== 'retry')
     throw badUsage('--partition is an option of aside and retry (see --help).');
-  const nodes = nodesFrom(args.need('nodes'), { secure: false });
-  await using cluster = await connect({ nodes, secret: clusterSecret(args.need('secret')), reminders: false });
+  await using cluster = await clusterOf(args, { reminders: false });
   const { CatalogLink, readStatus } = await operator();
   const link = CatalogLink.of(cluster.actor('catalog', name), systemClock);
   const status = await readStatus(link, { timeout: 0 }); // Says at once if the catalog is out of reach.

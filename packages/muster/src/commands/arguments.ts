@@ -1,4 +1,5 @@
 import { badUsage, badValue, parseCommandLine } from '@muster/base/cli';
+import { printable } from '@muster/base/text';
 import type { ParseArgsConfig } from 'node:util';
 
 /** An option of a command: a text, or a switch. */
@@ -15,6 +16,10 @@ export interface Arguments {
   /** A whole number. @throws ClusterError `bad_options` */
   whole(name: string, min: number, max: number): number | undefined;
 }
+
+const elsewhere: ReadonlyMap<string, string> = new Map([
+  ['nodes', '; name them, set MUSTER_NODES, or start muster dev in this folder'],
+]);
 
 /** Reads a command line. @throws ClusterError `bad_options` with a sentence that says what to do. */
 export function read(argv: readonly string[], options: Options, words: 'words' | 'no words' = 'no words'): Arguments {
@@ -35,7 +40,7 @@ export function read(argv: readonly string[], options: Options, words: 'words' |
     text,
     need(name) {
       const value = text(name);
-      if (value === undefined) throw badUsage(`--${name} is missing (see --help).`);
+      if (value === undefined) throw badUsage(`--${name} is missing${elsewhere.get(name) ?? ''} (see --help).`);
       return value;
     },
     is: (name) => values[name] === true,
@@ -47,4 +52,13 @@ export function read(argv: readonly string[], options: Options, words: 'words' |
       throw badValue(name, said, `it must be a whole number from ${min} to ${max}`);
     },
   };
+}
+
+/** The arguments of a job. @throws ClusterError `bad_options` */
+export function jsonArguments(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch (error) {
+    throw badUsage(`The arguments must be JSON, as in '{"file":"a.png"}': ${printable((error as Error).message)}.`);
+  }
 }

@@ -7,6 +7,7 @@ import type { Arguments } from './arguments.ts';
 import { read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
 import { certificates, looking, lookingOptions, lookingUsage, operatorOf } from './looking.ts';
+import { located } from './whereabouts.ts';
 
 const options = {
   ...lookingOptions,
@@ -44,7 +45,7 @@ ${lookingUsage.replace(/\n {2}--json .*\n/, '\n')}`,
   async run(argv, terminal) {
     const args = read(argv, options, 'words');
     const [word, name, ...more] = args.words;
-    if (word === undefined) return serve(args, terminal);
+    if (word === undefined) return serve(located(args), terminal);
     if (word !== 'login' || name === undefined || more.length > 0)
       throw badUsage(`Unknown words ${JSON.stringify(args.words.join(' '))}; there is "login NAME" (see --help).`);
     return login(name, args, terminal);

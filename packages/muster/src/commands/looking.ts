@@ -18,6 +18,7 @@ import { readFileSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import type { Arguments, Options } from './arguments.ts';
 import type { Terminal } from './command.ts';
+import { located } from './whereabouts.ts';
 
 export const lookingOptions: Options = {
   nodes: 'text',
@@ -34,9 +35,13 @@ export const lookingOptions: Options = {
   help: 'switch',
 };
 
-export const lookingUsage: string = `  --nodes A,B          addresses of nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (see the guide "Nodes that join and leave")
+export const nodesHelp = `  --nodes A,B          addresses of nodes, e.g. ws://127.0.0.1:7101; or file:PATH, or dns:NAME (see the guide "Nodes that join and leave")
+                       (default: MUSTER_NODES, or the nodes of muster dev in this folder)`;
+export const secretHelp = `  --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input (default: MUSTER_SECRET_FILE)`;
+
+export const lookingUsage: string = `${nodesHelp}
   --through HOST:PORT  where a service accepts nodes that dial it, to reach these nodes as well (see the guide "Nodes behind NAT")
-  --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input
+${secretHelp}
   --role-key FILE      file with the key of one role (see muster key), instead of the secret
   --id NAME            who you are, for the nodes' logs (default USER@HOST, or the CN of the certificate)
   --tls-ca FILE        the authority whose certificates are believed; for wss://, with the next two
@@ -53,12 +58,13 @@ export const lookingUsage: string = `  --nodes A,B          addresses of nodes, 
  * @throws ClusterError `bad_options`
  */
 export async function looking<T>(
-  args: Arguments,
+  given: Arguments,
   role: OperatingRole,
   { end }: Terminal,
   work: (operator: Operator) => Promise<T>,
   patience?: number,
 ): Promise<T> {
+  const args = located(given);
   await using operator = operatorOf(args, proof(args, role), certificates(args), patience);
   const close = (): void => void operator.close();
   end.addEventListener('abort', close, { once: true });
@@ -85,7 +91,8 @@ export function operatorOf(args: Arguments, proof: Proof, tls: TlsOptions | unde
 }
 
 /** Connects as a service does, for commands that call jobs or actors. @throws ClusterError */
-export async function clusterOf(args: Arguments, more: Pick<ConnectOptions, 'reminders'> = {}): Promise<Cluster> {
+export async function clusterOf(given: Arguments, more: Pick<ConnectOptions, 'reminders'> = {}): Promise<Cluster> {
+  const args = located(given);
   const list = args.need('nodes');
   const secret = clusterSecret(args.need('secret'));
   const tls = certificates(args, '--coordinator');
@@ -113,7 +120,7 @@ export function certificates(args: Arguments, roles: string = '--observer or --o
 }
 
 /** Whose certificate it is: who shows it cannot be anybody else. Undefined for a file that TLS will complain of. */
-export function nameIn(cert: string): string | undefined {
+function nameIn(cert: string): string | undefined {
   try {
     return /^CN=(.+)$/m.exec(new X509Certificate(readFileSync(cert)).subject)?.[1];
   } catch {
@@ -129,6 +136,7 @@ function proof(args: Arguments, role: OperatingRole): Proof {
   if (secretFile !== undefined && keyFile !== undefined)
     throw badUsage('--secret and --role-key: give one of the two.');
   if (keyFile !== undefined) return { roleKey: readSecret(keyFile), ...(role === 'operator' && { role }) };
+  if (args.text('through') === undefined) args.need('nodes');
   if (secretFile === undefined) throw badUsage('--secret is missing, or --role-key; --help tells what they are.');
   return { secret: clusterSecret(secretFile), role };
 }

@@ -2,6 +2,7 @@ import { ClusterError } from '@muster/base';
 import { actors } from '../actors/actors.ts';
 import { batches } from '../batches/batches.ts';
 import { certs } from '../certs/command.ts';
+import { call } from './call.ts';
 import type { Command, Terminal } from './command.ts';
 import { dev } from '../dev/dev.ts';
 import { dashboard } from './dashboard.ts';
@@ -34,6 +35,7 @@ export const commands: Readonly<Record<string, Command>> = {
   reload,
   'log-level': logLevel,
   dev,
+  call,
   run,
   runs,
   batches,

@@ -4,7 +4,7 @@ import { many, printable } from '@muster/base/text';
 import type { Cluster } from '@muster/coordinator';
 import type { JobState, JobSummary } from '@muster/queue';
 import { queuesAt, type Queue } from '@muster/queue/client';
-import { read, type Arguments } from '../commands/arguments.ts';
+import { jsonArguments, read, type Arguments } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterOf, printJson } from '../commands/looking.ts';
 import { jobLines, listLines, plain, queueLines, states, statsLines, type NamedStats } from './lines.ts';
@@ -50,7 +50,7 @@ const actions: Readonly<Record<string, Action>> = {
     options: ['key', 'delay'],
     async run(queue, [job = '', json], args) {
       const options = { key: args.text('key'), delay: args.whole('delay', 0, Number.MAX_SAFE_INTEGER) };
-      const { id } = await queue.add(job, json === undefined ? undefined : parsed(json), options);
+      const { id } = await queue.add(job, json === undefined ? undefined : jsonArguments(json), options);
       return [{ id }, [id]];
     },
   },
@@ -210,14 +210,6 @@ async function statsOf(handle: Handle): Promise<NamedStats> {
 
 function filterOf(args: Arguments): { readonly job: string | undefined; readonly key: string | undefined } {
   return { job: args.text('job'), key: args.text('key') };
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json);
-  } catch (error) {
-    throw badUsage(`The arguments must be JSON, as in '{"file":"a.png"}': ${printable((error as Error).message)}.`);
-  }
 }
 
 /** Says why nothing was done to a job. */

@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
-import { clusterOf } from '../commands/looking.ts';
+import { clusterOf, secretHelp } from '../commands/looking.ts';
 import { startNode } from '../start-node.ts';
 
 export const nodesOptions: Options = {
@@ -20,8 +20,8 @@ export const nodesOptions: Options = {
   ...{ 'tls-ca': 'text', 'tls-cert': 'text', 'tls-key': 'text', 'tls-pin': 'text' },
 };
 
-export const nodesUsage: string = `  --nodes A,B          addresses of nodes that have the jobs module (default: a node on this machine, for as long as the command runs)
-  --secret FILE        file (mode 0600) with the cluster secret; - reads it from standard input
+export const nodesUsage: string = `  --nodes A,B          addresses of nodes that have the jobs module (default: MUSTER_NODES, or a node on this machine while the command runs)
+${secretHelp}
   --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B
                        certificates for wss:// nodes; yours must have OU=coordinator (see muster certs)
   --data DIR           where the node on this machine keeps runs (default .muster)

@@ -16,7 +16,9 @@ import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
+import { importModule } from '@muster/worker';
 import type { Command, Terminal } from '../commands/command.ts';
+import { located } from '../commands/whereabouts.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { Drawing, lineOf, treeLines } from './tree.ts';
 
@@ -53,7 +55,7 @@ export const run: Command = {
   --take-over          take the run from a process that still has it
 ${nodesUsage}`,
   async run(argv, terminal) {
-    const args = withPlaces(read(argv, runOptions, 'words'));
+    const args = withPlaces(located(read(argv, runOptions, 'words'), null));
     const [file, ...more] = args.words;
     if (file === undefined || more.length > 0)
       throw badUsage('Name one file, as in muster run release.mjs (see --help).');
@@ -243,7 +245,7 @@ async function definitionIn(
   const { runsIn } = await import('@muster/engine');
   let module: object;
   try {
-    module = (await import(pathToFileURL(path).href)) as object;
+    module = await importModule(pathToFileURL(path).href);
   } catch (error) {
     throw badUsage(`${path} cannot be loaded: ${error instanceof Error ? error.message : String(error)}`);
   }

@@ -4,8 +4,11 @@ import type { Level, Run, RunLine } from '@muster/engine';
 import type { Cluster } from '@muster/coordinator';
 import type { Arguments } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
+import { located } from '../commands/whereabouts.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
 import { run as runCommand } from './run.ts';
@@ -102,7 +105,9 @@ ${nodesUsage}`,
   async run(argv, terminal) {
     if (argv[0] === 'start') return runCommand.run(argv.slice(1), terminal);
     const own = { json: 'switch', follow: 'switch', yes: 'switch', changed: 'text', 'older-than': 'text' } as const;
-    const args = withPlaces(read(argv, { ...nodesOptions, ...own }, 'words'));
+    // Runs that `muster run` has made in this folder come before those of `muster dev`.
+    const dev = existsSync(join('.muster', 'node')) ? null : undefined;
+    const args = withPlaces(located(read(argv, { ...nodesOptions, ...own }, 'words'), dev));
     const [verb, name, ...words] = args.words;
     if (verb === undefined)
       return withNodes(args, undefined, terminal, (cluster) => list(cluster, args.is('json'), terminal));

@@ -1,0 +1,91 @@
+import { ClusterError } from '@muster/base';
+import { badUsage } from '@muster/base/cli';
+import { printable } from '@muster/base/text';
+import type { Cluster, StreamOptions } from '@muster/coordinator';
+import { JobError, valueExpected } from '@muster/rexi';
+import { inspect } from 'node:util';
+import type { Arguments } from './arguments.ts';
+import { jsonArguments, read } from './arguments.ts';
+import type { Command, Terminal } from './command.ts';
+import { clusterOf, nodesHelp, secretHelp } from './looking.ts';
+
+const texts = ['nodes', 'secret', 'node', 'timeout', 'tls-ca', 'tls-cert', 'tls-key', 'tls-pin'];
+
+export const call: Command = {
+  says: 'runs a job, and prints its value or its rows',
+  usage: `muster call: runs a job, and prints its value or its rows as JSON, one to a line. Its log, progress and error go to standard
+error. Ctrl-C cancels it.
+
+  muster call JOB [JSON] [options]        as in: muster call resize '{"width":320}'
+
+${nodesHelp}
+${secretHelp}
+  --node NAME          the node that runs it (default: any)
+  --timeout MS         milliseconds for the job (default: no limit)
+  --tls-ca FILE, --tls-cert FILE, --tls-key FILE, --tls-pin A,B
+                       certificates for wss:// nodes; yours must have OU=coordinator (see muster certs)
+  --help`,
+  async run(argv, terminal) {
+    const args = read(argv, Object.fromEntries(texts.map((name) => [name, 'text'])), 'words');
+    const [job, json, ...more] = args.words;
+    if (job === undefined || more.length > 0)
+      throw badUsage(`Name one job, and quote its arguments: muster call resize '{"width":320}' (see --help).`);
+    const given = json === undefined ? undefined : jsonArguments(json);
+    const options = optionsOf(args, terminal);
+    await using cluster = await clusterOf(args, { reminders: false });
+    try {
+      for await (const value of resultsOf(cluster, job, given, options))
+        if (value !== undefined) terminal.out(`${jsonLine(value)}\n`);
+      return 0;
+    } catch (error) {
+      if (!(error instanceof JobError)) throw error;
+      const lines = inspect(error.cause ?? error).split('\n');
+      terminal.err(`muster call: ${printable(error.text)}\n${lines.map(printable).join('\n')}\n`);
+      return 1;
+    }
+  },
+};
+
+type Options = Pick<StreamOptions, 'signal' | 'timeout' | 'onLog' | 'onProgress'> & { readonly node?: string };
+
+function optionsOf(args: Arguments, { end, err }: Terminal): Options {
+  const [node, timeout] = [args.text('node'), args.whole('timeout', 1, 2 ** 31 - 1)];
+  return {
+    ...(node !== undefined && { node }),
+    ...(timeout !== undefined && { timeout }),
+    signal: end,
+    onProgress: (value) => err(`progress: ${jsonLine(value)}\n`),
+    onLog(line) {
+      const { message, fields } = line as { readonly message: string; readonly fields?: object };
+      err(`${printable(message)}${fields === undefined ? '' : ` ${jsonLine(fields)}`}\n`);
+    },
+  };
+}
+
+async function* resultsOf(cluster: Cluster, job: string, args: unknown, options: Options): AsyncGenerator {
+  try {
+    yield await cluster.call(job, args, options);
+  } catch (error) {
+    if (!saysRows(error)) throw error;
+    yield* cluster.stream(job, args, options);
+  }
+}
+
+/** The nodes know it of a generator. A function that returns one shows it only when it is called. */
+function saysRows(error: unknown): boolean {
+  if (!(error instanceof ClusterError)) return false;
+  const { code } = (error.cause ?? {}) as { readonly code?: unknown };
+  return code === valueExpected || (error.code === 'bad_options' && error.text.includes('is a generator'));
+}
+
+/** JSON would throw for a bigint, and show a Map, a Set or an error as `{}`. */
+export function jsonLine(value: unknown): string {
+  return JSON.stringify(value ?? null, function (this: Record<string, unknown>, key, made: unknown) {
+    const part = this[key];
+    if (typeof part === 'bigint' || (typeof part === 'number' && !Number.isFinite(part))) return String(part);
+    if (part instanceof Uint8Array) return Buffer.from(part).toString('base64');
+    if (part instanceof ArrayBuffer) return Buffer.from(part).toString('base64');
+    if (part instanceof Map || part instanceof Set || ArrayBuffer.isView(part)) return [...(part as Iterable<unknown>)];
+    return part instanceof Error ? Object.assign({ name: part.name, message: part.message }, part) : made;
+  });
+}

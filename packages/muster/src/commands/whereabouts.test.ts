@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { read } from './arguments.ts';
+import { lookingOptions } from './looking.ts';
+import { located } from './whereabouts.ts';
+
+const dev = { pid: 1, nodes: ['ws://d1', 'ws://d2'], secret: 'of-dev' };
+const env = { MUSTER_NODES: 'ws://e', MUSTER_SECRET_FILE: 'of-env' };
+
+it.each([
+  ['takes its options first', '--nodes ws://o --secret own', env, ['ws://o', 'own']],
+  ['takes the environment before muster dev', '', env, ['ws://e', 'of-env']],
+  ['finds muster dev with its secret', '', { MUSTER_SECRET_FILE: 'of-env' }, ['ws://d1,ws://d2', 'of-dev']],
+  ['has that secret for one of these nodes', '--nodes ws://d2', {}, ['ws://d2', 'of-dev']],
+  ['has it for no other node', '--nodes ws://d1,ws://o', {}, ['ws://d1,ws://o', undefined]],
+  ['adds no secret to the key of a role', '--role-key key', env, ['ws://e', undefined]],
+  ['adds no nodes to those that dial', '--through host:1', env, [undefined, 'of-env']],
+  ['adds nothing to a data directory', '--data here', env, [undefined, undefined]],
+])('A command %s', (_what, line, variables, found) => {
+  const args = located(read(line.split(' ').filter(Boolean), { ...lookingOptions, data: 'text' }), dev, variables);
+  expect([args.text('nodes'), args.text('secret')]).toEqual(found);
+});

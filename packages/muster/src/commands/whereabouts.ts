@@ -1,0 +1,56 @@
+/* oxlint-disable no-restricted-globals -- this shell reads the environment, and looks for a process */
+/** Finds the nodes and the secret that a command line leaves out. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Arguments } from './arguments.ts';
+
+/** What `muster dev` tells other commands in its folder. `secret`: the path of a file. */
+export interface DevNodes {
+  readonly pid: number;
+  readonly nodes: readonly string[];
+  readonly secret: string | undefined;
+}
+
+const devFile = join('.muster', 'dev.json');
+
+/** Until the returned function is called, commands in this folder find these nodes. */
+export function announceDev(nodes: readonly string[], secret: string | undefined): () => void {
+  writeFileSync(devFile, JSON.stringify({ pid: process.pid, nodes, secret } satisfies DevNodes), { mode: 0o600 });
+  return () => {
+    if (runningDev()?.pid === process.pid) rmSync(devFile, { force: true });
+  };
+}
+
+/** A `muster dev` that was killed has left its file. */
+function runningDev(): DevNodes | undefined {
+  try {
+    const { pid, nodes, secret } = JSON.parse(readFileSync(devFile, 'utf8')) as DevNodes;
+    process.kill(pid, 0);
+    return { pid, nodes: [...nodes], secret };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Options that name another place than nodes. */
+const otherPlaces = ['through', 'logs', 'data'];
+
+/**
+ * The same arguments with `--nodes` and `--secret` from the environment, or else from `muster dev`. The secret of `muster dev` goes with
+ * its nodes, and with no others. `dev`: null leaves it out.
+ */
+export function located(
+  args: Arguments,
+  dev: DevNodes | null | undefined = runningDev(),
+  env: NodeJS.ProcessEnv = process.env,
+): Arguments {
+  const isElsewhere = otherPlaces.some((name) => args.text(name) !== undefined);
+  const nodes = args.text('nodes') ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
+  const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address)) === true;
+  const needsSecret = (nodes ?? args.text('through')) !== undefined && args.text('role-key') === undefined;
+  const found = isDev ? dev?.secret : env['MUSTER_SECRET_FILE'] || undefined;
+  const secret = args.text('secret') ?? (needsSecret ? found : undefined);
+  const text = (name: string): string | undefined =>
+    name === 'nodes' ? nodes : name === 'secret' ? secret : args.text(name);
+  return { ...args, text, need: (name) => text(name) ?? args.need(name) };
+}
