@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { freePort } from '../../packages/store/src/testing/servers.ts';
 import { Child } from '../harness/child.ts';
+import { Debugger } from '../harness/debugger.ts';
 import { Lab } from '../harness/lab.ts';
 import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
@@ -50,6 +51,16 @@ class Project {
     this.#dev = new Child(spawn(process.execPath, [muster, 'dev', ...args], { ...options, stdio: [...options.stdio] }));
     started.push(this.#dev);
     return this.#dev;
+  }
+
+  /** Runs another command in the folder: its exit code, output and errors. */
+  async run(...words: string[]): Promise<[unknown, string, string]> {
+    const child = new Child(
+      spawn(process.execPath, [muster, ...words], { cwd: this.#dir, env: lab.env, stdio: ['ignore', 'pipe', 'pipe'] }),
+    );
+    started.push(child);
+    const { code } = await child.gone(`muster ${words[0]}`, 60_000);
+    return [code, child.output, child.errors];
   }
 
   /** Waits until it has printed something, and forgets what came before that. */
@@ -102,6 +113,19 @@ describe('muster dev', () => {
     expect(dev.errors).toMatch(/^fail failed on n[12]: on purpose$/m);
     await cluster.close();
 
+    project.save(
+      'jobs.mjs',
+      'export async function* rows({ n }, ctx) { ctx.log("begun"); yield { n }; yield 2n; throw new Error("no more"); }',
+    );
+    await project.says('Loaded again: rows\n');
+    expect(await project.run('call', 'rows', '{"n":1}')).toEqual([
+      1,
+      '{"n":1}\n"2"\n',
+      expect.stringMatching(/^begun\nmuster call: .*no more[^]*jobs\.mjs:1:/),
+    ]);
+    for (const file of ['secret', 'dev.json'])
+      expect(statSync(join(project.dir, '.muster', file)).mode & 0o777).toBe(0o600);
+
     dev.signal('SIGINT');
     expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
     expect(processesWith(lab.mark).map(({ command }) => command)).toEqual([]);
@@ -136,13 +160,13 @@ describe('muster dev', () => {
       'tsconfig.json': '{ "compilerOptions": { "module": "nodenext", "target": "es2022", "types": [] } }',
       'unrelated.ts': 'export const two: number = "two";',
       'package.json': '{ "type": "module" }',
-      'hooks.mjs': stripTypes,
-      'strip.mjs': `import { register } from 'node:module'; register('./hooks.mjs', import.meta.url);`,
     });
     mkdirSync(join(project.dir, 'node_modules'));
     symlinkSync(join(root, 'node_modules/typescript-native'), join(project.dir, 'node_modules/typescript'));
-    const env = runsTypeScript ? {} : { NODE_OPTIONS: `--import ${join(project.dir, 'strip.mjs')}` };
-    const dev = project.start(['jobs.ts', '--count', '1', '--port', String(await freePort())], env);
+    symlinkSync(join(root, 'node_modules/tsx-for-tests'), join(project.dir, 'node_modules/tsx'));
+    const dev = project.start(['jobs.ts', '--count', '1', '--port', String(await freePort())], {
+      TSX_DISABLE_CACHE: '1',
+    });
     await until(
       'both have been said',
       () => /TS2322/.test(dev.errors) && dev.output.includes('jobs.ts: three\n'),
@@ -151,7 +175,52 @@ describe('muster dev', () => {
     expect(dev.errors).toMatch(/^jobs\.ts:2:3 - error TS2322: Type 'string' is not assignable to type 'number'\.$/m);
     expect(dev.errors).not.toContain('unrelated');
     project.save('jobs.ts', typed('3'));
+    await until('it is loaded again', () => dev.output.includes('Loaded again: three\n'), 40_000);
+    expect(await project.run('call', 'three')).toEqual([0, '3\n', '']);
     await until('there is no error left', () => dev.output.includes('No type errors are left.\n'), 40_000);
+    dev.signal('SIGINT');
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
+  });
+
+  it('lets one debugger stop in the load and in the jobs of all executors, for longer than a lease', async () => {
+    const jobs = (factor: number): string =>
+      `const factor = ${factor};\nexport async function times(n) {\n  return n * factor;\n}\n`;
+    const project = new Project('debugged', { 'jobs.mjs': jobs(2) });
+    const [port, debugPort] = [await freePort(), await freePort()];
+    const lease = 2_000;
+    const dev = project.start([
+      'jobs.mjs',
+      '--port',
+      `${port}`,
+      '--inspect-port',
+      `${debugPort}`,
+      '--set',
+      `lease=${lease},heartbeat=250`,
+    ]);
+    await project.says('1 node with the jobs');
+    const { nodes, secret } = project.told;
+    const cluster = await lab.cluster(nodes, { secret });
+    using client = await Debugger.attach(debugPort);
+    const stopAt = (lineNumber: number): Promise<Record<string, unknown>> =>
+      client.ask('Debugger.setBreakpointByUrl', { urlRegex: 'jobs\\.mjs$', lineNumber });
+    await stopAt(2);
+    const products = Promise.all([cluster.call('times', 3), cluster.call('times', 4)]);
+    const first = await client.valueAtPause('n');
+    const held = performance.now();
+    await until('more than a lease has passed', () => performance.now() - held > 1.5 * lease);
+    await client.ask('Debugger.resume');
+    expect(new Set([first, await client.valueAtPause('n')])).toEqual(new Set([3, 4]));
+    await client.ask('Debugger.resume');
+    expect(await products).toEqual([6, 8]);
+
+    await stopAt(0);
+    project.save('jobs.mjs', jobs(5));
+    expect(await client.valueAtPause('1 + 1')).toBe(2);
+    // Whatever is paused goes on when the debugger leaves.
+    client[Symbol.dispose]();
+    await project.says('Loaded again');
+    expect(await cluster.call('times', 3)).toBe(15);
+    await cluster.close();
     dev.signal('SIGINT');
     expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
   });
@@ -177,18 +246,6 @@ describe('muster dev', () => {
     expect(dev.errors).toContain(`--port ${port}: `);
   });
 });
-
-/** Node 22.18 and newer run TypeScript. */
-const runsTypeScript = Boolean((process.features as { readonly typescript?: unknown }).typescript);
-
-/** A loader as users of older versions have one. It knows only the types of this test. */
-const stripTypes = `
-import { readFileSync } from 'node:fs';
-export function load(url, context, next) {
-  if (!url.endsWith('.ts')) return next(url, context);
-  const source = readFileSync(new URL(url), 'utf8').replaceAll(': Promise<number>', '');
-  return { format: 'module', source, shortCircuit: true };
-}`;
 
 /** The first of two ports in a row that are free. */
 async function twoFreePorts(): Promise<number> {

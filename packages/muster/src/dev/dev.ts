@@ -2,18 +2,23 @@ import { operate } from '@muster/coordinator';
 import { badUsage, storePath } from '@muster/base/cli';
 import { many } from '@muster/base/text';
 import { ClusterError } from '@muster/base';
-import { makeDirectory } from '@muster/rexi';
+import type { Constants } from '@muster/rexi';
+import { constants, makeDirectory } from '@muster/rexi';
 import { readStoreFile } from '@muster/store';
 import { randomBytes } from 'node:crypto';
-import { existsSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { read } from '../commands/arguments.ts';
 import type { Command, Terminal } from '../commands/command.ts';
 import { clusterSecret } from '../commands/looking.ts';
+import { announceDev } from '../commands/whereabouts.ts';
+import type { Inspector } from './inspector.ts';
 import { LocalNodes } from './local-nodes.ts';
 import { loadError, shortPath } from './messages.ts';
 import { savesOf } from './sources.ts';
 import { TypeCheck } from './type-check.ts';
+
+const ownOptions = { count: 'text', port: 'text', secret: 'text', data: 'text', logs: 'text' } as const;
 
 export const dev: Command = {
   says: 'runs jobs on this machine while you write them',
@@ -21,20 +26,24 @@ export const dev: Command = {
 
   muster dev FILE [options]
 
-  FILE                 the module that exports the jobs (.ts needs Node 22.18)
-  --count N            how many nodes, 1 to 16 (default 2)
+  FILE                 the module that exports the jobs (.ts needs tsx or Node 22.18)
+  --count N            how many nodes, 1 to 16 (default 2; with --inspect 1)
   --port N             port of the first node; the others have the next ones (default 7101)
   --secret FILE        file (mode 0600) with the cluster secret (default .muster/secret, which is created)
   --data DIR           keeps the nodes' data, such as the state of actors, for the next time (default: it is removed)
   --logs FILE          a .json file (mode 0600) with the log store of durable actors, as for muster-worker
+  --set NAME=N,…       changes constants of the nodes, as for muster-worker
+  --inspect            a debugger can attach to all jobs at 127.0.0.1:9229
+  --inspect-port N     the same at another port
   --help
 
 Failed jobs, and errors in the module, are shown with file and line. Type errors too, if the project has typescript and a
-tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs.`,
+tsconfig.json. As long as the module cannot be loaded, the nodes keep the previous jobs. Other commands in this folder,
+such as muster call, find the nodes by themselves.`,
   async run(argv, terminal) {
     const args = read(
       argv,
-      { count: 'text', port: 'text', secret: 'text', data: 'text', logs: 'text', help: 'switch' },
+      { ...ownOptions, set: 'text', inspect: 'switch', 'inspect-port': 'text', help: 'switch' },
       'words',
     );
     const [file, ...more] = args.words;
@@ -42,25 +51,33 @@ tsconfig.json. As long as the module cannot be loaded, the nodes keep the previo
     const jobs = resolve(file);
     if (!existsSync(jobs)) throw badUsage(`There is no file ${file}.`);
     const logs = storePath('logs', args.text('logs'));
+    const debugPort = args.whole('inspect-port', 1, 65_535) ?? (args.is('inspect') ? 9_229 : undefined);
     const options = {
-      count: args.whole('count', 1, 16) ?? 2,
+      count: args.whole('count', 1, 16) ?? (debugPort === undefined ? 2 : 1),
       port: args.whole('port', 1, 65_000) ?? 7_101,
       data: args.text('data'),
+      constants: constantsOf(args.text('set')),
       logs: logs === undefined ? undefined : readStoreFile('logs', logs),
       tell: (text: string) => terminal.err(`${text}\n`),
     };
     const secretFile = args.text('secret') ?? (await ownSecret());
     const secret = clusterSecret(secretFile);
-    const nodes = new LocalNodes({ jobs, secret, ...options });
+    const inspector = debugPort === undefined ? undefined : await inspect(debugPort, jobs);
+    const nodes = new LocalNodes({ jobs, secret, debugging: inspector?.option, ...options });
     let page: Page | undefined;
+    let withdraw: (() => void) | undefined;
     const started = async (): Promise<string> => {
       page = await openPage(nodes.addresses, secret);
+      withdraw = await announce(nodes, secretFile);
       return welcome(jobs, secretFile, nodes, page.url);
     };
     try {
+      if (inspector !== undefined) terminal.out(`Debugger: ${inspector.address}\n`);
       await develop(jobs, nodes, terminal, started);
       return nodes.ended ? 1 : 0;
     } finally {
+      withdraw?.();
+      inspector?.close();
       await page?.close();
       await nodes.close();
     }
@@ -100,12 +117,39 @@ async function develop(
   }
 }
 
-/** A secret that stays the same, so that services find the nodes again after a restart. Git ignores it. */
-async function ownSecret(): Promise<string> {
-  const [secret, ignored] = ['secret', '.gitignore'].map((name) => join('.muster', name)) as [string, string];
+/** @throws ClusterError `bad_options` */
+function constantsOf(text: string | undefined): Partial<Constants> {
+  const pairs = text?.split(',').map((pair) => pair.split('=')) ?? [];
+  const changes = Object.fromEntries(pairs.map(([name = '', value]) => [name, Number(value)]));
+  constants(changes);
+  return changes;
+}
+
+async function inspect(port: number, jobs: string): Promise<Inspector> {
+  return (await import('./inspector.ts')).openInspector(port, `muster dev ${shortPath(jobs)}`);
+}
+
+/** Git ignores it. */
+async function makeOwnFolder(): Promise<void> {
+  const ignored = join('.muster', '.gitignore');
   await makeDirectory('.muster');
   if (!existsSync(ignored)) writeFileSync(ignored, '*\n');
+}
+
+/** In a folder that cannot be written, the nodes run all the same, and commands must name them. */
+function announce({ addresses }: LocalNodes, secretFile: string): Promise<(() => void) | undefined> {
+  return makeOwnFolder()
+    .then(() => announceDev(addresses, secretFile === '-' ? undefined : resolve(secretFile)))
+    .catch(() => undefined);
+}
+
+/** A secret that stays the same, so that services find the nodes again after a restart. */
+async function ownSecret(): Promise<string> {
+  const secret = join('.muster', 'secret');
+  await makeOwnFolder();
   if (!existsSync(secret)) writeFileSync(secret, `${randomBytes(32).toString('base64')}\n`, { mode: 0o600 });
+  // A copy of the project may have lost the mode.
+  else if ((statSync(secret).mode & 0o077) !== 0) chmodSync(secret, 0o600);
   return secret;
 }
 

@@ -21,6 +21,9 @@ export interface LocalNodesOptions {
   readonly data: string | undefined;
   /** A store that all nodes share for durable actors. Default: each has its own. */
   readonly logs?: NodeOptions['logs'];
+  readonly constants?: NodeOptions['constants'];
+  /** The option of Node that lets a debugger reach an executor. */
+  readonly debugging?: string | undefined;
   /** Receives what jobs log, why they fail, and warnings. */
   readonly tell: (text: string) => void;
 }
@@ -97,7 +100,7 @@ export class LocalNodes {
     };
     try {
       const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
-      const node = await startNode({ ...own, jobs, secret, ...(logs && { logs }) });
+      const node = await startNode({ ...own, ...settingsOf(this.#options), jobs, secret, ...(logs && { logs }) });
       void node.closed.then((failure) => {
         this.#ended = true;
         if (failure !== undefined) tell(`${id} has ended: ${failure.text}`);
@@ -108,6 +111,18 @@ export class LocalNodes {
       throw new ClusterError('bad_options', `--port ${port}: ${error.text}`, { cause: error });
     }
   }
+}
+
+const day = 86_400_000;
+
+/** Somebody at a breakpoint takes their time: in the jobs module, or in a job that reads the rows of another one. */
+function settingsOf({ debugging, constants = {} }: LocalNodesOptions): Pick<NodeOptions, 'pool' | 'constants'> {
+  const execArgv = ['--enable-source-maps'];
+  if (debugging === undefined) return { pool: { execArgv }, constants };
+  return {
+    pool: { execArgv: [...execArgv, debugging], spares: 1, loadTimeout: day },
+    constants: { startWait: day, ackWait: day, ...constants },
+  };
 }
 
 /** Passes on what jobs log, and warnings of the node. Its errors are told by those who asked for what has failed. */

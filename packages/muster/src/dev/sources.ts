@@ -6,8 +6,8 @@ import type { Terminal } from '../commands/command.ts';
 /** A match in a comment costs no more than a look at one more file. */
 const importPattern = /\b(?:from|import|require)\s*\(?\s*(["'])([^"'\n]+)\1/g;
 
-/** What `require` tries for a name without an ending. */
-const endings = ['.js', '.cjs', '.json', '/index.js'];
+/** What `require` and `tsx` try for a name without an ending. */
+const endings = ['.js', '.cjs', '.json', '/index.js', '.ts', '.tsx', '/index.ts'];
 
 /**
  * The module, the files that it imports, and theirs. Files of installed packages are left out, but not those of packages that are
@@ -26,7 +26,8 @@ function candidates(name: string, from: string): string[] {
   if (!/^\.{0,2}\//.test(name)) return entriesOf(name, dirname(from));
   const path = resolve(dirname(from), name);
   // Loaders of TypeScript find `a.ts` under the name `a.js`.
-  if (extname(path) !== '') return [path, path.replace(/js$/, 'ts')];
+  if (/^\.(?:[cm]?[jt]sx?|json)$/.test(extname(path)))
+    return [path, path.replace(/js$/, 'ts'), path.replace(/jsx?$/, 'tsx')];
   return [path, ...endings.map((ending) => path + ending)];
 }
 

@@ -1,0 +1,60 @@
+import { systemClock } from '@muster/base';
+import { describe, expect, it, vi } from 'vitest';
+import type { Message, Order } from './one-target.ts';
+import { OneTarget } from './one-target.ts';
+
+/** A target with a debugger, and executors that answer everything. */
+function debugged() {
+  const target = new OneTarget({ ...systemClock, after: () => ({ cancel: () => undefined }) });
+  const seen: Message[] = [];
+  target.attach((message) => void seen.push(message));
+  const add = () => {
+    const orders: Order[] = [];
+    const executor = target.add((order) => {
+      orders.push(order);
+      if (typeof order === 'object') queueMicrotask(() => executor.heard({ id: order.id ?? 0, result: {} }));
+    });
+    const pause = (): void => executor.heard({ method: 'Debugger.paused', params: { callFrameId: 'top' } });
+    return { ...executor, orders, pause, resume: () => executor.heard({ method: 'Debugger.resumed' }) };
+  };
+  const frames = (): unknown[] => seen.flatMap(({ params }) => params?.['callFrameId'] ?? []);
+  return { target, seen, add, frames };
+}
+
+describe('The one target of a debugger', () => {
+  it('gives a later executor the breakpoints before it begins, also one that was set in a script', async () => {
+    const { target, add } = debugged();
+    add().heard({ method: 'Debugger.scriptParsed', params: { scriptId: '7', url: 'file:///jobs.js' } });
+    await target.request({
+      method: 'Debugger.setBreakpoint',
+      params: { location: { scriptId: '1:7', lineNumber: 3 } },
+    });
+    const { orders } = add();
+    await vi.waitFor(() =>
+      expect(orders).toMatchObject([{ params: { url: 'file:///jobs.js', lineNumber: 3 } }, 'begin']),
+    );
+  });
+
+  it('answers a setting when the first executor has come', async () => {
+    const { target, seen, add } = debugged();
+    const asked = target.request({ id: 5, method: 'Debugger.enable' });
+    add();
+    await asked;
+    expect(seen).toEqual([{ id: 5, result: {} }]);
+  });
+
+  it('stays with an executor through its steps, and shows the next one when that has ended', async () => {
+    const { target, add, frames } = debugged();
+    const [one, two] = [add(), add()];
+    one.pause();
+    two.pause();
+    await target.request({ method: 'Debugger.stepOver' });
+    one.resume();
+    one.pause();
+    expect(frames()).toEqual(['1:top', '1:top']);
+    one.gone();
+    expect(frames().at(-1)).toBe('2:top');
+    await target.request({ method: 'Debugger.evaluateOnCallFrame', params: { callFrameId: '2:top' } });
+    expect(two.orders.at(-1)).toMatchObject({ params: { callFrameId: 'top' } });
+  });
+});

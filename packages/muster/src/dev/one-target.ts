@@ -1,0 +1,209 @@
+/**
+ * Shows many executors to a debugger as one process that never ends. Each executor gets all settings, such as breakpoints, before it loads the
+ * jobs. Ids of scripts, objects and frames get the number of their executor. If several are paused, the debugger sees one after the other.
+ */
+import type { Clock, Timer } from '@muster/base';
+
+type Fields = Record<string, unknown>;
+
+/** A request, an answer or an event of the inspector's protocol. */
+export interface Message {
+  readonly id?: number;
+  readonly method?: string;
+  readonly params?: Fields;
+  readonly result?: Fields;
+  readonly error?: object;
+}
+
+interface Request extends Message {
+  readonly method: string;
+}
+
+/** What an executor is told. `begin`: it may load the jobs. `detach`: the debugger has left. */
+export type Order = Request | 'begin' | 'detach';
+
+interface Executor {
+  readonly number: number;
+  readonly send: (order: Order) => void;
+  readonly asked: Map<number, (answer: Message) => void>;
+  /** URLs by the ids that the debugger knows. */
+  readonly scripts: Map<unknown, unknown>;
+}
+
+interface Setting {
+  readonly request: Request;
+  /** The first answer counts. */
+  readonly reply: (answer: Message) => void;
+}
+
+const isSetting = /\.(?:enable|disable|removeBreakpoint|set(?!ReturnValue)\w+)$/;
+const isStep = /^Debugger\.(?:step\w+|continueToLocation|restartFrame)$/;
+/** Threads of Muster are not to be debugged, and the end of an executor is not that of the program. */
+const isHidden = /^(?:NodeWorker|NodeRuntime|Target)\.|^Runtime\.executionContexts?(?:Destroyed|Cleared)$/;
+const idField = /^(?:scriptId|callFrameId|objectId|\w+ObjectId)$/;
+const ended: Message = { error: { code: -32_000, message: 'That executor has ended.' } };
+
+/** Milliseconds for which other paused executors stay hidden while a step is under way. */
+const stepMs = 1_000;
+
+export class OneTarget {
+  readonly #clock: Clock;
+  readonly #executors: Map<number, Executor> = new Map();
+  /** Their events `Debugger.paused`, oldest first. */
+  readonly #paused: Map<Executor, Message> = new Map();
+  #settings: Setting[] = [];
+  #client: ((message: Message) => void) | undefined;
+  #shown: Executor | undefined;
+  #step: { readonly of: Executor; readonly timer: Timer } | undefined;
+  #hasContext = false;
+  #count = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** A debugger takes the place of the one before. Undefined: there is none. */
+  attach(client: ((message: Message) => void) | undefined): void {
+    this.#client = client;
+    this.#settings = [];
+    this.#paused.clear();
+    this.#endStep();
+    this.#shown = undefined;
+    this.#hasContext = false;
+    for (const { send } of this.#executors.values()) send('detach');
+  }
+
+  /** Handles a request of the debugger. */
+  async request({ id = 0, method = '', params = {} }: Message): Promise<void> {
+    const client = this.#client;
+    const { result = {}, error } = await this.#answer(method, params);
+    client?.(error === undefined ? { id, result } : { id, error });
+  }
+
+  /** Returns where the executor's messages go. */
+  add(send: Executor['send']): { heard(message: Message): void; gone(): void } {
+    const executor: Executor = { number: (this.#count += 1), send, asked: new Map(), scripts: new Map() };
+    this.#executors.set(executor.number, executor);
+    const applied = this.#settings.map((setting) => this.#apply(setting, [executor]));
+    void Promise.all(applied).then(() => send('begin'));
+    return { heard: (message) => this.#heard(executor, message), gone: () => this.#gone(executor) };
+  }
+
+  async #answer(method: string, given: Fields): Promise<Message> {
+    if (isHidden.test(method) || method === 'Runtime.runIfWaitingForDebugger') return {};
+    let number: number | undefined;
+    const params = withIds(given, (id) => {
+      number = Number.parseInt(id, 10);
+      return id.slice(id.indexOf(':') + 1);
+    }) as Fields;
+    const all = [...this.#executors.values()];
+    if (number === undefined && isSetting.test(method)) return this.#set({ method, params });
+    if (method === 'Debugger.pause') {
+      await Promise.all(all.map((executor) => this.#ask(executor, { method })));
+      return {};
+    }
+    const executor = number === undefined ? (this.#shown ?? all.at(-1)) : this.#executors.get(number);
+    if (executor === undefined) return ended;
+    if (method === 'Debugger.setBreakpoint') return this.#setInAll(executor, given);
+    if (isStep.test(method)) {
+      this.#endStep();
+      this.#step = { of: executor, timer: this.#clock.after(stepMs, () => (this.#endStep(), this.#showNext())) };
+    }
+    return this.#ask(executor, { method, params });
+  }
+
+  /** A breakpoint in the script of one executor is meant for its file. */
+  async #setInAll({ scripts }: Executor, { location, ...rest }: Fields): Promise<Message> {
+    const { scriptId, ...place } = location as Fields;
+    const params = { ...rest, ...place, url: scripts.get(scriptId) };
+    const answer = await this.#set({ method: 'Debugger.setBreakpointByUrl', params });
+    const [found] = (answer.result?.['locations'] ?? []) as Fields[];
+    return { ...answer, result: { ...answer.result, actualLocation: { ...place, ...found, scriptId } } };
+  }
+
+  /** If there is no executor, the next one answers. */
+  #set(request: Request): Promise<Message> {
+    return new Promise((reply) => {
+      const setting = { request, reply };
+      this.#settings.push(setting);
+      void this.#apply(setting, [...this.#executors.values()]);
+    });
+  }
+
+  /** All executors give a breakpoint the same id. */
+  async #apply({ request, reply }: Setting, executors: readonly Executor[]): Promise<void> {
+    const asked = executors.map((executor) => this.#ask(executor, request));
+    const answers = (await Promise.all(asked)).filter((answer) => answer !== ended);
+    const [first] = answers;
+    if (first === undefined) return;
+    const locations = answers.flatMap(({ result }) => result?.['locations'] ?? []);
+    reply(locations.length === 0 ? first : { result: { ...first.result, locations } });
+  }
+
+  #ask({ send, asked }: Executor, request: Request): Promise<Message> {
+    const id = (this.#count += 1);
+    return new Promise((resolve) => {
+      asked.set(id, resolve);
+      send({ ...request, id });
+    });
+  }
+
+  #heard(executor: Executor, said: Message): void {
+    const message = withIds(said, (id) => `${executor.number}:${id}`) as Message;
+    const { id, method = '', params = {} } = message;
+    if (id !== undefined) {
+      executor.asked.get(id)?.(message);
+      executor.asked.delete(id);
+    } else if (method === 'Debugger.paused') {
+      this.#paused.set(executor, message);
+      this.#showNext();
+    } else if (method === 'Debugger.resumed') this.#resumed(executor);
+    else if (method === 'Runtime.executionContextCreated') {
+      if (!this.#hasContext) this.#client?.(message);
+      this.#hasContext = true;
+    } else if (!isHidden.test(method)) {
+      if (method === 'Debugger.scriptParsed') executor.scripts.set(params['scriptId'], params['url']);
+      this.#client?.(message);
+    }
+  }
+
+  #resumed(executor: Executor): void {
+    this.#paused.delete(executor);
+    if (this.#shown === executor) {
+      this.#shown = undefined;
+      this.#client?.({ method: 'Debugger.resumed', params: {} });
+    }
+    this.#showNext();
+  }
+
+  #showNext(): void {
+    const [next] = this.#step === undefined ? this.#paused.keys() : [this.#step.of];
+    const event = next && this.#paused.get(next);
+    if (this.#shown !== undefined || event === undefined) return;
+    this.#endStep();
+    this.#shown = next;
+    this.#client?.(event);
+  }
+
+  #endStep(): void {
+    this.#step?.timer.cancel();
+    this.#step = undefined;
+  }
+
+  #gone(executor: Executor): void {
+    this.#executors.delete(executor.number);
+    for (const answer of executor.asked.values()) answer(ended);
+    this.#resumed(executor);
+  }
+}
+
+/** A copy with other ids. Plain values of the program stay as they are. */
+function withIds(value: unknown, change: (id: string) => string): unknown {
+  if (Array.isArray(value)) return value.map((item) => withIds(item, change));
+  if (typeof value !== 'object' || value === null) return value;
+  const changed = ([name, part]: [string, unknown]): unknown => {
+    if (typeof part === 'string') return idField.test(name) ? change(part) : part;
+    return name === 'value' && 'type' in value && !('name' in value) ? part : withIds(part, change);
+  };
+  return Object.fromEntries(Object.entries(value).map((entry) => [entry[0], changed(entry)]));
+}
