@@ -1,3 +1,4 @@
+import { checkpoint } from '@muster/engine/jobs';
 import { expectTypeOf } from 'vitest';
 import type { Cluster } from './index.ts';
 import type { JobContext } from './jobs.ts';
@@ -20,6 +21,10 @@ const jobs = {
   partly: async (_: undefined, ctx: JobContext<unknown, { progress: number }>) => ctx.part,
   plain: async (_: undefined, ctx: JobContext) => ctx.part,
 };
+// Programs name the type of any job or checkpoint like this.
+export const anyJob: ReturnType<typeof job> = job({ run: async (n: number) => n });
+export const anyStep: ReturnType<typeof checkpoint> = checkpoint(async (n: number) => n);
+
 declare const cluster: Cluster<typeof jobs>;
 
 void cluster.jobs.bare.all(undefined, { parts: ['a'], onProgress: ({ done }) => expectTypeOf(done).toBeNumber() });

@@ -62,8 +62,17 @@ export function describerOf(name: string): string {
  */
 export function checkpoint<Args, Result = unknown>(
   work: (args: Args, ctx: CheckpointContext) => Result,
+  settings?: CheckpointSettings,
+): CheckpointJob<Args, Result>;
+// `ReturnType<typeof checkpoint>` takes the last of these, and every checkpoint must fit that type.
+export function checkpoint(
+  work: (args: never, ctx: CheckpointContext) => unknown,
+  settings?: CheckpointSettings,
+): CheckpointJob;
+export function checkpoint(
+  work: (args: never, ctx: CheckpointContext) => unknown,
   { lane, limits, check, version }: CheckpointSettings = {},
-): CheckpointJob<Args, Result> {
+): CheckpointJob {
   const source = work.toString();
   const file = callerFile(checkpoint);
   rememberSource(file, source);
@@ -107,14 +116,14 @@ export function checkpoint<Args, Result = unknown>(
     ...(lane !== undefined && { lane }),
     ...(limits !== undefined && { limits }),
     run: (given, ctx) =>
-      'document' in ctx ? (work(given as Args, ctx as unknown as CheckpointContext) as never) : unplaced(given, ctx),
+      'document' in ctx ? (work(given as never, ctx as unknown as CheckpointContext) as never) : unplaced(given, ctx),
     ...{
       [Symbol.for('muster.job.place')]: (place: Place) => {
         const run = runAt(place);
         return { run, about: { name: describerOf(place.name), run } };
       },
     },
-  }) as CheckpointJob<Args, Result>;
+  }) as unknown as CheckpointJob;
 }
 
 const codes: WeakMap<object, Promise<Code>> = new WeakMap();

@@ -169,6 +169,11 @@ export interface Actor<State = unknown, Handlers = unknown, Schemas = unknown, E
  */
 export function actor<State, Handlers, Schemas = object, Event = never, Snapshot = never>(
   options: ActorOptions<State, Handlers, Schemas, Event, Snapshot>,
-): Actor<State, Handlers, Schemas, Event, Snapshot> {
+): Actor<State, Handlers, Schemas, Event, Snapshot>;
+// `ReturnType<typeof actor>` takes the last of these, and every actor must fit that type.
+export function actor<State, Handlers, Schemas = object, Event = never>(
+  options: ActorOptions<State, Handlers, Schemas, Event>,
+): Actor<State, Handlers, Schemas>;
+export function actor(options: ActorOptions<unknown, unknown, unknown>): Actor {
   return Object.freeze({ [actorMark]: true as const, options });
 }

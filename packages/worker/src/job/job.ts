@@ -104,9 +104,11 @@ export function job<Args, Result, Context extends JobContext = JobContext>(
 export function job<Args, Result, Context extends JobContext = JobContext>(
   options: JobOfValues<Args, Result, Context>,
 ): Job<OrRefs<Args>, Result, Args, Context>;
+// `ReturnType<typeof job>` takes the last of these, and every job must fit that type.
+export function job<Args, Result>(options: JobOfValues<Args, Result>): Job<OrRefs<Args>, Result>;
 export function job<Args, Result>(
   options: CheckedJobOptions<unknown, Args, Result> | JobOptions<Args, Result> | JobOfValues<Args, Result>,
-): Job<unknown, Result, Args> {
+): Job<unknown, Result> {
   const { args, isolation, lane, limits, idempotent, resumable, ranged, stream, run, ...rest } = options;
   // Unknown options stay in the object. The node that loads the module rejects them, and can name the job.
   return Object.freeze({
