@@ -35,7 +35,9 @@ export class Figures {
   }
 
   #started(id: string, at: number): void {
-    this.#waited.observe(Math.max(0, at - (this.#table.open.get(id)?.runAt ?? at)));
+    const { runAt = at, life } = this.#table.open.get(id) ?? {};
+    // A job that has crashed keeps its place, but has not waited while it ran.
+    this.#waited.observe(Math.max(0, at - Math.max(runAt, life?.attempts.at(-2)?.endedAt ?? 0)));
   }
 
   #end(outcome: string, hasFailed: boolean): void {

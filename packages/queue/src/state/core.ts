@@ -2,8 +2,8 @@ import { backoffDelay, type Entropy } from '@muster/base';
 import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { AddAnswer, AddMessage, AttemptError, Ended, NewJob, Outcome, Refusal } from '../protocol.ts';
 import type { Fact, Finished } from './facts.ts';
-import { bytesOf, lifeOf, type Job } from './job.ts';
-import { isTimed, Lineup } from './lineup.ts';
+import { bytesOf, isDelayed, isTimed, lifeOf, type Job } from './job.ts';
+import { Lineup } from './lineup.ts';
 import { dueOf } from './schedules.ts';
 import type { Keeping, Schedule, Settings } from './settings.ts';
 import type { Shelf, Table } from './table.ts';
@@ -67,12 +67,12 @@ export class Core {
   #lineUpAll(now: number): void {
     const { table, lineup } = this;
     for (const job of table.open.values())
-      if (job.life?.run === undefined && isTimed(job)) this.#lineUp(job, -Infinity);
+      if (job.life?.run === undefined && isTimed(job) && this.#isFirstOfName(job)) lineup.add(job, -Infinity);
     for (const job of table.open.values())
       if (job.life?.run !== undefined) lineup.started(job, now);
-      else if (!isTimed(job)) {
-        lineup.advance(Math.min(job.addedAt, now));
-        this.#lineUp(job, now);
+      else if (!isTimed(job) && this.#isFirstOfName(job)) {
+        lineup.advance(Math.min(job.addedAt, now), job.serial);
+        lineup.add(job, now);
       }
     lineup.advance(now);
   }
@@ -147,9 +147,14 @@ export class Core {
   }
 
   /** A job waits outside the lineup while an earlier one of its unique name is open. */
+  #isFirstOfName(job: Job): boolean {
+    return job.unique === undefined || this.table.uniques.get(job.unique)?.[0] === job;
+  }
+
   #lineUp(job: Job, now: number, keepsPlace = false): void {
-    if (job.unique === undefined || this.table.uniques.get(job.unique)?.[0] === job)
-      this.lineup.add(job, now, keepsPlace);
+    // It must not pass those that have come due while the timer for them is late.
+    this.lineup.advance(now);
+    if (this.#isFirstOfName(job)) this.lineup.add(job, now, keepsPlace);
   }
 
   /** Starts jobs, one for each runner in turn. The runners must have a lease. */
@@ -213,7 +218,7 @@ export class Core {
     ];
     this.record(['end', id, now, outcome.is, next, result, error]);
     // Before the key is let go, which would forget its turn.
-    if (typeof next === 'number') this.#lineUp(job, now, outcome.is !== 'failed' && outcome.is !== 'later');
+    if (typeof next === 'number') this.#lineUp(job, now, true);
     else this.#lineUpSuccessor(job, now);
     this.lineup.ended(job, now);
     this.onChange(id);
@@ -227,12 +232,13 @@ export class Core {
     // Later jobs of its key must not pass one that was refused. Its runner rests, so it does not come back at once.
     // One that was only given back has no time to wait, and keeps its place without a key too.
     const keepsPlace = outcome.is === 'refused' && (job.key !== undefined || outcome.ms === 0);
-    if (keepsPlace || outcome.is === 'interrupted') return Math.min(job.runAt, now);
+    const place = isDelayed(job, now) ? now : job.runAt;
+    if (keepsPlace || outcome.is === 'interrupted') return place;
     if (outcome.is === 'later' || outcome.is === 'refused') return now + outcome.ms;
     const [{ retrying }, { settings }] = [job, this];
     const { first, max = Math.max(first, hourMs) } = retrying?.backoff ?? settings.backoff;
     // A crash says nothing about what the job was waiting for.
-    if (outcome.is === 'crashed') return crashes + 1 >= (retrying?.crashes ?? settings.crashes) ? 'failed' : now;
+    if (outcome.is === 'crashed') return crashes + 1 >= (retrying?.crashes ?? settings.crashes) ? 'failed' : place;
     if (outcome.isFinal === true || failures + 1 >= (retrying?.attempts ?? settings.attempts)) return 'failed';
     return now + Math.ceil(backoffDelay({ first, max }, failures, this.#entropy));
   }
@@ -240,7 +246,7 @@ export class Core {
   /** The first job of its unique name has finished. */
   #lineUpSuccessor({ unique }: Job, now: number): void {
     const next = unique === undefined ? undefined : this.table.uniques.get(unique)?.[0];
-    if (next !== undefined) this.lineup.add(next, now, true);
+    if (next !== undefined) this.#lineUp(next, now, true);
   }
 
   /** A running job stays so until its runner says that it is dead. */
@@ -248,7 +254,7 @@ export class Core {
     const job = this.table.open.get(id);
     if (job === undefined || job.life?.run?.isCancelled === true) return;
     if (job.life?.run !== undefined) return this.record(['cancel', id]);
-    const isFirst = job.unique !== undefined && this.table.uniques.get(job.unique)?.[0] === job;
+    const isFirst = this.#isFirstOfName(job);
     this.lineup.remove(job);
     this.record(['finish', id, now, 'cancelled', undefined]);
     if (isFirst) this.#lineUpSuccessor(job, now);

@@ -14,7 +14,7 @@ import type {
 } from '../protocol.ts';
 import { Core } from './core.ts';
 import type { Fact } from './facts.ts';
-import type { Job } from './job.ts';
+import { isDelayed, type Job } from './job.ts';
 import { Runners, type Asking, type Now } from './runners.ts';
 import type { Settings } from './settings.ts';
 import type { Table } from './table.ts';
@@ -173,7 +173,7 @@ export class Desk {
     let { delayed } = lineup;
     // Those behind another of their unique name are not in the lineup.
     for (const jobs of table.uniques.values())
-      if (jobs.length > 1) delayed += jobs.slice(1).filter(({ runAt }) => runAt > now.wall).length;
+      if (jobs.length > 1) delayed += jobs.slice(1).filter((job) => isDelayed(job, now.wall)).length;
     return {
       waiting: open.size - running - delayed,
       delayed,

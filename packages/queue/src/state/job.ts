@@ -29,8 +29,6 @@ export interface Life {
   failures: number;
   crashes: number;
   run: Run | undefined;
-  /** It was given its attempts again, and none has ended since. */
-  isRetried: boolean;
   finished: Finished | undefined;
   endedAt: number | undefined;
   /** Why it has finished without an attempt. */
@@ -44,6 +42,7 @@ export interface Job {
   readonly key: string | undefined;
   readonly priority: number;
   readonly addedAt: number;
+  /** When it came due, or will. That is its place in the order, so an attempt that ends through no fault of its own leaves it. */
   runAt: number;
   readonly args: Kept;
   readonly retrying: Retrying | undefined;
@@ -59,13 +58,16 @@ export interface Job {
 
 export const bytesOf = ({ args, life }: Job): number => args.length + (life?.result?.length ?? 0);
 
+/** Whether a time gives it its place: that of a delay or a retry. Other jobs stay due, and keep their order, even if the clock is set back. */
+export const isTimed = ({ runAt, addedAt }: Job): boolean => runAt !== addedAt;
+export const isDelayed = (job: Job, now: number): boolean => job.runAt > now && isTimed(job);
+
 export function lifeOf(job: Job): Life {
   return (job.life ??= {
     attempts: [],
     failures: 0,
     crashes: 0,
     run: undefined,
-    isRetried: false,
     finished: undefined,
     endedAt: undefined,
     error: undefined,

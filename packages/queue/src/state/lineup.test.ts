@@ -50,6 +50,30 @@ describe('The lineup', () => {
     expect(await runner.workOff()).toEqual(order);
   });
 
+  it('lets no job that waited for its unique name pass one that was due before, although the timer is late', async () => {
+    const bench = new Bench();
+    const [runner, unique] = [bench.runner(), { name: 'sync', second: 'after' } as const];
+    await bench.add('a', 'first', { unique });
+    const [first] = await runner.take();
+    await bench.add('a', 1, { delay: 10 });
+    await bench.add('a', 2, { delay: 20, unique });
+    // No timer fires any more.
+    bench.stop();
+    await bench.clock.pass(30);
+    await runner.end(first!, done());
+    expect(await runner.workOff()).toEqual([1, 2]);
+  });
+
+  it('shows a watcher the crash of a job, although that is back in its place', async () => {
+    const bench = new Bench();
+    const [runner, id] = [bench.runner(), await bench.add('a', 1)];
+    const before = await bench.desk.watch({ id, ms: 0 });
+    await runner.end((await runner.take())[0]!, crashed);
+    const after = await bench.desk.watch({ id, ms: 0 });
+    expect(after).toMatchObject({ state: 'waiting', runAt: before?.runAt });
+    expect(after?.version).not.toBe(before?.version);
+  });
+
   it('has no place after a restart for a retried job that runs', async () => {
     const bench = new Bench();
     const id = await bench.add('a', 1);

@@ -1,5 +1,5 @@
 import { Heap } from '@muster/base';
-import type { Job } from './job.ts';
+import { isDelayed, isTimed, type Job } from './job.ts';
 import type { Starts } from './starts.ts';
 
 /** The jobs of one key that are due or running. Jobs without a key share one, which has no limits. */
@@ -31,20 +31,9 @@ function isBefore(a: Line, b: Line): boolean {
   return a.turn === b.turn ? cameDueFirst(a.first, b.first) : a.turn < b.turn;
 }
 
-/** Whether a time gives it its place: that of a delay or a retry. Other jobs keep their order even if the clock is set back. */
-export function isTimed({ life, runAt, addedAt }: Job): boolean {
-  if (life === undefined || life.attempts.length === 0) return runAt > addedAt;
-  const outcome = life.attempts.at(-1)?.outcome;
-  return life.isRetried || outcome === 'failed' || outcome === 'later';
-}
-
 function cameDueFirst(a: Job, b: Job): boolean {
-  const gap = isTimed(a) || isTimed(b) ? dueAtOf(a) - dueAtOf(b) : 0;
+  const gap = isTimed(a) || isTimed(b) ? a.runAt - b.runAt : 0;
   return gap === 0 ? a.serial < b.serial : gap < 0;
-}
-
-function dueAtOf(job: Job): number {
-  return isTimed(job) ? job.runAt : job.addedAt;
 }
 
 /**
@@ -94,9 +83,9 @@ export class Lineup {
     return oldest;
   }
 
-  /** `keepsPlace`: it came due earlier, and was out of the line through no fault of its own. */
+  /** `keepsPlace`: it has run or waited outside, and goes to where it came due, not to the back. */
   add(job: Job, now: number, keepsPlace = false): void {
-    if (job.runAt > now) return this.#delayed.push(job);
+    if (isDelayed(job, now)) return this.#delayed.push(job);
     const key = this.#keyOf(job, now);
     const line = lineOf(key, job);
     if (line === undefined) {
@@ -122,8 +111,10 @@ export class Lineup {
     this.#forgetIfIdle(key);
   }
 
-  advance(now: number): void {
+  /** `serial`: of the jobs that come due exactly now, only those before it. */
+  advance(now: number, serial = Infinity): void {
     for (let job = this.#delayed.first; job !== undefined && job.runAt <= now; job = this.#delayed.first) {
+      if (job.runAt === now && job.serial > serial) break;
       this.#undelay(job);
       this.add(job, now);
     }

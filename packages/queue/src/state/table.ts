@@ -225,7 +225,6 @@ export class Table {
     if (outcome !== 'refused') {
       const how = outcome === 'interrupted' && next === 'cancelled' ? next : outcome;
       life.attempts.push({ node, startedAt, endedAt: at, outcome: how, error });
-      life.isRetried = false;
     }
     if (outcome === 'failed') life.failures += 1;
     if (outcome === 'crashed') life.crashes += 1;
@@ -243,7 +242,6 @@ export class Table {
   #retry(job: Job, at: number): void {
     this.#takeOff(job);
     Object.assign(lifeOf(job), { failures: 0, crashes: 0, finished: undefined, endedAt: undefined, error: undefined });
-    lifeOf(job).isRetried = true;
     job.runAt = at;
     this.put(job);
   }

@@ -1,7 +1,7 @@
 // What a queue shows of its jobs. Nothing here changes anything.
 import { inlineBytes } from '../protocol.ts';
 import type { JobState, JobSummary, ListPage, PackedInfo, Question } from '../protocol.ts';
-import { isStored, type Job, type Kept } from './job.ts';
+import { isDelayed, isStored, type Job, type Kept } from './job.ts';
 import type { Table } from './table.ts';
 
 /** A small value itself. `true`: it is fetched by a message of its own. */
@@ -9,10 +9,11 @@ export function inline(value: Kept): Uint8Array | true {
   return isStored(value) || value.length > inlineBytes || Buffer.from(value, 'latin1');
 }
 
-function stateOf({ life, runAt }: Job, now: number): JobState {
+function stateOf(job: Job, now: number): JobState {
+  const { life } = job;
   if (life?.finished !== undefined) return life.finished;
   if (life?.run !== undefined) return 'running';
-  return runAt > now ? 'delayed' : 'waiting';
+  return isDelayed(job, now) ? 'delayed' : 'waiting';
 }
 
 function summaryOf(job: Job, now: number): JobSummary {
@@ -27,7 +28,8 @@ export interface Progress {
 }
 
 export function versionOf(job: Job, progress: Progress | undefined, now: number): string {
-  return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${progress?.version ?? job.life?.run?.fence}`;
+  const attempt = progress?.version ?? job.life?.run?.fence ?? job.life?.attempts.at(-1)?.endedAt;
+  return `${stateOf(job, now)} ${job.serial} ${job.runAt} ${attempt}`;
 }
 
 export function infoOf(job: Job, progress: Progress | undefined, now: number): PackedInfo {
