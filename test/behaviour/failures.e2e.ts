@@ -56,7 +56,7 @@ describe('A failure', () => {
     const before = await done();
     for await (const _ of cluster.map('odd', [1, 2, 3, 4, 5], { batch: 5, partial: true }));
     const items = (await failures('odd')).map(({ args, lines }) => [args, lines]);
-    expect(items.sort()).toEqual([
+    expect(items.toReversed()).toEqual([
       ['2', ['item 2']],
       ['4', ['item 4']],
     ]);

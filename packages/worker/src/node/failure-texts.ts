@@ -78,7 +78,7 @@ const maxLine = 500;
 const framePattern = /^ {4}at (?:.*?\()?(file:\/\/(?:\/(?=[a-z]:))?)?((?:\/|[a-z]:[/\\]).*?:\d+:\d+)/i;
 
 /** The place where a job threw, such as `/srv/app/jobs.mjs:12:9`: the first stack frame outside of Node and of packages. */
-export function thrownAt(stack: string): string | undefined {
+function thrownAt(stack: string): string | undefined {
   for (const line of stack.split('\n')) {
     const [, scheme, place] = (line.length <= maxLine && framePattern.exec(line)) || [];
     if (place !== undefined && !/[/\\]node_modules[/\\]/.test(place))
