@@ -16,7 +16,6 @@ import { pathToFileURL } from 'node:url';
 import { resolve } from 'node:path';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import { read } from '../commands/arguments.ts';
-import { importModule } from '@muster/worker';
 import type { Command, Terminal } from '../commands/command.ts';
 import { located } from '../commands/whereabouts.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
@@ -243,6 +242,7 @@ async function definitionIn(
   wanted: string | undefined,
 ): Promise<{ readonly name: string; readonly definition: RunDefinition }> {
   const { runsIn } = await import('@muster/engine');
+  const { importModule } = await import('@muster/worker');
   let module: object;
   try {
     module = await importModule(pathToFileURL(path).href);

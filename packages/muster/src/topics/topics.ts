@@ -4,7 +4,6 @@ import { many, printable, table } from '@muster/base/text';
 import type { Resent, TopicReport, Topics } from '@muster/stream/topics';
 import { pathToFileURL } from 'node:url';
 import { read, type Arguments } from '../commands/arguments.ts';
-import { importModule } from '@muster/worker';
 import type { Command, Terminal } from '../commands/command.ts';
 import { printJson } from '../commands/looking.ts';
 
@@ -96,6 +95,7 @@ async function open(args: Arguments, terminal: Terminal): Promise<Topics> {
 
 /** The default export of a module. */
 async function load(path: string): Promise<unknown> {
+  const { importModule } = await import('@muster/worker');
   try {
     return await ((await importModule(pathToFileURL(path).href)) as { readonly default?: unknown }).default;
   } catch (error) {
