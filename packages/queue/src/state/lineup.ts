@@ -112,7 +112,7 @@ export class Lineup {
   }
 
   /** `serial`: of the jobs that come due exactly now, only those before it. */
-  advance(now: number, serial = Infinity): void {
+  advance(now: number, serial: number = Infinity): void {
     for (let job = this.#delayed.first; job !== undefined && job.runAt <= now; job = this.#delayed.first) {
       if (job.runAt === now && job.serial > serial) break;
       this.#undelay(job);
