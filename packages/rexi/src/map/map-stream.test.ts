@@ -3,6 +3,7 @@ import { ClusterError, onAbort } from '@muster/base';
 import fc from 'fast-check';
 import { getEventListeners } from 'node:events';
 import { PassThrough } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { virtualClock } from '../testing/virtual-clock.ts';
 import { MapStream } from './map-stream.ts';
@@ -192,6 +193,30 @@ describe('a map that fails', () => {
   it.each([1, 3])('ends despite partial if no item can succeed, in batches of %i', async (batch) => {
     const { read, got } = mapOf(endless((n) => ({ n, ends: 'unknown_job' })).items, { partial: true, batch });
     expect([await read(), got]).toMatchObject([{ code: 'unknown_job' }, []]);
+  });
+});
+
+describe('a map whose calls fail at once', () => {
+  it('lets the event loop have turns, so that a time limit can end it', async () => {
+    const clock = virtualClock();
+    const controller = new AbortController();
+    clock.soon(() => controller.abort());
+    const results = new MapStream(
+      'double',
+      upTo(100),
+      { partial: true, signal: controller.signal },
+      {
+        clock,
+        concurrency: () => 2,
+        call: () => Promise.reject(new ClusterError('not_serializable', 'It cannot be sent.')),
+        pack: () => undefined,
+        unpack: () => undefined,
+      },
+    );
+    const end = results.toArray().catch((error: unknown) => error);
+    await setImmediate();
+    await clock.settle();
+    expect(await end).toMatchObject({ code: 'cancelled' });
   });
 });
 

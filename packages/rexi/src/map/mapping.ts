@@ -232,7 +232,8 @@ export class Mapping<Result> implements RowSource<Result> {
     }
     port.call(packed === undefined ? item : port.unpack(packed), index, signal, this.#retries.ofCall).then(
       (value) => (this.#settle(first, { value }), this.#ended()),
-      (error: ClusterError) => (this.#settle(first, { error }), this.#ended()),
+      // A call may fail without any I/O. With `partial`, a source of such items would keep timers and sockets waiting.
+      (error: ClusterError) => port.clock.soon(() => (this.#settle(first, { error }), this.#ended())),
     );
   }
 
