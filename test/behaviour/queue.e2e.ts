@@ -1,4 +1,5 @@
 import type { Cluster } from '@muster/coordinator';
+import { rebalance, ring } from '@muster/coordinator';
 import type { Queue } from '@muster/queue';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -153,5 +154,15 @@ describe('A wrong name', { timeout: 120_000 }, () => {
 
   it.each(['ehco', 'stored'])('of a job, such as "%s", is refused', async (name) => {
     await expect(work.add(name)).rejects.toMatchObject({ code: 'unknown_job' });
+  });
+});
+
+// Last, because the nodes keep the map.
+describe('A queued job in a cluster with a stored shard map', { timeout: 120_000 }, () => {
+  it('asks each shard once, and not each of its replicas', async () => {
+    const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
+    await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
+    const asked = async (): Promise<unknown> => resultOf(work, 'asksAll');
+    await until('it asks the shard', async () => String(await asked()) === String(map.shards[0]?.id), 60_000);
   });
 });

@@ -54,6 +54,11 @@ export class Errands {
     return Math.max(0, ...(this.#coordinator.incarnation?.nodes ?? []).map(({ session }) => session.bound));
   }
 
+  /** From now on, requests of jobs use the shard map that nodes have stored, if there is one. */
+  followShards(): void {
+    void this.#coordinator.follower.look();
+  }
+
   /** @throws ClusterError `closed` */
   run(spec: ErrandSpec, events: ErrandEvents): Errand {
     return new Errand(this.#coordinator.current(), spec, events);

@@ -166,6 +166,8 @@ export class NodeRunner {
     this.#isUp = this.#doubt === undefined && nodes.some(({ id, state }) => id === this.#setup.node && state === 'up');
     if (this.#isUp === wasUp) return;
     this.#downSince = clock.now();
+    // Before it asks for jobs. Without a map they would ask each node, and so count each replica.
+    if (this.#isUp) errands.followShards();
     this.#apply();
   }
 
