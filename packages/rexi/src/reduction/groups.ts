@@ -31,7 +31,7 @@ export function textOf(key: GroupKey): string {
   if (at === -1) return textOfValue(key);
   throw new ClusterError(
     'bad_options',
-    `The key of a group must be a list of values that can travel, without undefined, NaN and invalid dates, e.g. [city.country, city.region ?? null]; got ${at === undefined ? shown(key) : `${shown(key[at])} at index ${at}`}.`,
+    `The key of a group must be a list of values that can travel, without undefined, NaN, invalid dates and instances of classes, e.g. [city.country, city.region ?? null]; got ${at === undefined ? shown(key) : `${shown(key[at])} at index ${at}`}.`,
   );
 }
 
