@@ -32,7 +32,7 @@ export interface ScheduleOptions extends JobOptions {
   readonly every?: number | undefined;
   /** What happens to times at which the queue was away for more than a minute: nothing, one job for all (default), or one for each. */
   readonly missed?: 'skip' | 'once' | 'all' | undefined;
-  /** How many milliseconds `missed: 'all'` goes back. Default: 7 days. */
+  /** How many milliseconds `missed: 'all'` goes back, but at least a minute. Default: 7 days. */
   readonly window?: number | undefined;
 }
 
@@ -183,7 +183,8 @@ function timesOf(name: string, { cron, zone, every }: ScheduleOptions): Pick<Sch
     throw bad(`The schedule "${name}" needs either cron, which may have a zone, or every.`);
   const timezone = zone ?? 'UTC';
   try {
-    const pattern = new Cron(cron, { timezone });
+    // By default, a list of times like `0 2,14` counts as an interval, and daylight saving would skip or repeat it.
+    const pattern = new Cron(cron, { timezone, fixedTimeRule: 'no-wildcard' });
     // oxlint-disable-next-line no-restricted-globals -- it reads no clock
     const next = (after: number): number | undefined => pattern.nextRun(new Date(after))?.getTime();
     if (next(0) !== undefined) return { form: `${cron} ${timezone}`, next };

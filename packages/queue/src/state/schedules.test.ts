@@ -33,6 +33,18 @@ describe('Around a change of daylight saving', () => {
     expect(occurrences(berlin, '2027-10-30T00:00Z', 3)).toEqual(['10-30T00:30', '10-31T00:30', '11-01T01:30']);
   });
 
+  it.each([
+    ['0 2,14 * * *', 'Europe/Berlin', '2027-10-30T23:00Z', ['10-31T00:00', '10-31T13:00', '11-01T01:00']],
+    ['0,30 2 * * *', 'Europe/Berlin', '2027-10-30T23:00Z', ['10-31T00:00', '10-31T00:30', '11-01T01:00']],
+    ['0,30 2 * * *', 'Europe/Berlin', '2027-10-31T01:10Z', ['11-01T01:00', '11-01T01:30']],
+    ['0 1,13 * * *', 'America/New_York', '2027-11-07T04:00Z', ['11-07T05:00', '11-07T18:00']],
+    ['30 2,14 * * *', 'Europe/Berlin', '2027-03-27T23:00Z', ['03-28T01:00', '03-28T12:30', '03-29T00:30']],
+    ['0,30 2,3 * * *', 'Europe/Berlin', '2027-03-27T23:00Z', ['03-28T01:00', '03-28T01:30', '03-29T00:00']],
+    ['15 2,14 * * *', 'Australia/Lord_Howe', '2027-10-02T12:00Z', ['10-02T15:30', '10-03T03:15']],
+  ])('each of several times a day runs once: %s in %s from %s', (cron, zone, from, times) => {
+    expect(occurrences({ cron, zone }, from, times.length)).toEqual(times);
+  });
+
   it('intervals continue', () => {
     const times = ['10-31T00:00', '10-31T00:30', '10-31T01:00', '10-31T01:30', '10-31T02:00'];
     expect(occurrences({ every: hour / 2 }, '2027-10-30T23:45Z', 5)).toEqual(times);
