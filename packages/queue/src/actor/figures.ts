@@ -2,6 +2,7 @@ import { shared, type Counter, type Histogram } from '@muster/metrics';
 import type { QueueStats } from '../protocol.ts';
 import type { Desk } from '../state/desk.ts';
 import type { Fact } from '../state/facts.ts';
+import { waitsSince } from '../state/job.ts';
 import type { Table } from '../state/table.ts';
 
 /** The queues of this process, with their names. Undefined: there was none yet. */
@@ -35,9 +36,8 @@ export class Figures {
   }
 
   #started(id: string, at: number): void {
-    const { runAt = at, life } = this.#table.open.get(id) ?? {};
-    // A job that has crashed keeps its place, but has not waited while it ran.
-    this.#waited.observe(Math.max(0, at - Math.max(runAt, life?.attempts.at(-2)?.endedAt ?? 0)));
+    const job = this.#table.open.get(id);
+    this.#waited.observe(job === undefined ? 0 : Math.max(0, at - waitsSince(job)));
   }
 
   #end(outcome: string, hasFailed: boolean): void {

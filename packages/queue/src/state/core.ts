@@ -2,7 +2,7 @@ import { backoffDelay, type Entropy } from '@muster/base';
 import { inlineBytes, messageBytes } from '../protocol.ts';
 import type { AddAnswer, AddMessage, AttemptError, Ended, NewJob, Outcome, Refusal } from '../protocol.ts';
 import type { Fact, Finished } from './facts.ts';
-import { bytesOf, isDelayed, isTimed, lifeOf, type Job } from './job.ts';
+import { bytesOf, isDelayed, isTimed, isTimedByCrash, lifeOf, type Job } from './job.ts';
 import { Lineup } from './lineup.ts';
 import { dueOf } from './schedules.ts';
 import type { Keeping, Schedule, Settings } from './settings.ts';
@@ -66,8 +66,10 @@ export class Core {
   /** The table has jobs in the order of their adding. Timed ones begin as delayed, and join the others where they came due. */
   #lineUpAll(now: number): void {
     const { table, lineup } = this;
-    for (const job of table.open.values())
+    for (const job of table.open.values()) {
+      if (isTimedByCrash(job)) job.runAt = job.addedAt;
       if (job.life?.run === undefined && isTimed(job) && this.#isFirstOfName(job)) lineup.add(job, -Infinity);
+    }
     for (const job of table.open.values())
       if (job.life?.run !== undefined) lineup.started(job, now);
       else if (!isTimed(job) && this.#isFirstOfName(job)) {

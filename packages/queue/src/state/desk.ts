@@ -225,8 +225,11 @@ export class Desk {
   watch(message: WatchMessage, signal?: AbortSignal): Promise<PackedInfo | undefined> {
     const now = this.#port.now();
     if (message.ms <= 0 || this.#isOver(message, now)) return Promise.resolve(this.#infoOf(message.id, now));
+    const job = this.#core.table.open.get(message.id) as Job;
+    // No fact says that a job has come due.
+    const dueMs = message.after !== undefined && isDelayed(job, now.wall) ? job.runAt - now.wall : Infinity;
     return parked(signal, (resolve) => {
-      const watcher: Watcher = { ...message, resolve, until: now.monotonic + Math.min(message.ms, watchMs) };
+      const watcher: Watcher = { ...message, resolve, until: now.monotonic + Math.min(message.ms, watchMs, dueMs) };
       this.#watchers.set(message.id, (this.#watchers.get(message.id) ?? new Set()).add(watcher));
       return () => this.#release(watcher, this.#port.now());
     });

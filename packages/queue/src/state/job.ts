@@ -62,6 +62,17 @@ export const bytesOf = ({ args, life }: Job): number => args.length + (life?.res
 export const isTimed = ({ runAt, addedAt }: Job): boolean => runAt !== addedAt;
 export const isDelayed = (job: Job, now: number): boolean => job.runAt > now && isTimed(job);
 
+/** A job that has crashed keeps its place, but has not waited while it ran. */
+export const waitsSince = ({ runAt, life }: Job): number =>
+  Math.max(runAt, life?.attempts.findLast(({ endedAt }) => endedAt !== undefined)?.endedAt ?? 0);
+
+/** Whether `runAt` is the end of its crash. Older logs have that, although the job has kept its place. */
+export function isTimedByCrash({ runAt, life }: Job): boolean {
+  if (life === undefined || life.crashes === 0) return false;
+  const last = life.attempts.findLast(({ outcome }) => outcome !== undefined && outcome !== 'interrupted');
+  return last?.outcome === 'crashed' && last.endedAt === runAt && last.startedAt < runAt;
+}
+
 export function lifeOf(job: Job): Life {
   return (job.life ??= {
     attempts: [],

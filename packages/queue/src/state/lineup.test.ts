@@ -74,6 +74,43 @@ describe('The lineup', () => {
     expect(after?.version).not.toBe(before?.version);
   });
 
+  it.each([false, true])(
+    'keeps the place of a job whose log has the time of its crash as its next time (snapshot: %s)',
+    async (snapshots) => {
+      const bench = new Bench();
+      const id = await bench.add('a', 1);
+      await bench.runner().take();
+      await bench.add('a', 2);
+      await bench.clock.pass(100);
+      bench.desk.note(['end', id, bench.now, 'crashed', bench.now, undefined, undefined]);
+      if (snapshots) bench.snapshot();
+      bench.restart();
+      expect(await bench.runner('n2').workOff()).toEqual([1, 2]);
+    },
+  );
+
+  it('does not count the time for which a crashed job ran as waiting', async () => {
+    const bench = new Bench();
+    const runner = bench.runner();
+    await bench.add('a', 1);
+    const [first] = await runner.take();
+    await bench.clock.pass(700);
+    await bench.add('a', 2);
+    await bench.clock.pass(300);
+    await runner.end(first!, crashed);
+    expect(bench.desk.stats()).toMatchObject({ waiting: 2, oldest: 300 });
+  });
+
+  it('shows a watcher that a delayed job has come due, although it cannot start', async () => {
+    const bench = new Bench();
+    const id = await bench.add('a', 1, { delay: 1_000 });
+    const { version: after } = (await bench.desk.watch({ id, ms: 0 }))!;
+    let state: string | undefined;
+    void bench.desk.watch({ id, after, ms: 5_000 }).then((job) => (state = job?.state));
+    await bench.clock.pass(1_200);
+    expect(state).toBe('waiting');
+  });
+
   it('has no place after a restart for a retried job that runs', async () => {
     const bench = new Bench();
     const id = await bench.add('a', 1);

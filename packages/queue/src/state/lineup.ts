@@ -1,5 +1,5 @@
 import { Heap } from '@muster/base';
-import { isDelayed, isTimed, type Job } from './job.ts';
+import { isDelayed, isTimed, waitsSince, type Job } from './job.ts';
 import type { Starts } from './starts.ts';
 
 /** The jobs of one key that are due or running. Jobs without a key share one, which has no limits. */
@@ -75,11 +75,11 @@ export class Lineup {
     return [...this.#heaps.keys()];
   }
 
-  /** When the job that is due longest became so. It looks at every key. */
+  /** Since when the job that has waited longest does so. It looks at every key. */
   get oldest(): number {
     let oldest = Infinity;
     for (const { lines } of this.#keys.values())
-      for (let line = lines; line !== undefined; line = line.sibling) oldest = Math.min(oldest, line.first.runAt);
+      for (let line = lines; line !== undefined; line = line.sibling) oldest = Math.min(oldest, longestWaitSince(line));
     return oldest;
   }
 
@@ -234,6 +234,14 @@ function firstBehind({ first, last }: Line, job: Job): Job | undefined {
     front = front.behind;
   }
   return undefined;
+}
+
+/** Jobs that have run are back at the front, and one behind them may have waited for longer. */
+function longestWaitSince({ first }: Line): number {
+  let since = Infinity;
+  for (let job: Job | undefined = first; job !== undefined && job.runAt < since; job = job.behind)
+    since = Math.min(since, waitsSince(job));
+  return since;
 }
 
 function placed(line: Line, index: number): void {
