@@ -316,6 +316,26 @@ describe('Shards that move', () => {
     expect(await stage.run(read(old))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
   });
 
+  it('may be split under services that follow, also if most nodes have no shards', async () => {
+    const map = ring({ shards: 1, nodes: ['a'] });
+    const stage = await Stage.open(0, map);
+    const mover = await stage.service(map);
+    await stage.run(stage.moveTo(mover, ['a']));
+    // Each is at another point of its round through the nodes.
+    const followers: Service[] = [];
+    while (followers.length < names.length) {
+      const follower = await stage.service(map);
+      followers.push(follower);
+      await stage.run(follower.cluster.followShards());
+      await stage.clock.pass(1_000);
+    }
+    const split = splitShard(map, map.shards[0]?.id ?? '');
+    for (const { id } of split.shards) stage.disks.get('a')?.set(id, rowsOf(id));
+    await stage.run(mover.cluster.moveShards(rebalance(split, ['a']), jobs));
+    const rows = split.shards.flatMap(({ id }) => rowsOf(id));
+    expect(await stage.run(Promise.all(followers.map(read)))).toEqual(followers.map(() => rows));
+  });
+
   it('stay where they are if a node of the plan is of an earlier release', async () => {
     const stage = await Stage.open();
     await stage.kill('a');

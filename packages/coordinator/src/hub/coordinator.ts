@@ -81,6 +81,7 @@ export class Coordinator {
   /** The nodes with which the next incarnation begins. */
   #list: NodeList;
   #closing: Promise<void> | undefined;
+  readonly #closer: AbortController = new AbortController();
 
   constructor(options: ConnectOptions, seams: Seams, owner: CoordinatorOwner) {
     const { clock } = seams;
@@ -117,6 +118,7 @@ export class Coordinator {
       codec: this.codec,
       incarnation: () => (this.#closing === undefined ? this.incarnation : undefined),
       ask: (...request) => this.nodeRequests.ask(...request),
+      used: () => this.placement.map,
       adopt: (map) => (this.placement = this.placementOf(map)),
     });
     this.placement = this.placementOf(shardMap(options.shards));
@@ -176,7 +178,13 @@ export class Coordinator {
         await this.#seams.closed?.();
       }
     });
+    this.#closer.abort();
     return this.#closing;
+  }
+
+  /** Aborted when `close` is called. */
+  get closed(): AbortSignal {
+    return this.#closer.signal;
   }
 
   #begin(): Incarnation {

@@ -14,6 +14,8 @@ export interface MapFollowerOptions {
   /** Undefined: there is none now. */
   readonly incarnation: () => Incarnation | undefined;
   readonly ask: (node: ClusterNode, name: string, value: unknown) => Promise<unknown>;
+  /** The map that the service uses now, stored or not. */
+  readonly used: () => ShardMap;
   /** The service goes over to this map. */
   readonly adopt: (map: ShardMap) => void;
 }
@@ -24,7 +26,7 @@ export interface MapAnswer {
   readonly map: StoredMap | undefined;
 }
 
-/** Milliseconds between two questions for a newer map. Each goes to one node. */
+/** Milliseconds between two looks for a newer map. Each asks one node of the present map, and one of the others. */
 export const followInterval = 1_000;
 const maxUnpacked = 2 ** 24;
 
@@ -131,8 +133,14 @@ export class MapFollower implements MapSource {
   #poll(): void {
     this.#timer = this.#options.clock.after(followInterval, () => {
       const nodes = this.#options.incarnation()?.nodes.filter(keepsMaps) ?? [];
-      const node = nodes[(this.#turn += 1) % nodes.length];
-      if (node !== undefined) this.#ask(node).catch(() => undefined); // The next node is asked soon.
+      // Only the nodes of a move store its map, and they may be few among many.
+      const named = new Set(this.#options.used().shards.flatMap((shard) => shard.nodes));
+      this.#turn += 1;
+      for (const isNamed of [true, false]) {
+        const some = nodes.filter(({ name }) => named.has(name) === isNamed);
+        const node = some[this.#turn % some.length];
+        if (node !== undefined) this.#ask(node).catch(() => undefined); // The next node is asked soon.
+      }
       this.#poll();
     });
   }
