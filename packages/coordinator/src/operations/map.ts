@@ -52,6 +52,7 @@ export function mapItems(
     },
     pack: (item) => repeatable(() => coordinator.codec.pack(item, 'args')),
     unpack: (item) => coordinator.codec.unpack(item),
+    closed: coordinator.closed,
     hold: () => coordinator.hold(),
     release: coordinator.unread.release,
   };

@@ -220,6 +220,33 @@ describe('a map whose calls fail at once', () => {
   });
 });
 
+describe('a map that waits for its source', () => {
+  it('ends with closed when the cluster handle is closed, and closes the source', async () => {
+    const closer = new AbortController();
+    const source = new PassThrough({ objectMode: true });
+    const results = new MapStream(
+      'double',
+      source,
+      {},
+      {
+        clock: virtualClock(),
+        closed: closer.signal,
+        concurrency: () => 2,
+        call: async (item) => item,
+        pack: () => undefined,
+        unpack: () => undefined,
+      },
+    );
+    source.write(1);
+    expect(await results.next()).toMatchObject({ value: 1 });
+    const next = results.next();
+    closer.abort();
+    expect(source.destroyed).toBe(true);
+    await expect(next).rejects.toMatchObject({ code: 'closed' });
+    expect(getEventListeners(closer.signal, 'abort')).toEqual([]);
+  });
+});
+
 describe('a batch', () => {
   it('does not wait for a slow source for longer than batchWait', async () => {
     const source = new PassThrough({ objectMode: true });

@@ -36,6 +36,8 @@ export interface MapPort {
   /** Undefined: this item must travel alone, and only once. */
   pack(item: unknown): Uint8Array | undefined;
   unpack(packed: Uint8Array): unknown;
+  /** Aborted when no call can be made any more. */
+  readonly closed?: AbortSignal;
   /** Keeps the process alive until the returned function is called. */
   hold?(): () => void;
   /** Nobody will read these results. */
@@ -139,6 +141,12 @@ export class Mapping<Result> implements RowSource<Result> {
 
   #begin(): void {
     this.#state = 'taking';
+    const { closed } = this.#port;
+    if (closed !== undefined)
+      onAbort(
+        this.#stop.signal,
+        onAbort(closed, () => this.#advance()),
+      );
     const { signal } = this.#options;
     if (signal === undefined) return;
     const cancel = (): void => {
@@ -171,6 +179,9 @@ export class Mapping<Result> implements RowSource<Result> {
     if (this.#open.length > 0)
       this.#stopWaiting ??= this.#after(this.#options.batchWait ?? 10, () => this.#closeBatch());
     if (this.#state === 'draining' && line.isComplete) this.#finish(this.#failure);
+    // No call would tell a map that only waits for its source.
+    if (this.#isAsking && this.#state === 'taking' && this.#running === 0 && this.#port.closed?.aborted === true)
+      this.#finish({ error: new ClusterError('closed', 'The cluster handle was closed.', { job: this.job }) });
     if (line.hasReady) this.#wakeReader();
   }
 
