@@ -285,3 +285,17 @@ describe('A selection of groups', () => {
     expect(() => selected(groups(), { where: [[0, '>', '1970-01-01']] })).toThrow(/where cannot compare/);
   });
 });
+
+it.each([
+  ['ASC', 1],
+  ['ascending', 1],
+  ['DESC', 2],
+])('top takes the direction %s as it is meant', (direction, row) => {
+  expect(over([[1, 2]], top(1, same<number>, direction as never))).toEqual([row]);
+});
+
+it('frequent counts values that are too large for one row together', () => {
+  const texts = Array.from({ length: 18 }, (_, n) => String(n).padEnd(1e6));
+  const [first, second] = over([[...texts, texts[17] as string]], frequent(2, same<string>));
+  expect([first?.value.trim(), first?.count, first?.atMost, second?.count]).toEqual(['17', 2, 2, 1]);
+});

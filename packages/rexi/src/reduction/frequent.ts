@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { plainCopy } from './keep.ts';
 import { compareStrictly, textOfValue } from './order.ts';
+import { portionsOf } from './top.ts';
 
 /** A value, and how many rows have it: at least `count`, and at most `atMost`. */
 export interface Frequent<Value> {
@@ -45,6 +46,13 @@ export function tallyOfBoth(a: Tally, b: Tally): Tally {
   for (const [text, counter] of b.counters) add(a, text, counter);
   a.lost += b.lost;
   return withRoom(a);
+}
+
+/** Divides a tally into one or more that weigh at most `room` each, and that `tallyOfBoth` combines again. */
+export function piecesOfTally(tally: Tally, room: number): Tally[] {
+  const portions = portionsOf([...tally.counters], room);
+  if (portions.length <= 1) return [tally];
+  return portions.map((some, at) => ({ max: tally.max, counters: new Map(some), lost: at === 0 ? tally.lost : 0 }));
 }
 
 function add({ counters }: Tally, text: string, { value, count, weight }: Counter): void {

@@ -1,4 +1,6 @@
 import { ClusterError, shown } from '@muster/base';
+import type { Tally } from './frequent.ts';
+import { piecesOfTally } from './frequent.ts';
 import { plainCopy } from './keep.ts';
 import type { Measure, Partial } from './measures.ts';
 import type { KeyPart } from './order.ts';
@@ -92,16 +94,18 @@ export class GroupTable<Row, Key extends GroupKey, Results> {
   take(): GroupPart<Key, Results>[] {
     const groups = [...this.#groups.values()];
     this.#groups.clear();
-    const tops = this.#measures.flatMap(([, { is }], at) => (is === 'top' ? [at] : []));
+    const large = this.#measures.flatMap(([, { is }], at) => (is === 'top' || is === 'frequent' ? [{ is, at }] : []));
+    const room = rowWeight / large.length;
     const parts: GroupPart<Key, Results>[] = [];
     for (const { key, states } of groups) {
-      if (tops.length === 0) {
+      if (large.length === 0) {
         parts.push(this.#partOf(key, states));
         continue;
       }
-      // The rows of `top` may be too large together. The caller combines any number of parts of a group.
-      const further = tops.flatMap((at) => {
-        const [first, ...others] = piecesOf(settled(states[at] as Best), rowWeight / tops.length);
+      // The rows of `top` and the values of `frequent` may be too large together. The caller combines any number of parts of a group.
+      const further = large.flatMap(({ is, at }) => {
+        const [first, ...others] =
+          is === 'top' ? piecesOf(settled(states[at] as Best), room) : piecesOfTally(states[at] as Tally, room);
         states[at] = first;
         return others.map((piece) => Object.assign(this.#begin(), { [at]: piece }));
       });

@@ -92,6 +92,8 @@ describe('A measure', () => {
       /min needs values that can travel/,
     ],
     ['the maximum of invalid dates', () => max(() => new Date(Number.NaN)).add(undefined, 1), /max needs/],
+    ['a top in an unknown direction', () => top(1, () => 1, 'least' as never), /'asc' or 'desc'; got "least"/],
+    ['a top with an unknown option', () => top(1, () => 1, { order: 'asc' } as never), /compare; got "order"/],
     ['the top 0', () => top(0, () => 1), /rows from 1 to 10,000; got 0/],
   ])('refuses %s', (_what, measured, message) => {
     expect(measured).toThrow(expect.objectContaining({ code: 'bad_options', message: expect.stringMatching(message) }));

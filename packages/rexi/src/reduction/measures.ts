@@ -323,7 +323,7 @@ export function top<Row>(
   if (!isInteger(rows, 1, 10_000))
     throw new ClusterError('bad_options', `top() needs a number of rows from 1 to 10,000; got ${String(rows)}.`);
   const options = typeof order === 'object' && order !== null ? order : { direction: order };
-  const { direction = 'desc' } = options;
+  const direction = directionOf(options);
   const isNumber = comparesNumbers(options, 'top');
   const fresh = (): Best => ({ max: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
   return changing('top', fresh, (state, row: Row) =>
@@ -349,6 +349,15 @@ function first<Value extends Ordered>(
   if (a === undefined || a === null) return plainCopy(b ?? undefined);
   if (b === undefined || b === null) return a;
   return way * (compare(a, b) || compareTies(a, b)) <= 0 ? a : plainCopy(b);
+}
+
+/** Plain JavaScript may say 'DESC' or 'ascending'. What is not understood must not return the other end of the order. */
+function directionOf(options: { readonly direction?: unknown }): 'asc' | 'desc' {
+  const other = Object.keys(options).find((name) => name !== 'direction' && name !== 'compare');
+  if (other !== undefined) throw badOptions(`top() takes the options direction and compare; got ${shown(other)}.`);
+  const direction = options.direction ?? 'desc';
+  if (typeof direction === 'string' && /^(?:asc|desc)/i.test(direction)) return /^a/i.test(direction) ? 'asc' : 'desc';
+  throw badOptions(`top() needs the direction 'asc' or 'desc'; got ${shown(direction)}.`);
 }
 
 function comparesNumbers(options: object, measure: string): boolean {

@@ -59,14 +59,20 @@ const itemWeight = 128;
 
 /** Divides a state into one or more that weigh at most `room` each, and that `bestOf` combines again. */
 export function piecesOf(state: Best, room: number): Best[] {
-  const pieces: Best[] = [];
+  const portions = portionsOf(state.entries, room);
+  return portions.length > 1 ? portions.map((entries) => ({ ...state, entries })) : [state];
+}
+
+/** Divides a list into some that weigh at most `room` each. */
+export function portionsOf<Item>(items: readonly Item[], room: number): Item[][] {
+  const portions: Item[][] = [];
   const above = new Set<object>();
-  for (let at = 0; at < state.entries.length;) {
-    const count = fitting(state.entries, room, (entry) => weightOf(entry, above), at);
-    pieces.push({ ...state, entries: state.entries.slice(at, at + count) });
+  for (let at = 0; at < items.length;) {
+    const count = fitting(items, room, (item) => weightOf(item, above), at);
+    portions.push(items.slice(at, at + count));
     at += count;
   }
-  return pieces.length > 1 ? pieces : [state];
+  return portions;
 }
 
 /** More than the bytes that a value needs. `above`: its containers, since a cycle is only refused when it is sent. */
