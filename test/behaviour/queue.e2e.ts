@@ -1,10 +1,13 @@
 import type { Cluster } from '@muster/coordinator';
 import { rebalance, ring } from '@muster/coordinator';
 import type { Queue } from '@muster/queue';
+import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
+import { root } from '../harness/pages.ts';
 import { moduleWith, peerArgs } from '../harness/queues.ts';
 import { until } from '../harness/wait.ts';
 
@@ -16,6 +19,7 @@ const queues = {
   work: { backoff, lease: 120_000, schedules: { tick: { job: 'note', args: { file: ticks }, every: 1_000 } } },
   stored: { backoff, lease, store: { kind: 'file', directory: values } },
 };
+let addresses: string[];
 let cluster: Cluster;
 let work: Queue<unknown>;
 let stored: Queue<unknown>;
@@ -36,7 +40,8 @@ beforeAll(async () => {
     lab.node('a', { jobs: moduleWith(lab, queues), args: a }),
     lab.node('b', { jobs: newer, args: b }),
   ]);
-  cluster = await lab.cluster(nodes.map(({ address }) => address));
+  addresses = nodes.map(({ address }) => address);
+  cluster = await lab.cluster(addresses);
   [work, stored] = [cluster.queue('work'), cluster.queue('stored')];
   await until('both nodes work the queue off', async () => (await work.stats()).nodes.length === 2, 90_000);
 }, 180_000);
@@ -159,10 +164,15 @@ describe('A wrong name', { timeout: 120_000 }, () => {
 
 // Last, because the nodes keep the map.
 describe('A queued job in a cluster with a stored shard map', { timeout: 120_000 }, () => {
-  it('asks each shard once, and not each of its replicas', async () => {
+  it('asks each shard once, and not each of its replicas, as does one of muster call', async () => {
     const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
     await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
     const asked = async (): Promise<unknown> => resultOf(work, 'asksAll');
     await until('it asks the shard', async () => String(await asked()) === String(map.shards[0]?.id), 60_000);
+    // Nor has a job of `muster call` a service that could give it a map.
+    const muster = join(root, 'packages/muster/dist/bin/muster.js');
+    const words = [muster, 'call', 'asksAll', '--nodes', addresses.join(), '--secret', lab.secretFile];
+    const { stdout } = await promisify(execFile)(process.execPath, words, { env: lab.env });
+    expect(JSON.parse(stdout)).toEqual([map.shards[0]?.id]);
   });
 });

@@ -33,6 +33,7 @@ ${secretHelp}
     const given = json === undefined ? undefined : jsonArguments(json);
     const options = optionsOf(args, terminal);
     await using cluster = await clusterOf(args, { reminders: false });
+    await followStoredMap(cluster);
     try {
       for await (const value of resultsOf(cluster, job, given, options))
         if (value !== undefined) terminal.out(`${jsonLine(value)}\n`);
@@ -45,6 +46,15 @@ ${secretHelp}
     }
   },
 };
+
+/** Without a map, requests of the job would ask each node, and so count each replica. Most clusters have stored none, and old nodes cannot. */
+async function followStoredMap(cluster: Cluster): Promise<void> {
+  try {
+    await cluster.followShards();
+  } catch (error) {
+    if (!(error instanceof ClusterError && ['bad_options', 'version_mismatch'].includes(error.code))) throw error;
+  }
+}
 
 type Options = Pick<StreamOptions, 'signal' | 'timeout' | 'onLog' | 'onProgress'> & { readonly node?: string };
 
