@@ -1,5 +1,5 @@
 import type { MoveOptions, MovePlan, ShardMap } from '@muster/coordinator';
-import { Cluster, rebalance, ring, splitShard } from '@muster/coordinator';
+import { Cluster, Errands, rebalance, ring, splitShard } from '@muster/coordinator';
 import { SimulatedGuardians } from '@muster/coordinator/testing';
 import type { Holdings, Link, Transport } from '@muster/rexi';
 import { ClusterError, firstBuild, memoryNetwork, ownBuild } from '@muster/rexi';
@@ -146,6 +146,8 @@ class Stage {
         await wait();
         return disk.get(shard?.id)?.length ?? 0;
       },
+      parts: async (options: object, { cluster }: JobContext) =>
+        (await (cluster as unknown as Cluster).all('count', undefined, options)).map(({ shard }) => shard),
       append: ({ rows }: { rows: string[] }, { shard }: JobContext) =>
         write(() => disk.set(shard?.id, [...(disk.get(shard?.id) ?? []), ...rows])),
       drop: (_: unknown, { shard }: JobContext) => write(() => disk.delete(shard?.id)),
@@ -335,6 +337,18 @@ describe('Shards that move', () => {
     const rows = split.shards.flatMap(({ id }) => rowsOf(id));
     expect(await stage.run(Promise.all(followers.map(read)))).toEqual(followers.map(() => rows));
   });
+
+  it.each([{}, { over: 'shards' }])(
+    'are asked by a queued job as soon as the first map is stored: %j',
+    async (options) => {
+      const stage = await Stage.open();
+      const [mover, { cluster: runner }] = [await stage.service(first), await stage.service()];
+      new Errands(runner).followShards();
+      expect(await stage.run(runner.call('parts', {}))).toEqual(names);
+      await stage.run(stage.moveTo(mover, ['a', 'b']));
+      expect(await stage.run(runner.call('parts', options))).toEqual(first.shards.map(({ id }) => id));
+    },
+  );
 
   it('stay where they are if a node of the plan is of an earlier release', async () => {
     const stage = await Stage.open();

@@ -45,10 +45,20 @@ export class ChildRequest {
     this.#codec = codec;
   }
 
-  /** Starts the request, and returns its value or its first rows. */
-  async begin(begin: ChildBegin, packed: Uint8Array, run: StartRequest, kin?: Kin): Promise<ChildReply> {
+  /** Starts the request once `ready` has resolved, and returns its value or its first rows. */
+  async begin(
+    begin: ChildBegin,
+    packed: Uint8Array,
+    run: StartRequest,
+    kin?: Kin,
+    ready?: Promise<void>,
+  ): Promise<ChildReply> {
     try {
       if (begin.carries !== undefined) forwardHolds(packed, begin.carries);
+      if (ready !== undefined) {
+        await ready;
+        this.#cancelling.signal.throwIfAborted();
+      }
       const args = new ChildArgs(packed, (node, counters) => {
         this.casts.push({ node, counters });
         kin?.add(node, counters);

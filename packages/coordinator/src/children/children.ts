@@ -24,6 +24,8 @@ export interface ChildrenOptions {
   readonly clock: Clock;
   /** Bytes of the largest message. */
   readonly maxMessage: number;
+  /** Looks for a stored shard map, if the handle follows the nodes and has no map yet. Never rejects. */
+  readonly firstMap: () => Promise<void> | undefined;
 }
 
 /**
@@ -91,7 +93,19 @@ export class Children {
     // To confirm the end of a message could cost its actor the process.
     const kin =
       begin.verb.startsWith('actor.') || staysInOrder(begin) ? undefined : Kin.of(parent.node, parent.counter);
-    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run, kin));
+    return this.#wait(parent, begin.request, request, request.begin(begin, args, this.#run, kin, this.#mapFor(begin)));
+  }
+
+  /** Without the stored map, a scatter would ask each node, and so count each replica. A silent node costs at most the request's timeout. */
+  #mapFor(begin: ChildBegin): Promise<void> | undefined {
+    const look = isForShards(begin) ? this.#options.firstMap() : undefined;
+    if (look === undefined) return undefined;
+    const { timeout } = begin.options;
+    if (typeof timeout !== 'number' || !Number.isFinite(timeout)) return look;
+    return new Promise((resolve) => {
+      const timer = this.#options.clock.after(timeout, resolve);
+      void look.then(() => (timer.cancel(), resolve()));
+    });
   }
 
   /** The job waits for this answer. Forgets the request if it is over afterwards. */
@@ -151,6 +165,13 @@ function isBegin({ verb, holds, carries }: ChildBegin): boolean {
   if (carries !== undefined && !(Array.isArray(carries) && carries.every(isText))) return false;
   if (holds === undefined) return true;
   return isObject(holds) && [holds.kind, holds.key, holds.handler].every(isText) && Array.isArray(holds.concurrent);
+}
+
+/** A call with a key is left out: in a cluster without shards, each would cost a question to all nodes. */
+function isForShards({ verb, options }: ChildBegin): boolean {
+  if (!isObject(options) || verb.startsWith('actor.') || verb === 'broadcast') return false;
+  if (['call', 'hedged', 'quorum', 'stream'].includes(verb)) return options['shard'] !== undefined;
+  return options['parts'] === undefined && options['over'] !== 'nodes';
 }
 
 function isText(value: unknown): boolean {
