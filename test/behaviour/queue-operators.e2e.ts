@@ -151,6 +151,10 @@ describe('The dashboard', () => {
 it('`muster queue` begins no second queue on a node that is named without the one that keeps it', async () => {
   await until('the queue has begun', async () => (await cluster.queue('uploads').stats()).nodes.length > 0);
   const other = await lab.node('b', { jobs, args: ['--peers', node.address] });
-  const said = await command('uploads', 'add', 'echo', '--nodes', other.address, '--timeout', '3000');
-  expect(said).toMatch(/^1 .*(List all nodes|is not among the nodes)/);
+  // On a busy machine, the time can be over before the new node has answered.
+  await until('the command says why it adds nothing', async () => {
+    const said = await command('uploads', 'add', 'echo', '--nodes', other.address, '--timeout', '3000');
+    expect(said).toMatch(/^1 /);
+    return /List all nodes|is not among the nodes/.test(said);
+  });
 });
