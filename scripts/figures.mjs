@@ -102,7 +102,7 @@ function verdict(ratio) {
 function summary() {
   return `# Figures
 
-The README has [the headline figures](../../README.md#how-fast-it-is): calls, rows, background jobs and kills. Here are further ones, also for jobs with
+The README has [the headline figures](../../README.md#how-fast-it-is): calls, scatters, rows, background jobs and kills. Here are further ones, also for jobs with
 default options:
 
 ${tableOf(further)}
