@@ -103,7 +103,8 @@ describe('muster dev', () => {
 
     project.save('jobs.mjs', jobs('export const = 3;'));
     await project.says('jobs.mjs cannot be loaded. The nodes keep the previous jobs.');
-    expect(dev.errors).toMatch(/^jobs\.mjs:3\nexport const = 3;\n +\^\n+SyntaxError: Unexpected token '='\n/);
+    // A spare process that was starting during the save may have complained first.
+    expect(dev.errors).toMatch(/^jobs\.mjs:3\nexport const = 3;\n +\^\n+SyntaxError: Unexpected token '='\n/m);
     expect(await versions()).toEqual([2, 2]);
 
     project.save('jobs.mjs', jobs("export async function fail() {\n  throw new RangeError('on purpose');\n}"));

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { plainCopy } from './keep.ts';
 import { compareStrictly, textOfValue } from './order.ts';
 import { portionsOf } from './top.ts';
@@ -33,10 +32,15 @@ const kept = 1_000;
 /** A key of a Map travels with at most 256 bytes, and a character takes up to three. */
 const longestText = 85;
 
+/** Each executor loads this file, and most need no crypto. */
+function digestOf(text: string): string {
+  return process.getBuiltinModule('node:crypto').createHash('sha256').update(text).digest('base64');
+}
+
 /** Changes `tally`. */
 export function tallied(tally: Tally, value: unknown): Tally {
   const text = textOfValue(value);
-  const key = text.length > longestText ? `#${createHash('sha256').update(text).digest('base64')}` : text;
+  const key = text.length > longestText ? `#${digestOf(text)}` : text;
   add(tally, key, { value, count: 1, weight: 1 });
   return withRoom(tally);
 }
