@@ -165,14 +165,17 @@ describe('A wrong name', { timeout: 120_000 }, () => {
 // Last, because the nodes keep the map.
 describe('A queued job in a cluster with a stored shard map', { timeout: 120_000 }, () => {
   it('asks each shard once, and not each of its replicas, as does one of muster call', async () => {
-    const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
-    await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
-    const asked = async (): Promise<unknown> => resultOf(work, 'asksAll');
-    await until('it asks the shard', async () => String(await asked()) === String(map.shards[0]?.id), 60_000);
     // Nor has a job of `muster call` a service that could give it a map.
     const muster = join(root, 'packages/muster/dist/bin/muster.js');
     const words = [muster, 'call', 'asksAll', '--nodes', addresses.join(), '--secret', lab.secretFile];
-    const { stdout } = await promisify(execFile)(process.execPath, words, { env: lab.env });
-    expect(JSON.parse(stdout)).toEqual([map.shards[0]?.id]);
+    const call = (): Promise<{ stdout: string; stderr: string }> =>
+      promisify(execFile)(process.execPath, words, { env: lab.env });
+    expect((await call()).stderr).toContain('so echo goes to nodes, not to shards');
+    await expect(resultOf(work, 'asksAll')).rejects.toThrow('no node that is up has one');
+
+    const map = ring({ shards: 1, replicas: 2, nodes: ['a', 'b'] });
+    await cluster.moveShards(rebalance(map, ['a', 'b']), { export: 'letters', import: 'echo', drop: 'echo' });
+    expect(await resultOf(work, 'asksAll')).toEqual([map.shards[0]?.id]);
+    expect(await call()).toEqual({ stdout: `${JSON.stringify([map.shards[0]?.id])}\n`, stderr: '' });
   });
 });

@@ -82,7 +82,7 @@ export type { OperateOptions, OperateSeams, OperatingRole } from './operator/opt
 export { LogKeepers } from './actor/log-keepers.ts';
 
 // For the runner of queues.
-export { Errands } from './children/errand.ts';
+export { Errands, warnWithoutMap } from './children/errand.ts';
 export type { ErrandEnd } from './children/errand.ts';
 
 // For `Cluster.local`.

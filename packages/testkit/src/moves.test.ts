@@ -146,6 +146,8 @@ class Stage {
         await wait();
         return disk.get(shard?.id)?.length ?? 0;
       },
+      byKey: (key: string, { cluster }: JobContext) =>
+        (cluster as unknown as Cluster).call('count', undefined, { key }),
       parts: async (options: object, { cluster }: JobContext) =>
         (await (cluster as unknown as Cluster).all('count', undefined, options)).map(({ shard }) => shard),
       append: ({ rows }: { rows: string[] }, { shard }: JobContext) =>
@@ -339,16 +341,27 @@ describe('Shards that move', () => {
   });
 
   it.each([{}, { over: 'shards' }])(
-    'are asked by a queued job as soon as the first map is stored: %j',
+    'are asked by a queued job as soon as the first map is stored, and not guessed before: %j',
     async (options) => {
       const stage = await Stage.open();
       const [mover, { cluster: runner }] = [await stage.service(first), await stage.service()];
       new Errands(runner).followShards();
-      expect(await stage.run(runner.call('parts', {}))).toEqual(names);
+      expect(await stage.run(runner.call('parts', { over: 'nodes' }))).toEqual(names);
+      await expect(stage.run(runner.call('parts', options))).rejects.toThrow('no node that is up has one');
       await stage.run(stage.moveTo(mover, ['a', 'b']));
       expect(await stage.run(runner.call('parts', options))).toEqual(first.shards.map(({ id }) => id));
     },
   );
+
+  it('are found by key from a queued job once the map is stored, and not guessed before', async () => {
+    const stage = await Stage.open();
+    const [mover, { cluster: runner }] = [await stage.service(first), await stage.service()];
+    new Errands(runner).followShards();
+    await expect(stage.run(runner.call('byKey', 'Kyoto'))).rejects.toThrow('no node that is up has one');
+    await stage.run(stage.moveTo(mover, ['a', 'b']));
+    const expected = await stage.run(mover.cluster.call('count', undefined, { key: 'Kyoto' }));
+    expect(await stage.run(runner.call('byKey', 'Kyoto'))).toEqual(expected);
+  });
 
   it('stay where they are if a node of the plan is of an earlier release', async () => {
     const stage = await Stage.open();

@@ -131,10 +131,7 @@ export class Cluster<Jobs = Record<string, never>> extends EventEmitter<ClusterE
       refs: unread.hook,
       clock: seams.clock,
       maxMessage: constants.message,
-      firstMap: () => {
-        const { follower, placement } = coordinator;
-        return follower.isFollowing && placement.map.shards.length === 0 ? follower.look() : undefined;
-      },
+      maps: coordinator.follower,
     });
     this.#queues = new Queues({
       clock: seams.clock,

@@ -4,6 +4,7 @@ import type { Ask, Caller, ChildAsk, ChildBegin, RefHook } from '@muster/rexi';
 import { childVerbs, CloseCode, errorHook, gatheredCodec, ValueCodec } from '@muster/rexi';
 import type { ActorHandle, PlainActor } from '../actor/typed-actor.ts';
 import type { RequestOptions } from '../contract/options.ts';
+import type { MapFollower } from '../hub/map-follower.ts';
 import type { ChildArgs } from '../request/request-spec.ts';
 import { staysInOrder } from '../session/casts.ts';
 import type { ClusterNode } from '../session/node.ts';
@@ -24,8 +25,7 @@ export interface ChildrenOptions {
   readonly clock: Clock;
   /** Bytes of the largest message. */
   readonly maxMessage: number;
-  /** Looks for a stored shard map, if the handle follows the nodes and has no map yet. Never rejects. */
-  readonly firstMap: () => Promise<void> | undefined;
+  readonly maps: Pick<MapFollower, 'first' | 'checkFor'>;
 }
 
 /**
@@ -98,14 +98,14 @@ export class Children {
 
   /** Without the stored map, a scatter would ask each node, and so count each replica. A silent node costs at most the request's timeout. */
   #mapFor(begin: ChildBegin): Promise<void> | undefined {
-    const look = isForShards(begin) ? this.#options.firstMap() : undefined;
+    const { maps, clock } = this.#options;
+    const look = isForShards(begin) ? maps.first() : undefined;
     if (look === undefined) return undefined;
     const { timeout } = begin.options;
-    if (typeof timeout !== 'number' || !Number.isFinite(timeout)) return look;
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.after(timeout, resolve);
-      void look.then(() => (timer.cancel(), resolve()));
-    });
+    return new Promise<void>((resolve) => {
+      const timer = typeof timeout === 'number' && Number.isFinite(timeout) ? clock.after(timeout, resolve) : undefined;
+      void look.then(() => (timer?.cancel(), resolve()));
+    }).then(() => maps.checkFor(begin.job));
   }
 
   /** The job waits for this answer. Forgets the request if it is over afterwards. */
@@ -167,10 +167,11 @@ function isBegin({ verb, holds, carries }: ChildBegin): boolean {
   return isObject(holds) && [holds.kind, holds.key, holds.handler].every(isText) && Array.isArray(holds.concurrent);
 }
 
-/** A call with a key is left out: in a cluster without shards, each would cost a question to all nodes. */
+/** Whether a shard map would decide where the request goes. */
 function isForShards({ verb, options }: ChildBegin): boolean {
   if (!isObject(options) || verb.startsWith('actor.') || verb === 'broadcast') return false;
-  if (['call', 'hedged', 'quorum', 'stream'].includes(verb)) return options['shard'] !== undefined;
+  if (['call', 'hedged', 'quorum', 'stream'].includes(verb))
+    return options['node'] === undefined && (options['shard'] ?? options['key']) !== undefined;
   return options['parts'] === undefined && options['over'] !== 'nodes';
 }
 

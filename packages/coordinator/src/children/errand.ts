@@ -38,6 +38,11 @@ export interface ErrandEvents {
 /** The coordinators of cluster handles, for runners of queues. */
 export const coordinatorOf: WeakMap<object, Coordinator> = new WeakMap();
 
+/** Requests of this handle's jobs use the shard map that nodes have stored. While there is none, `warn` hears of those that depend on one. */
+export function warnWithoutMap(cluster: object, warn: (job: string) => void): void {
+  (coordinatorOf.get(cluster) as Coordinator).follower.withoutMap = warn;
+}
+
 const killed: ErrandEnd = { is: 'killed' };
 
 /** Runs single jobs at named nodes, and answers for their death. It never repeats one. */
@@ -54,8 +59,13 @@ export class Errands {
     return Math.max(0, ...(this.#coordinator.incarnation?.nodes ?? []).map(({ session }) => session.bound));
   }
 
-  /** From now on, requests of jobs use the shard map that nodes have stored, if there is one. */
+  /** From now on, requests of jobs use the shard map that nodes have stored. Without one, those that depend on a map are refused. */
   followShards(): void {
+    this.#coordinator.follower.withoutMap = (job) => {
+      const why = 'A queued job knows only the shard map that nodes have stored, and no node that is up has one.';
+      const remedy = "Store yours with moveShards; without shards, pass over: 'nodes', parts or node.";
+      throw new ClusterError('bad_options', `${why} ${remedy}`, { job });
+    };
     void this.#coordinator.follower.look();
   }
 

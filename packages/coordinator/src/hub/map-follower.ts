@@ -46,6 +46,11 @@ export function keepsMaps({ state, session }: ClusterNode): boolean {
 export class MapFollower implements MapSource {
   /** The stored map that the service has. Undefined: none yet. */
   map: ShardMap | undefined;
+  /**
+   * Set if the handle stands in for a service, and so cannot know whether the data has shards. It is called before a job makes a request that
+   * depends on a map, while there is none. It may throw.
+   */
+  withoutMap: ((job: string) => void) | undefined;
   readonly #options: MapFollowerOptions;
   #term = 0;
   #timer: Timer | undefined;
@@ -61,6 +66,19 @@ export class MapFollower implements MapSource {
 
   get isFollowing(): boolean {
     return this.#timer !== undefined;
+  }
+
+  /** Looks for a stored map, if the handle stands in for a service and has none yet. Never rejects. */
+  first(): Promise<void> | undefined {
+    return this.#lacksMap ? this.look() : undefined;
+  }
+
+  checkFor(job: string): void {
+    if (this.#lacksMap) this.withoutMap?.(job);
+  }
+
+  get #lacksMap(): boolean {
+    return this.withoutMap !== undefined && this.#options.used().shards.length === 0;
   }
 
   follow(): void {

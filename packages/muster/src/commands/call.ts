@@ -7,7 +7,7 @@ import { inspect } from 'node:util';
 import type { Arguments } from './arguments.ts';
 import { jsonArguments, read } from './arguments.ts';
 import type { Command, Terminal } from './command.ts';
-import { clusterOf, nodesHelp, secretHelp } from './looking.ts';
+import { clusterOf, followStoredMap, nodesHelp, secretHelp } from './looking.ts';
 
 const texts = ['nodes', 'secret', 'node', 'timeout', 'tls-ca', 'tls-cert', 'tls-key', 'tls-pin'];
 
@@ -33,7 +33,7 @@ ${secretHelp}
     const given = json === undefined ? undefined : jsonArguments(json);
     const options = optionsOf(args, terminal);
     await using cluster = await clusterOf(args, { reminders: false });
-    await followStoredMap(cluster);
+    followStoredMap(cluster, terminal);
     try {
       for await (const value of resultsOf(cluster, job, given, options))
         if (value !== undefined) terminal.out(`${jsonLine(value)}\n`);
@@ -46,15 +46,6 @@ ${secretHelp}
     }
   },
 };
-
-/** Without a map, requests of the job would ask each node, and so count each replica. Most clusters have stored none, and old nodes cannot. */
-async function followStoredMap(cluster: Cluster): Promise<void> {
-  try {
-    await cluster.followShards();
-  } catch (error) {
-    if (!(error instanceof ClusterError && ['bad_options', 'version_mismatch'].includes(error.code))) throw error;
-  }
-}
 
 type Options = Pick<StreamOptions, 'signal' | 'timeout' | 'onLog' | 'onProgress'> & { readonly node?: string };
 

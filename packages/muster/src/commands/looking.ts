@@ -9,7 +9,7 @@ import type {
   Operator,
   OperatingRole,
 } from '@muster/coordinator';
-import { connect, nodesFrom, operate } from '@muster/coordinator';
+import { connect, nodesFrom, operate, warnWithoutMap } from '@muster/coordinator';
 import type { TlsOptions } from '@muster/rexi';
 import { isId, looksLikeRoleKey } from '@muster/rexi';
 import { readSecret } from '@muster/worker';
@@ -178,4 +178,14 @@ export function failuresOf(failures: readonly NodeFailure[]): unknown[] {
 
 export function printJson(terminal: Terminal, value: unknown): void {
   terminal.out(`${JSON.stringify(value, undefined, 2)}\n`);
+}
+
+/** For commands that run jobs. They have no shard map of their own, and without one a scatter would count each replica. */
+export function followStoredMap(cluster: Cluster, { err }: Terminal): void {
+  const warned = new Set<string>();
+  warnWithoutMap(cluster, (job) => {
+    if (warned.has(job)) return;
+    warned.add(job);
+    err(`muster: no node that is up has stored a shard map, so ${printable(job)} goes to nodes, not to shards.\n`);
+  });
 }

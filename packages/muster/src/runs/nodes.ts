@@ -12,7 +12,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
-import { clusterOf, secretHelp } from '../commands/looking.ts';
+import { clusterOf, followStoredMap, secretHelp } from '../commands/looking.ts';
 import { startNode } from '../start-node.ts';
 
 export const nodesOptions: Options = {
@@ -100,6 +100,7 @@ async function onNodes<T>(
 ): Promise<T> {
   if (args.text('nodes') !== undefined) {
     await using cluster = await clusterOf(args);
+    followStoredMap(cluster, terminal);
     return await work(cluster);
   }
   const dir = resolve(args.text('data') ?? '.muster');
