@@ -69,7 +69,7 @@ async function withProcessorTime(pids, work) {
   return { ...figures, cpu: (1_000 * (ticksOf(pids) - before)) / ticksPerSecond / count };
 }
 
-/** @param {readonly number[]} pids */
+/** Includes children that have ended, or the sum would fall when a pool shrinks. @param {readonly number[]} pids */
 function ticksOf(pids) {
-  return pids.flatMap(familyOf).reduce((sum, { ticks }) => sum + ticks, 0);
+  return pids.flatMap(familyOf).reduce((sum, { ticks, ended }) => sum + ticks + ended, 0);
 }

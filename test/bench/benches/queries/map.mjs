@@ -16,20 +16,25 @@ export async function run({ rounds, quick }) {
   });
   const order = { job: 'exclusive', count: quick ? 10_000 : 200_000 };
   const name = 'queries/map';
+  /** @type {Parameters<typeof compare>[0]['sides']} */
+  const sides = [
+    [muster, order],
+    [pool, order],
+    [
+      { ...muster, name: "with isolation: 'shared'" },
+      { ...order, job: 'shared' },
+    ],
+    [
+      { ...muster, name: 'with batch: 100' },
+      { ...order, options: { batch: 100 } },
+    ],
+  ];
+  // A whole round would take a minute and a half.
+  for (const [side, given] of sides) await side.measure({ ...given, count: 10_000 });
   const results = await compare({
     label: name,
-    sides: [
-      [muster, order],
-      [pool, order],
-      [
-        { ...muster, name: "with isolation: 'shared'" },
-        { ...order, job: 'shared' },
-      ],
-      [
-        { ...muster, name: 'with batch: 100' },
-        { ...order, options: { batch: 100 } },
-      ],
-    ],
+    sides,
+    warmUp: 0,
     wanted: [
       { name, figure: 'rate', unit: 'items/s', better: 'higher' },
       { name: `${name}/processor`, figure: 'cpu', unit: 'ms', better: 'lower' },
