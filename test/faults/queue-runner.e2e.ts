@@ -103,6 +103,7 @@ describe('a runner', { timeout: 120_000 }, () => {
     ['has thrown and left a program', 'leaves', {}],
     ['has done so in a shared process', 'leavesShared', {}],
     ['has thrown before its grandchild has ended', 'throwsBeforeChild', {}],
+    ['has thrown while it read a shared child with a program', 'throwsWhileReading', {}],
   ])('retries a job that %s only when all of that is dead', async (_, job, options) => {
     expect(await resultOf(job, { file: newFile(), throws: true }, options)).toMatchObject({ living: [] });
   });
@@ -111,6 +112,10 @@ describe('a runner', { timeout: 120_000 }, () => {
     const file = newFile();
     await resultOf(job, { file });
     expect(notedIn(file).map((pid) => isAlive(pid))).toEqual([false]);
+  });
+
+  it('gives no later job the process of a library whose program it has killed', async () => {
+    for (let round = 0; round < 4; round += 1) expect(await resultOf('usesHelper', {})).toBe(true);
   });
 });
 

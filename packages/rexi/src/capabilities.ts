@@ -22,7 +22,8 @@ export const capabilities: Readonly<
     | 'actor-homes'
     | 'stored-shards'
     | 'batches'
-    | 'attempt-facts',
+    | 'attempt-facts'
+    | 'queue-children',
     string
   >
 > = {
@@ -40,6 +41,8 @@ export const capabilities: Readonly<
   'stored-shards': 'Keeps a shard map, and refuses casts for replicas that it does not have whole (section 4.8).',
   batches: 'Runs a function for each item of a batch (section 4.9).',
   'attempt-facts': 'Says, or records, which kills are timeouts and which casts are retries: `overdue`, `recast`.',
+  'queue-children':
+    'Kills the programs of a job that descends from a queued one, before it reports its end: `ofQueue` in `cast`.',
 };
 
 export type Capability = keyof typeof capabilities;

@@ -59,7 +59,7 @@ export class ChildRequest {
         await ready;
         this.#cancelling.signal.throwIfAborted();
       }
-      const args = new ChildArgs(packed, (node, counters) => {
+      const args = new ChildArgs(packed, kin !== undefined, (node, counters) => {
         this.casts.push({ node, counters });
         kin?.add(node, counters);
       });

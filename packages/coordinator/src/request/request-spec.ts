@@ -70,6 +70,8 @@ export interface RequestSpec<T> {
   readonly isKeyed?: boolean | undefined;
   /** A job makes the request. It needs no slot among the running requests, because they may wait for it. */
   readonly isChild?: boolean | undefined;
+  /** That job is a queued one, or descends from one. */
+  readonly ofQueue?: boolean | undefined;
   /** Called with the counters of its jobs whenever some were cast. */
   readonly onCast?: ((node: ClusterNode, counters: readonly number[]) => void) | undefined;
   /** Milliseconds for everything; Infinity: none. */
@@ -122,10 +124,12 @@ export interface GatherStats {
  */
 export class ChildArgs {
   readonly packed: Uint8Array;
+  readonly ofQueue: boolean;
   readonly onCast: RequestSpec<never>['onCast'];
 
-  constructor(packed: Uint8Array, onCast: ChildArgs['onCast']) {
+  constructor(packed: Uint8Array, ofQueue: boolean, onCast: ChildArgs['onCast']) {
     this.packed = packed;
+    this.ofQueue = ofQueue;
     this.onCast = onCast;
   }
 }
@@ -133,7 +137,10 @@ export class ChildArgs {
 /** What an operation decides, as opposed to its caller. */
 export type RequestOverrides<T> = Pick<RequestSpec<T>, 'parts' | 'single' | 'limit'> & {
   readonly [
-    Name in Exclude<keyof RequestSpec<T>, 'job' | 'args' | 'escorts' | 'isChild' | 'onCast' | keyof RequestOptions>
+    Name in Exclude<
+      keyof RequestSpec<T>,
+      'job' | 'args' | 'escorts' | 'isChild' | 'ofQueue' | 'onCast' | keyof RequestOptions
+    >
   ]?: RequestSpec<T>[Name] | undefined;
 };
 
@@ -176,6 +183,7 @@ export function specOf<T>(
       args: packed,
       escorts,
       isChild,
+      ofQueue: isChild && args.ofQueue,
       onCast: isChild ? args.onCast : undefined,
       onProgress,
       onLog,

@@ -8,6 +8,8 @@ export interface CastSpec {
   readonly inlineUpTo?: number | undefined;
   /** It is a message with an idempotency key. */
   readonly isKeyed?: boolean | undefined;
+  /** See `Cast`. */
+  readonly ofQueue?: boolean | undefined;
   readonly trace?: CastTrace | undefined;
   readonly priority: number;
   /** On the coordinator's clock. Infinity: none. */
@@ -58,7 +60,8 @@ export function castMessage(spec: CastSpec, parts: Cast['parts'], now: number, f
   const { job, inlineUpTo, trace, priority, deadline } = spec;
   const timeLeft = deadline === Infinity ? 0 : Math.min(maxTimeLeft, Math.max(1, Math.ceil(deadline - now)));
   const args = follow ? nothing : spec.args;
-  const cast: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
+  const plain: Cast = { type: 'cast', job, timeLeft, priority, inlineUpTo, trace, args, parts };
+  const cast = spec.ofQueue === true ? { ...plain, ofQueue: true } : plain;
   return follow ? { ...cast, following: spec.args.length } : cast;
 }
 

@@ -69,6 +69,8 @@ export interface Cast {
   readonly parts: readonly { readonly counter: number; readonly shard: Uint8Array }[];
   /** The arguments have this many bytes and follow in `cast-args`. Absent: they are here. */
   readonly following?: number;
+  /** A queued job has asked for it, however indirectly. The next attempt of that must not meet its programs. Absent: no. */
+  readonly ofQueue?: boolean;
 }
 
 /** The arguments of a cast that was sent without them, so that later casts can overtake them. */

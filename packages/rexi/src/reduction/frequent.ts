@@ -32,8 +32,8 @@ const kept = 1_000;
 /** A key of a Map travels with at most 256 bytes, and a character takes up to three. */
 const longestText = 85;
 
-/** Each executor loads this file, and most need no crypto. */
 function digestOf(text: string): string {
+  // oxlint-disable-next-line no-restricted-globals -- each executor loads this file, and most need no crypto
   return process.getBuiltinModule('node:crypto').createHash('sha256').update(text).digest('base64');
 }
 

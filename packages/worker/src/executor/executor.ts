@@ -80,6 +80,8 @@ export interface Task {
   readonly trace?: Trace | undefined;
   /** The task of the actor that gets this message. Absent: none. */
   readonly actor?: number | undefined;
+  /** It descends from a queued job. Absent: no. */
+  readonly ofQueue?: boolean | undefined;
   /** Memory limit in bytes for the kernel, if the job has its own executor. Absent: none. */
   readonly memory?: number | undefined;
 }

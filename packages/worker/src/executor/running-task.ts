@@ -52,6 +52,8 @@ export abstract class RunningTask implements HostedTask {
   isAskedAgain = false;
   /** See `Asker`. */
   room = 0;
+  /** It descends from a queued job. */
+  readonly ofQueue: boolean;
   protected readonly inlineUpTo: number | undefined;
   protected readonly args: unknown;
   #notices: Notices | undefined;
@@ -65,6 +67,7 @@ export abstract class RunningTask implements HostedTask {
     this.actor = actor;
     this.id = message.task;
     this.alone = message.alone;
+    this.ofQueue = message.ofQueue === true;
     this.inlineUpTo = message.inlineUpTo;
     this.job = job;
     this.args = args;

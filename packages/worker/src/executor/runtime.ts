@@ -290,8 +290,8 @@ export class Runtime implements Host, Tenants, Crowd {
   release(task: RunningTask, then: () => void): void {
     const isRefused = task.hasFailed && lackedValues.has(task.context);
     const how = task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed';
-    // A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs.
-    if (!task.alone && this.#quiet.hasPrograms?.(task) === true && task.context.queued !== undefined)
+    // A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs, or those of its children.
+    if (!task.alone && this.#quiet.hasPrograms?.(task) === true && (task.ofQueue || task.context.queued !== undefined))
       this.#quiet.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
     else this.#heldObjects.end(task.id, how, then);
   }

@@ -52,6 +52,7 @@ export const toExecutor: Layouts<ToExecutor> = {
       job: name,
       ref: text,
       shard: bytes,
+      ofQueue: since('queue-children', flag),
     },
     payload: 'args',
   },

@@ -19,7 +19,16 @@ import type { Report } from './report.ts';
  */
 const capabilities: Readonly<
   Record<
-    'heard' | 'counts' | 'busy' | 'escaped-keys' | 'finish' | 'idempotency-keys' | 'stray' | 'batches' | 'reports',
+    | 'heard'
+    | 'counts'
+    | 'busy'
+    | 'escaped-keys'
+    | 'finish'
+    | 'idempotency-keys'
+    | 'stray'
+    | 'batches'
+    | 'reports'
+    | 'queue-children',
     string
   >
 > = {
@@ -34,6 +43,7 @@ const capabilities: Readonly<
   stray: 'An executor without jobs says `stray` before and after it runs a timer of an ended job.',
   batches: 'The executor runs a function for each item of a batch. An earlier one would pass it the whole list.',
   reports: 'The executor says with `report` what the end of a task does not show, such as a failed item of a batch.',
+  'queue-children': 'The executor reads `ofQueue` in `run`.',
 };
 
 export type Capability = keyof typeof capabilities;
@@ -74,6 +84,8 @@ export interface RunMessage {
   readonly job: string;
   readonly ref: string;
   readonly shard: Uint8Array;
+  /** It descends from a queued job. Absent: no. */
+  readonly ofQueue?: boolean | undefined;
   readonly args: Uint8Array;
 }
 

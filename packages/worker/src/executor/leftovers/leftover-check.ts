@@ -188,10 +188,13 @@ export class LeftoverCheck {
   endPrograms(holder: Holder, then: () => void): void {
     const { clock, found } = this.#options;
     try {
-      if (this.#programs.kill(holder))
+      if (this.#programs.kill(holder)) {
+        // A library may have kept the program for later jobs, and would now fail them all.
+        found(`${holder.title} left a program behind`);
         return void outside(() =>
           clock.after(Math.max(killedMs, processes.viewPauseMs), () => this.endPrograms(holder, then)),
         );
+      }
     } catch {
       found('the programs of a job cannot be ended');
     }

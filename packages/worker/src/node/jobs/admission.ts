@@ -109,6 +109,7 @@ export class Admission {
       inlineUpTo,
       memory: limits.memory,
       timeLeft,
+      ofQueue: cast.ofQueue,
       actor: undefined, // V8 is slow to add a field to a copy.
     };
     const job = newJob({ session, counter, entry, task, priority: cast.priority, limits, since: arrival.now });
