@@ -1,9 +1,11 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
+import { isSameValue } from '@muster/rexi';
 import { repack } from '@muster/store';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
 import type { PartSpec } from '../placement/placement.ts';
+import type { ShardMap } from '../placement/shard-map.ts';
 import { keepable } from './kept-bookmark.ts';
 import type { Mark, Part } from './part.ts';
 
@@ -41,16 +43,17 @@ export function bookmarkOf(
     return [{ shard: spec.shard, ...(range && { range }), after: position.after }];
   });
   const asked = [...marks.keys()].map(({ spec }) => ({ shard: spec.shard, range: rangeOf(spec, codec) }));
-  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked));
+  const [first] = marks.keys();
+  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked, first?.spec.map));
   return { parts: [...parts, ...others].map((position) => keepable(position, codec)) };
 }
 
 /** The remainder of a position that no asked part covers: missing ranges, and shards that the request did not ask. */
-function remaindersOf(position: Position, asked: readonly Omit<Position, 'after'>[]): Position[] {
+function remaindersOf(position: Position, asked: readonly Omit<Position, 'after'>[], map?: ShardMap): Position[] {
   const { range } = position;
   if (asked.some((part) => isSame(position, part))) return [];
   const overlapping = asked.flatMap((part) => (range && part.range && overlap(range, part.range) ? [part.range] : []));
-  if (range === undefined || overlapping.length === 0) return [position];
+  if (range === undefined || overlapping.length === 0 || !mayBeSplit(map)(position)) return [position];
   // Only hashes can be subtracted from each other. What remains of other ranges is unknown.
   if (![range, ...overlapping].flat().every(Number.isInteger)) return [];
   const others = overlapping.map((each) => ({ range: each as readonly [number, number] }));
@@ -71,19 +74,30 @@ export function positionOf(
   const range = rangeOf(spec, codec);
   const same = bookmark.parts.find((position) => isSame(position, { shard: spec.shard, range }));
   if (same !== undefined) return same;
-  const containing = bookmark.parts.find(
-    (part) => part.range !== undefined && range !== undefined && contains(part.range, range),
+  if (range === undefined) return undefined;
+  const near = bookmark.parts.filter(
+    (part) => part.range && (contains(part.range, range) || overlap(part.range, range)),
   );
+  const related = near.length === 0 ? near : near.filter(mayBeSplit(spec.map));
+  const containing = related.find((part) => part.range && contains(part.range, range));
   if (containing !== undefined) return containing;
-  const partial = bookmark.parts.find(
-    (part) => part.range !== undefined && range !== undefined && overlap(part.range, range),
-  );
+  const [partial] = related;
   if (partial === undefined) return undefined;
   throw new ClusterError(
     'bad_options',
     `\`startAfter\` is from a shard map in which shard ${partial.shard} was only a piece of the current shard ${spec.shard}; start again without \`startAfter\`.`,
     { shard: spec.shard },
   );
+}
+
+/**
+ * Whether other shards may have rows of a position's shard. Outside a ring, ranges that touch or overlap say nothing about that, so a shard
+ * that is still in the map keeps its position to itself.
+ */
+function mayBeSplit(map: ShardMap | undefined): (position: Position) => boolean {
+  if (map === undefined || map.hash !== undefined) return () => true;
+  const ranges = new Map<Position['shard'], Position['range']>(map.shards.map(({ id, range }) => [id, range]));
+  return ({ shard, range }) => !isSameValue(ranges.get(shard), range);
 }
 
 /** A piece of a split shard may keep its id, so the range counts as well. */
