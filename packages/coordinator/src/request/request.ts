@@ -327,11 +327,18 @@ export class Request<T> implements OpenRequest, PartsOwner<T> {
     return printable({ id: this.#id, job, trace, outcome: undefined, waited, took, rows: this.stats.delivered, parts });
   }
 
-  /** Where to resume, as if the last `unread` rows had not been delivered. Undefined: the job is not resumable. */
+  /** Where to resume, as if the last `unread` rows had not been delivered. Undefined: the job is not known to be resumable. */
   bookmark(unread: number): Bookmark | undefined {
     const { intake } = this.#parts;
-    if (!intake.tracksOrigins) return undefined;
+    if (!intake.tracksOrigins) return this.firstBookmark();
     return bookmarkOf(intake.marks(this.#consumed - unread), this.spec.startAfter, this.#incarnation.readingCodec);
+  }
+
+  /** The position before its first row. A later page has one even if it reaches no node, or its caller would go back to the first page. */
+  firstBookmark(): Bookmark | undefined {
+    const { startAfter } = this.spec;
+    if (startAfter === undefined && !this.#parts.intake.tracksOrigins) return undefined;
+    return bookmarkOf(new Map(), startAfter, this.#incarnation.readingCodec);
   }
 }
 

@@ -196,6 +196,35 @@ describe('A resumable job', () => {
     await second.return();
   });
 
+  it.each([false, true])('keeps the position of a page that reaches no node: partial %s', async (partial) => {
+    const { world, cluster } = await up(['w1', 'w2'], { shards, scripts });
+    const first = cluster.merge<Row>('told', {}, { by: 'n', limit: 5 });
+    await read(world, first);
+    const startAfter = first.pageToken() as string;
+    world.cutCoordinatorOff();
+    await world.clock.pass(60_000);
+    const second = cluster.merge<Row>('told', {}, { by: 'n', startAfter, partial, timeout: 100 });
+    expect(await world.run(second.toArray().catch(() => []))).toEqual([]);
+    expect(second.bookmark).toEqual(first.bookmark);
+    expect(second.pageToken()).toBe(startAfter);
+    world.cutOff.clear();
+  });
+
+  it.each([0, 3])('has the bookmark from before a toArray that fails, after a page of %i rows', async (limit) => {
+    const { world, cluster } = await up(['w1', 'w2'], { shards, scripts });
+    const first = cluster.merge<Row>('told', {}, { by: 'n', limit });
+    const begun = await read(world, first);
+    const more = limit > 0 && { startAfter: first.bookmark as Bookmark };
+    const failed = cluster.merge<Row>('told', { dies: ['w1', 'w2'] }, { by: 'n', timeout: 40, ...more });
+    await expect(world.run(failed.toArray())).rejects.toMatchObject({ code: 'deadline' });
+    expect(failed.stats.delivered).toBeGreaterThan(0);
+    const rest = await read(
+      world,
+      cluster.merge<Row>('told', {}, { by: 'n', startAfter: failed.bookmark as Bookmark }),
+    );
+    expect(numbers([...begun, ...rest])).toEqual(all);
+  });
+
   it('resumes from the bookmark of a request that had resumed itself', async () => {
     const { world, cluster } = await up(['w1', 'w2'], { shards, scripts });
     let startAfter: Bookmark | undefined;

@@ -16,6 +16,8 @@ import type { Request } from './request.ts';
 export class RowStream<Row> extends RowReader<Row> {
   readonly #source: RestartableRequest<Row>;
   readonly #keeper: BookmarkKeeper | undefined;
+  /** The position before the rows of a `toArray` that has failed. */
+  #rewound: Bookmark | undefined;
 
   /** Made by the cluster handle. `again`: the same request for rows, if the job turns out to give some. */
   constructor(request: Request<Row>, again?: () => Request<Row>, keeper?: BookmarkKeeper) {
@@ -42,10 +44,21 @@ export class RowStream<Row> extends RowReader<Row> {
 
   /**
    * The position after the rows that were read so far. Pass it as `startAfter` to a later request; this also works
-   * after an error. It is plain data. Undefined: the job is not declared `resumable`, or no node was reached yet.
+   * after an error. It is plain data. Undefined: the job is not declared `resumable`, or no node was reached yet for the first page.
    */
   get bookmark(): Bookmark | undefined {
-    return this.#source.request.bookmark(this.unread);
+    return this.#rewound ?? this.#source.request.bookmark(this.unread);
+  }
+
+  /** Returns all rows. If it fails, none of them counts as read for the bookmark. */
+  override async toArray(): Promise<Row[]> {
+    const before = this.stats.delivered > 0 ? this.bookmark : undefined;
+    try {
+      return await super.toArray();
+    } catch (error) {
+      this.#rewound = before ?? this.#source.request.firstBookmark();
+      throw error;
+    }
   }
 
   /**
