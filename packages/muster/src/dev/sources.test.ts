@@ -42,9 +42,29 @@ describe('The files of a jobs module', () => {
     expect(files).toEqual(expect.arrayContaining(['shared/src/main.js', 'shared/src/other.js']));
     expect(files.filter((file) => file.includes('node_modules'))).toEqual([]);
   });
+
+  it('include those behind the paths and the baseUrl of a tsconfig.json, also of one that it extends', () => {
+    save('base.json', '{ /* Why. */ "compilerOptions": { "baseUrl": "libs", "paths": { "@lib/*": ["*/src"], }, } }');
+    save('app/tsconfig.json', '// The app.\n{ "extends": "../base" }');
+    const files = found(save('app/src/jobs.ts', `import '@lib/rates'; import 'plain/one.js';`));
+    expect(files).toEqual(expect.arrayContaining(['libs/rates/src/index.ts', 'libs/plain/one.ts']));
+  });
+
+  it('include those behind the imports of a package.json', () => {
+    save('package.json', '{ "imports": { "#db": { "node": "./db.js" }, "#lib/*.js": "./lib/*.js" } }');
+    const files = found(save('src/jobs.mjs', `import '#db'; import '#lib/rates.js';`));
+    expect(files).toEqual(expect.arrayContaining(['db.js', 'lib/rates.js']));
+  });
 });
 
 describe('A save', () => {
+  it('is waited for although the module names a file that is no code', async () => {
+    save('seed.sql', '');
+    const jobs = save('jobs.mjs', `// The rows come from './seed.sql'.`);
+    const saves = savesOf(jobs, { pause: async () => undefined, end: new AbortController().signal });
+    expect((await saves.next()).value).toContain(jobs);
+  });
+
   it('is told when the files have come to rest, and once for several that belong together', async () => {
     const jobs = save('jobs.mjs', `import './a.mjs';`);
     const end = new AbortController();

@@ -1,5 +1,5 @@
 /** Finds out which files a jobs module consists of, and when they change. */
-import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, extname, join, resolve, sep } from 'node:path';
 import type { Terminal } from '../commands/command.ts';
 
@@ -15,28 +15,100 @@ const endings = ['.js', '.cjs', '.json', '/index.js', '.ts', '.tsx', '/index.ts'
  */
 export function sourcesOf(module: string): ReadonlySet<string> {
   const found = new Set([module]);
+  const seen = new Set<string>();
+  const aliases = aliasesIn(nearest('tsconfig.json', module));
   // Grows during the loop.
   for (const path of found)
     for (const [, , name = ''] of textOf(path).matchAll(importPattern))
-      for (const candidate of candidates(name, path)) found.add(candidate);
+      for (const candidate of candidates(name, path, aliases, seen)) found.add(candidate);
   return found;
 }
 
-function candidates(name: string, from: string): string[] {
-  if (!/^\.{0,2}\//.test(name)) return entriesOf(name, dirname(from));
-  const path = resolve(dirname(from), name);
+function candidates(name: string, from: string, aliases: Aliases, seen: Set<string>): string[] {
+  if (/^\.{0,2}\//.test(name)) return filesFor(resolve(dirname(from), name));
+  if (name.startsWith('node:')) return [];
+  const own = name.startsWith('#') ? importsIn(nearest('package.json', from)) : [];
+  return [
+    ...[...own, ...aliases].flatMap((alias) => pathFor(name, alias)).flatMap(filesFor),
+    ...entriesOf(name, dirname(from), seen),
+  ];
+}
+
+function filesFor(path: string): string[] {
   // Loaders of TypeScript find `a.ts` under the name `a.js`.
   if (/^\.(?:[cm]?[jt]sx?|json)$/.test(extname(path)))
     return [path, path.replace(/js$/, 'ts'), path.replace(/jsx?$/, 'tsx')];
   return [path, ...endings.map((ending) => path + ending)];
 }
 
-/** The files that a linked package exports. */
-function entriesOf(name: string, from: string): string[] {
+/** A name and the path for which it stands. Both may have a `*`. */
+type Alias = readonly [name: string, path: string];
+type Aliases = readonly Alias[];
+
+function pathFor(name: string, [pattern, path]: Alias): string[] {
+  const [head = '', tail] = pattern.split('*');
+  if (tail === undefined) return name === pattern ? [path] : [];
+  const fits = name.startsWith(head) && name.endsWith(tail);
+  return fits ? [path.replace('*', () => name.slice(head.length, name.length - tail.length))] : [];
+}
+
+/** The `imports` of a package.json. */
+function importsIn(file: string): Aliases {
+  return aliasesOf(settingsIn(file)['imports'], dirname(file));
+}
+
+/** The `paths` and the `baseUrl` of a tsconfig.json, and of those that it extends. */
+function aliasesIn(config: string): Aliases {
+  const files = new Set([config]);
+  let base: string | undefined;
+  let named: { readonly paths: unknown; readonly dir: string } | undefined;
+  // Grows during the loop.
+  for (const file of files) {
+    const { compilerOptions, extends: parents } = settingsIn(file);
+    const { baseUrl, paths } = { ...(compilerOptions as Record<string, unknown>) };
+    const dir = dirname(file);
+    if (typeof baseUrl === 'string') base ??= resolve(dir, baseUrl);
+    if (paths !== undefined) named ??= { paths, dir };
+    for (const parent of [...textsIn(parents)].toReversed())
+      files.add(resolve(dir, parent.replace(/(?:\.json)?$/, '.json')));
+  }
+  return [...(named ? aliasesOf(named.paths, base ?? named.dir) : []), ...(base ? aliasesOf({ '*': '*' }, base) : [])];
+}
+
+function aliasesOf(table: unknown, dir: string): Aliases {
+  return Object.entries(table ?? {}).flatMap(([name, to]) =>
+    Array.from(textsIn(to), (path): Alias => [name, resolve(dir, path)]),
+  );
+}
+
+/** The file of this name in the nearest folder above a path. Empty: there is none. */
+function nearest(name: string, path: string): string {
+  const dir = dirname(path);
+  if (dir === path) return '';
+  return existsSync(join(dir, name)) ? join(dir, name) : nearest(name, dir);
+}
+
+/** JSON that may have comments, and commas after last entries. */
+function settingsIn(file: string): Record<string, unknown> {
+  const plain = textOf(file)
+    .replaceAll(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, '$1')
+    .replaceAll(/,(?=\s*[}\]])/g, '');
+  try {
+    return { ...(JSON.parse(plain.trim()) as object) };
+  } catch {
+    return {};
+  }
+}
+
+/** The files that a linked package exports. `seen`: the places where packages were looked for, from which nothing new can come. */
+function entriesOf(name: string, from: string, seen: Set<string>): string[] {
   const [folder] = /^(?:@[^/]+\/)?[^/]+/.exec(name) ?? [];
-  if (folder === undefined || name.startsWith('node:')) return [];
+  if (folder === undefined) return [];
   for (let dir = from; ; dir = dirname(dir)) {
-    const found = realPathOf(join(dir, 'node_modules', folder));
+    const place = join(dir, 'node_modules', folder);
+    if (seen.has(place)) return [];
+    seen.add(place);
+    const found = realPathOf(place);
     if (found !== undefined) return found.split(sep).includes('node_modules') ? [] : exportsOf(found);
     if (dir === dirname(dir)) return [];
   }
@@ -58,7 +130,7 @@ function* textsIn(value: unknown): Generator<string> {
 
 function textOf(path: string): string {
   try {
-    return /\.(?:[cm]?[jt]sx?|json)$/.test(path) ? readFileSync(path, 'utf8') : '';
+    return /\.(?:[cm]?[jt]sx?|json)$/.test(path) && existsSync(path) ? readFileSync(path, 'utf8') : '';
   } catch {
     return '';
   }
@@ -66,7 +138,8 @@ function textOf(path: string): string {
 
 function realPathOf(path: string): string | undefined {
   try {
-    return realpathSync(path);
+    // An error for each missing one would take most of the time.
+    return existsSync(path) ? realpathSync(path) : undefined;
   } catch {
     return undefined;
   }
@@ -75,7 +148,8 @@ function realPathOf(path: string): string | undefined {
 /** Changes when one of the files is written, replaced, removed or restored. */
 function stateOf(files: Iterable<string>): string {
   return Array.from(files, (path) => {
-    const stats = statSync(path, { throwIfNoEntry: false });
+    // A guessed path may lead through a file, or be too long.
+    const stats = existsSync(path) ? statSync(path, { throwIfNoEntry: false }) : undefined;
     return stats && `${stats.ino} ${stats.mtimeMs} ${stats.size}`;
   }).join();
 }
