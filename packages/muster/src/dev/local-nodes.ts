@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { startNode } from '../start-node.ts';
 import type { Failure } from './messages.ts';
-import { jobError } from './messages.ts';
+import { jobError, warning } from './messages.ts';
 
 export interface LocalNodesOptions {
   /** The path of the jobs module. */
@@ -132,11 +132,12 @@ function logOf(id: string, tell: (text: string) => void): Log {
     has(level) {
       return logLevels.indexOf(level) >= logLevels.indexOf(this.level);
     },
-    write(level, message, { job, fields, why } = {}) {
+    write(level, message, facts = {}) {
+      const { job, fields } = facts;
       // Only lines of jobs have fields.
       if (level === 'info' && job !== undefined && fields !== undefined)
         tell(printable(`${String(job)}: ${message} ${inspect(fields, { breakLength: Infinity })}`));
-      if (level === 'warn') tell(printable(`${id}: ${message}${typeof why === 'string' ? `: ${why}` : ''}`));
+      if (level === 'warn') tell(warning(id, message, facts));
     },
   };
 }

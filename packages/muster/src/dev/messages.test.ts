@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { jobError, loadError } from './messages.ts';
+import { jobError, loadError, warning } from './messages.ts';
 import { errorsIn } from './type-check.ts';
 
 const file = resolve('my jobs.mjs');
@@ -47,6 +47,13 @@ describe('A failed job', () => {
       'add failed on n1: limit: too much memory',
     );
   });
+});
+
+it('A warning says which actor has crashed, and why', () => {
+  expect(warning('n1', 'an actor has crashed', { actor: 'cart/ann', cause: 'no rate' })).toBe(
+    'n1: an actor has crashed (cart/ann): no rate',
+  );
+  expect(warning('n1', 'a link is refused', { why: 'wrong secret' })).toBe('n1: a link is refused: wrong secret');
 });
 
 it('Type errors are those of the given files, with their explanations, and those of no file', () => {

@@ -46,3 +46,11 @@ export function jobError(node: string, { job, code, why, where }: Failure): stri
   const what = code === 'job_failed' ? why : `${code}: ${why}`;
   return printable(`${job} failed on ${node}: ${what}`) + (where === undefined ? '' : `\n    at ${shortPath(where)}`);
 }
+
+/** A warning of a node, with what it is about and why. */
+export function warning(node: string, message: string, facts: Readonly<Record<string, unknown>>): string {
+  const { actor, job, why, cause, line } = facts;
+  const about = actor ?? job;
+  const parts = [node, typeof about === 'string' ? `${message} (${about})` : message, why ?? cause ?? line];
+  return printable(parts.filter((part) => typeof part === 'string').join(': '));
+}
