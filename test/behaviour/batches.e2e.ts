@@ -46,6 +46,14 @@ it('A service stores a cell on the nodes that is larger than a message', async (
   expect(large.equals(pdf?.[0] as Buffer)).toBe(true);
 });
 
+it('The messages to a unit are not counted as jobs', async () => {
+  const storage = nodeUnits({ cluster }, ['a'], { name: 'uncounted' });
+  await using batches = await BatchClient.open({ catalog: cluster.actor('catalog', 'uncounted'), storage });
+  await batches.get(await batches.put({ order: [1] }));
+  const text = await (await fetch(String(node.lines('ready')[0]?.['metrics']))).text();
+  expect(text.match(/^muster_job.*"unit\..*/m)?.[0]).toBeUndefined();
+});
+
 it('The status and the metrics have every stage of a pipeline with many partitions and long names', async () => {
   await using batches = await open('shops');
   const names = Array.from({ length: 300 }, (_, n) => `shop ${n}`.padEnd(n === 0 ? 900 : 0, '.'));

@@ -58,6 +58,8 @@ interface Handlers {
  * export { catalog, unit } from 'muster/batch';
  */
 export const unit: Actor<BlockStore, Handlers> = actor<BlockStore, Handlers>({
+  // Its messages are no jobs of the user, and its process does not count among the executors of its node.
+  ...{ [Symbol.for('muster.actor.own')]: true },
   throws: 'reply',
   concurrent: ['piece', 'put', 'get', 'remove'],
   mailbox: { size: 10_000 },
