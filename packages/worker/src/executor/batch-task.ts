@@ -68,7 +68,7 @@ export class BatchTask extends RunningTask {
     let value: unknown;
     try {
       value = await this.job.run(args.value, this.context);
-      checkValue(this.job.name, value);
+      checkValue(this.job, value);
     } catch (error) {
       return this.#exit(thrown(error, this.host.codec));
     }

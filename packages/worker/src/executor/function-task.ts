@@ -1,3 +1,4 @@
+import { valueExpected } from '@muster/rexi';
 import { checkValue } from '../job/rows.ts';
 import { thrown } from './failure.ts';
 import { RunningTask } from './running-task.ts';
@@ -21,9 +22,9 @@ export class FunctionTask extends RunningTask {
   /** An async function around the job that checked its value would cost two more promises. */
   readonly #done = (value: unknown): void => {
     try {
-      if (this.actor === undefined) checkValue(this.job.name, value);
+      if (this.actor === undefined) checkValue(this.job, value);
     } catch (error) {
-      this.isAskedAgain = this.state === 'open';
+      this.isAskedAgain = this.state === 'open' && (error as { readonly code?: unknown }).code === valueExpected;
       return this.#threw(error);
     }
     this.conclude('reply', value);

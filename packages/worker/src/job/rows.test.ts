@@ -1,4 +1,4 @@
-import { ClusterError } from '@muster/rexi';
+import { ClusterError, valueExpected } from '@muster/rexi';
 import { lazy, MemoryConnector, Store } from '@muster/store';
 import { describe, expect, it } from 'vitest';
 import type { JobContext } from './context.ts';
@@ -65,7 +65,7 @@ describe('a job that yields rows', () => {
     ]);
     expect(await rowsOf(table.get('count[]'), { most: 2 })).toEqual([0, 1]);
     const made = table.get('count')?.run({ most: 2 }, {} as JobContext);
-    expect(() => checkValue('count', made)).toThrow(/job\(\{ stream: true/);
+    expect(() => checkValue(table.get('count') as LoadedJob, made)).toThrow(/job\(\{ stream: true/);
   });
 
   it('can be a function that declares it, however it returns its rows', async () => {
@@ -80,8 +80,13 @@ describe('a job that yields rows', () => {
 
   it('is named in the error if an async function returns its rows without declaring it', async () => {
     const table = loadJobs({ later: async (args: { most: number }) => count(args) });
-    const made = await table.get('later')?.run({ most: 2 }, {} as JobContext);
-    expect(() => checkValue('later', made)).toThrow(/"later" returned rows.*job\(\{ stream: true/);
+    const later = table.get('later') as LoadedJob;
+    const made = await later.run({ most: 2 }, {} as JobContext);
+    expect(() => checkValue(later, made)).toThrow(
+      /"later" returned rows, but is an async function.*job\(\{ stream: true/,
+    );
+    // With this code, the caller would ask for a stream that does not exist, and the node would count no failure.
+    expect(() => checkValue(later, made)).toThrow(expect.not.objectContaining({ code: valueExpected }));
   });
 
   it('needs no other declaration if it is resumable', () => {
@@ -115,5 +120,5 @@ it.each<[unknown, RegExp]>([
 it('a lazy value that a job returns is not fetched to see whether it is rows', async () => {
   const store = new Store({ name: 'values', connector: new MemoryConnector() });
   const value = lazy(await store.put({ n: 1 }));
-  expect(() => checkValue('pass', value)).not.toThrow();
+  expect(() => checkValue({ name: 'pass', run: () => value }, value)).not.toThrow();
 });

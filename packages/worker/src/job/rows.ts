@@ -41,9 +41,16 @@ async function* rowsOf(name: string, made: unknown): AsyncGenerator<unknown, unk
   return yield* rows as AsyncIterable<unknown>;
 }
 
-/** Checks what a job has returned that should return a value. @throws TypeError for rows, which makes its caller ask for those. */
-export function checkValue(name: string, made: unknown): void {
-  if (isRows(made)) throw Object.assign(new TypeError(hidden(name)), { code: valueExpected });
+/**
+ * Checks what a job has returned that should return a value.
+ * @throws TypeError for rows. If the job can be streamed, its code makes the caller ask for them.
+ */
+export function checkValue({ name, run }: { readonly name: string; readonly run: object }, made: unknown): void {
+  if (!isRows(made)) return;
+  if (kindOf(run) !== 'value') throw Object.assign(new TypeError(hidden(name)), { code: valueExpected });
+  throw new TypeError(
+    `The job "${name}" returned rows, but is an async function; make it an "async function*", or declare it with job({ stream: true, run }).`,
+  );
 }
 
 function hidden(name: string): string {
