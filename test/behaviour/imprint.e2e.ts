@@ -191,6 +191,19 @@ describe('A jobs module that was loaded once is loaded the same', () => {
   });
 });
 
+it('A process that reads a file while it is saved does not report the error of the new version', () => {
+  const project = new Project('jobs.mjs', {
+    'jobs.mjs': `import { existsSync, writeFileSync } from 'node:fs';
+      const late = new URL('late.mjs', import.meta.url);
+      if (existsSync(new URL('save', late))) writeFileSync(late, '${broken}');
+      export const { run } = await import('./late.mjs');`,
+    'late.mjs': 'export const run = async () => 1;',
+  });
+  expect(project.first()).toBe('1');
+  project.write({ save: '' });
+  expect(project.later()).toBe('Error: its files have changed while it was loaded');
+});
+
 describe('A jobs module is loaded as it is', () => {
   it('when it has changed while it was loaded, which is said', () => {
     const project = new Project('jobs.mjs', { 'jobs.mjs': 'export const run = async () => 1;' });

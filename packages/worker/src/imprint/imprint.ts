@@ -25,6 +25,9 @@ export interface Imprint {
   readonly requires: Readonly<Record<string, string>>;
 }
 
+/** Why an executor gives up its start. The next one loads the copies. */
+export const changedMeanwhile = 'its files have changed while it was loaded';
+
 export function imprintFile(dir: string): string {
   return join(dir, 'imprint.json');
 }

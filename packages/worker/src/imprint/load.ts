@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Imprint } from './imprint.ts';
-import { isCurrent, readImprint } from './imprint.ts';
+import { changedMeanwhile, isCurrent, readImprint } from './imprint.ts';
 import { importModule } from './typescript.ts';
 
 /**
@@ -12,9 +12,10 @@ export async function loadAsBefore(jobs: string, dir: string): Promise<object> {
   const imprint = readImprint(dir);
   if (imprint === undefined) return importModule(jobs);
   if (isCurrent(imprint, dir)) {
-    const loaded = await importModule(imprint.entry);
-    if (isCurrent(imprint, dir)) return loaded;
-    throw new Error('its files have changed while it was loaded');
+    // Neither the jobs nor the error of changed files are those of this version.
+    return importModule(imprint.entry).finally(() => {
+      if (!isCurrent(imprint, dir)) throw new Error(changedMeanwhile);
+    });
   }
   const doubt = join(dir, 'doubt');
   const isDoubted = existsSync(doubt);

@@ -1,6 +1,7 @@
 import { Registry } from '@muster/metrics';
 import { ClusterError, systemClock } from '@muster/rexi';
 import type { Executor, Executors, Isolation, JobEntry, Suspension, AcquireOptions } from '../executor/executor.ts';
+import { changedMeanwhile } from '../imprint/imprint.ts';
 import { Launcher } from './launcher.ts';
 import { maxBusy, OwnPlaces } from './own-places.ts';
 import { processOf, isUp, isUsedSpare } from './pool-slot.ts';
@@ -460,7 +461,9 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
     }
     this.#starts.failed(error);
     this.#opening?.reject(error);
-    if (this.#closing === undefined && this.#opening === undefined) this.#settings.warn(error.message);
+    const isNews =
+      this.#closing === undefined && this.#opening === undefined && !error.message.includes(changedMeanwhile);
+    if (isNews) this.#settings.warn(error.message);
     if (this.#starts.hopeless) this.#waiters.refuse(error);
     this.#fill();
   }

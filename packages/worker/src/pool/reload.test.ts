@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PoolBench } from '../../test/pool-bench.ts';
+import { changedMeanwhile } from '../imprint/imprint.ts';
 import { capacity } from './capacity.ts';
 
 const names = ({ pool }: PoolBench): string[] => [...pool.jobs.keys()];
@@ -39,6 +40,20 @@ describe('a pool that reloads its jobs module', () => {
     b.habits.jobs = ['mended'];
     await b.during(b.pool.reload());
     expect(names(b)).toEqual(['mended']);
+  });
+
+  it('replaces without a warning a spare whose files were saved while it loaded them', async () => {
+    const b = await PoolBench.open({ spares: 1 });
+    const before = new Set(b.all);
+    b.habits.loads = Infinity;
+    for (const one of b.alive) void one.die();
+    await b.clock.pass(1_000);
+    const warnings = [...b.warnings];
+    b.habits.loads = 90;
+    const loading = b.alive.filter((one) => !before.has(one));
+    for (const one of loading) one.keeper.broken(changedMeanwhile, '');
+    await b.clock.pass(1_000);
+    expect([loading.length, b.alive.length, b.warnings]).toEqual([1, 1, warnings]);
   });
 
   it('gives up if the module is never loaded, or if no process can be started', async () => {
