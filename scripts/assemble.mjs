@@ -1,7 +1,7 @@
 // Makes the one package that people install, `muster`, of the packages in this workspace: their built files in lib/, which name each other by
 // their places instead of by the packages' names. The workspace's own package.json describes it, so that npm can install it from
 // a Git URL as well; `packageOf` says how that has to look, and a test compares them.
-import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -191,6 +191,14 @@ export function assemble(compatible, to = root) {
   write('./lib/types/package.json', '{ "type": "commonjs" }\n');
   includeMsgpackr(write);
   if (compatible !== undefined) keepNames(compatible);
+}
+
+/** Copies the assembled package to a folder, and returns that. Only a Git URL needs the script `prepare`; in a file, npm would warn of it. */
+export function copyPackage(to) {
+  for (const name of ['lib', 'README.md', 'LICENSE']) cpSync(join(root, name), join(to, name), { recursive: true });
+  const description = { ...readJson('package.json'), scripts: undefined };
+  writeFileSync(join(to, 'package.json'), `${JSON.stringify(description, undefined, 2)}\n`);
+  return to;
 }
 
 /** Bundlers report a module that they cannot find as an error, unless its import is in a `try`. */

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { assemble } from './assemble.mjs';
+import { assemble, copyPackage } from './assemble.mjs';
 import { npm } from './tools.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -11,4 +11,5 @@ for (const old of [to, compatible]) rmSync(old, { recursive: true, force: true }
 mkdirSync(to);
 assemble(compatible);
 const names = readdirSync(compatible).map((name) => `${compatible}/${name}`);
-execFileSync(...npm('pack', '--ignore-scripts', '--pack-destination', to, root, ...names), { stdio: 'pipe' });
+const main = copyPackage(`${compatible}/muster`);
+execFileSync(...npm('pack', '--ignore-scripts', '--pack-destination', to, main, ...names), { stdio: 'pipe' });

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { StatsCompilation } from 'webpack';
 import webpack from 'webpack';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
-import { assemble, packageOf } from '../../scripts/assemble.mjs';
+import { assemble, copyPackage, packageOf } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, pages, readPage, root, shownIn } from '../harness/pages.ts';
 
@@ -47,7 +47,7 @@ beforeAll(async () => {
   mkdirSync(project);
   const compatible = join(lab.dir, 'compatible');
   assemble(compatible);
-  await install(root, 'muster');
+  await install(copyPackage(join(lab.dir, 'package')) as string, 'muster');
   await install(join(compatible, 'store'), '@muster/store');
   linkDependencies(modules, '@types', '@msgpackr-extract', 'node-gyp-build-optional-packages');
   writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
@@ -96,6 +96,7 @@ describe('The package that people install', () => {
     // Grows during the loop.
     for (const name of all) for (const other of namesIn(packages[`node_modules/${name}`])) all.add(other);
     expect([...all].filter((name) => packages[`node_modules/${name}`]?.hasInstallScript)).toEqual([]);
+    expect(JSON.parse(readFileSync(join(modules, 'muster/package.json'), 'utf8'))).not.toHaveProperty('scripts');
   });
 
   it('finds the native decoder of strings all the same', async () => {
