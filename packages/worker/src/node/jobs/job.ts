@@ -190,10 +190,10 @@ export function releaseSlot(job: Job): void {
   job.slot = undefined;
 }
 
-/** Limits of a process cannot be enforced inside the agent, and a queued job must be one that can be killed. */
+/** Limits of a process cannot be enforced inside the agent, and a queued job and its children need a process that can be killed. */
 export function isolationOf({ entry: { isolation }, limits, task }: Job): Isolation {
   if (isolation !== 'exclusive' && isQueuedPart(task.shard)) return runsAlone(task.shard) ? 'exclusive' : 'shared';
-  return isolation === 'inline' && limitsProcess(limits) ? 'shared' : isolation;
+  return isolation === 'inline' && (task.ofQueue === true || limitsProcess(limits)) ? 'shared' : isolation;
 }
 
 /** When its timeout has begun. No caller waits for a job from a queue, which must not use up its attempts before it has run. */
