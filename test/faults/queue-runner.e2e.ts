@@ -61,7 +61,7 @@ async function hang(queue: string, { id: on }: Worker): Promise<string> {
 }
 
 beforeAll(async () => {
-  a = await lab.node('a', { jobs, set, args: ['--peers', 'none'] });
+  a = await lab.node('a', { jobs, set, args: ['--peers', 'none', '--inline'] });
   cluster = await lab.cluster([a.address]);
   await Promise.all(['work', 'brief', 'patient'].map((queue) => cluster.queue(queue).stats()));
 }, 120_000);
@@ -116,6 +116,16 @@ describe('a runner', { timeout: 120_000 }, () => {
 
   it('gives no later job the process of a library whose program it has killed', async () => {
     for (let round = 0; round < 4; round += 1) expect(await resultOf('usesHelper', {})).toBe(true);
+  });
+
+  it('kills no program that a shared job has started for its neighbour, when it returns', async () => {
+    const codes = await Promise.all(Array.from({ length: 8 }, () => resultOf('takesTurns')));
+    expect(codes).toEqual(Array.from({ length: 8 }, () => 0));
+  });
+
+  it('runs an inline child in a process that can be killed', async () => {
+    expect(await cluster.call('asksInline')).toBe(a.pid);
+    expect(await resultOf('asksInline')).not.toBe(a.pid);
   });
 });
 

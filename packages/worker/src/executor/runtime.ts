@@ -290,10 +290,16 @@ export class Runtime implements Host, Tenants, Crowd {
   release(task: RunningTask, then: () => void): void {
     const isRefused = task.hasFailed && lackedValues.has(task.context);
     const how = task.isAskedAgain ? 'left' : isRefused ? 'refused' : 'disposed';
-    // A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs, or those of its children.
-    if (!task.alone && this.#quiet.hasPrograms?.(task) === true && (task.ofQueue || task.context.queued !== undefined))
-      this.#quiet.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
+    if (this.#endsPrograms(task)) this.#quiet.endPrograms?.(task, () => this.#heldObjects.end(task.id, how, then));
     else this.#heldObjects.end(task.id, how, then);
+  }
+
+  /** A shared process outlives its jobs, and the next attempt of a queued one must not meet its programs, or those of its children. */
+  #endsPrograms(task: RunningTask): boolean {
+    if (task.alone || this.#quiet.hasPrograms?.(task) !== true) return false;
+    // What still runs after a return most likely works for a neighbour, through a library that they share.
+    if (!task.hasFailed && this.#tasks.size > 1) return false;
+    return task.ofQueue || task.context.queued !== undefined;
   }
 
   ended(task: RunningTask): void {
