@@ -320,6 +320,20 @@ describe('Shards that move', () => {
     expect(await stage.run(read(old))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
   });
 
+  it('may be split by the first move, and are answered whole until it has switched', async () => {
+    const stage = await Stage.open();
+    const mover = await stage.service(first);
+    const split = splitShard(first, first.shards[0]?.id ?? '');
+    for (const node of ['a', 'b']) for (const { id } of split.shards) stage.disks.get(node)?.set(id, rowsOf(id));
+    const [plan, stop] = [rebalance(split, names), new AbortController()];
+    const stopped = mover.cluster.moveShards(plan, { ...jobs, signal: stop.signal, onProgress: () => stop.abort() });
+    await expect(stage.run(stopped)).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await stage.run(read(mover))).toEqual(everything);
+    await stage.run(mover.cluster.moveShards(plan, jobs));
+    expect(await stage.run(read(mover))).toEqual(split.shards.flatMap(({ id }) => rowsOf(id)));
+    await expect(stage.run(read(await stage.service(first)))).rejects.toThrow(/no whole replica/);
+  });
+
   it('may be split under services that follow, also if most nodes have no shards', async () => {
     const map = ring({ shards: 1, nodes: ['a'] });
     const stage = await Stage.open(0, map);

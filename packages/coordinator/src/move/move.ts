@@ -75,14 +75,20 @@ class Move {
   }
 
   async #move(): Promise<MoveResult> {
-    const { codec, follower } = this.#coordinator;
+    const { codec, follower, placement } = this.#coordinator;
     const { loaded = [], concurrency = 2 } = this.#options;
     const claim = this.#claim;
     const maps = [...claim.holdings.values()].flatMap(({ map }) => map ?? []);
     const [newest] = maps.sort((a, b) => b.term - a.term);
     follower.offer(newest);
     const stored = newest && unpackMap(newest, codec);
-    const { copies, nodes } = stepsOf({ plan: this.#plan, stored, stocks: claim.holdings, loaded });
+    const { copies, nodes } = stepsOf({
+      plan: this.#plan,
+      stored,
+      used: placement.map,
+      stocks: claim.holdings,
+      loaded,
+    });
     this.#checkJobs(copies, nodes);
     this.#total = copies.length + nodes.flatMap(({ drop }) => drop).length;
     await this.#atEach(nodes, ({ node, adopt }) => claim.order(node, { do: 'hold', shards: adopt }));

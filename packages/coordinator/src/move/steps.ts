@@ -32,6 +32,8 @@ export interface Situation {
   readonly plan: Pick<MovePlan, 'from' | 'map'>;
   /** The newest map of the claimed nodes. */
   readonly stored: ShardMap | undefined;
+  /** The map that the mover's own requests use. */
+  readonly used: ShardMap;
   readonly stocks: ReadonlyMap<string, Stock>;
   readonly loaded: readonly (number | string)[];
 }
@@ -65,14 +67,17 @@ export function keyOf({ id }: Shard): string {
 }
 
 /** The plan is believed only for shards that the stored map does not know. For the others, a node that has lost its disk must not count. */
-function adopted(node: string, { plan, stored, stocks, loaded }: Situation): Shard[] {
+function adopted(node: string, { plan, stored, used, stocks, loaded }: Situation): Shard[] {
   const [held, stale] = [new Set(stocks.get(node)?.held), new Set(stocks.get(node)?.stale)];
   const known = new Set(stored?.shards.map(keyOf));
   const isPiece = (piece: Shard): boolean =>
     stored?.hash === undefined || stored.shards.some((shard) => held.has(keyOf(shard)) && contains(shard, piece));
   const isNew = (shard: Shard): boolean => !known.has(keyOf(shard)) && !stale.has(keyOf(shard)) && isPiece(shard);
+  // If the first move splits a shard, services still ask for it until the switch.
+  const planned = new Set(plan.map.shards.map(keyOf));
+  const replaced = stored === undefined ? used.shards.filter((shard) => !planned.has(keyOf(shard))) : [];
   return [
-    ...plan.from.shards.filter((shard) => shard.nodes.includes(node) && isNew(shard)),
+    ...[...plan.from.shards, ...replaced].filter((shard) => shard.nodes.includes(node) && isNew(shard)),
     ...plan.map.shards.filter((shard) => shard.nodes.includes(node) && loaded.includes(shard.id)),
   ];
 }
