@@ -108,6 +108,7 @@ const target = { ...request, shard, node: aText, key, prefer };
 const call: Rules<CallOptions> = { ...target, result };
 const startAfter: Rule = {
   holds: (value) =>
+    value === null ||
     typeof value === 'string' ||
     (isObject(value) &&
       // A bookmark without a version has version 1.
@@ -269,8 +270,15 @@ export function checkRequest(kind: RequestKind, job: string, options: object): v
   checkTarget(job, given);
   checkResult(job, given, of);
   checkMerge(job, given, of);
-  if (kind === 'reduce' || kind === 'groups')
-    checkFields(job, (options as GroupsOptions).orderBy, { of, within: 'orderBy' });
+  if (kind === 'reduce' || kind === 'groups') checkSelection(job, options, of);
+}
+
+function checkSelection(job: string, { where = [], orderBy, groupLevel = Infinity }: GroupsOptions, of: string): void {
+  checkFields(job, orderBy, { of, within: 'orderBy' });
+  const cut = where.find(([field]) => typeof field === 'number' && field >= groupLevel);
+  if (cut === undefined) return;
+  const what = `where names the index ${cut[0]} of the key, which groupLevel ${groupLevel} cuts off`;
+  throw badOptions(job, `${what}; raise groupLevel, or filter the rows in the job.`);
 }
 
 /** `compare`: that of fields without their own. */

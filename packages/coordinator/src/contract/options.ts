@@ -235,7 +235,7 @@ export type StreamOptions = RequestOptions &
     /** Stops the job after so many rows. Default: none. */
     readonly limit?: number;
     /** Continues after the rows of an earlier request: its `rows.bookmark` or `rows.pageToken()`. The job must be declared `resumable`. */
-    readonly startAfter?: Bookmark | string | undefined;
+    readonly startAfter?: Bookmark | string | null | undefined;
   };
 
 /** Options of a call to an actor: those of any call, except the target. */
@@ -296,7 +296,7 @@ export interface ScatterOptions<Row> extends RequestOptions, Preferring, Scatter
   /** Leaves out so many rows first. Default: none. */
   readonly skip?: number;
   /** Continues after the rows of an earlier request: its `rows.bookmark` or `rows.pageToken()`. The job must be declared `resumable`. */
-  readonly startAfter?: Bookmark | string | undefined;
+  readonly startAfter?: Bookmark | string | null | undefined;
   /** Asks all replicas of a shard at once and keeps the first that is ready. Default: one after the other. */
   readonly race?: boolean;
   /**

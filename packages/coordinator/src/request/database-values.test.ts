@@ -115,6 +115,14 @@ describe('Paging', () => {
     expect(() => rows.pageToken(['time'])).toThrow(/fields that every row has.*got "time"/);
   });
 
+  it('begins at the first page for null, which is what a URL without a token gives', async () => {
+    const { world, cluster } = await start();
+    const all = rowsOf(BigInt);
+    const startAfter = new URLSearchParams().get('page');
+    const rows = cluster.merge<Row>('given', dealt(all), { by: 'at', limit: 2, startAfter });
+    expect(await world.run(rows.toArray())).toEqual(all.slice(0, 2));
+  });
+
   it('refuses a damaged position', async () => {
     const { cluster } = await start();
     const startAfter = json({ parts: [{ shard: 0, packed: 'AAAA' }] });

@@ -35,11 +35,11 @@ function survivesJson(value: unknown): boolean {
 
 /** The bookmark in a checked `startAfter`. @throws ClusterError `bad_options` if it was changed */
 export function bookmarkIn(
-  given: Bookmark | string | undefined,
+  given: Bookmark | string | null | undefined,
   job: string,
   keeper: BookmarkKeeper,
 ): Bookmark | undefined {
-  if (given === undefined) return undefined;
+  if (given === undefined || given === null) return undefined;
   if (typeof given === 'string') return openToken(given, job, keeper);
   return { parts: given.parts.map((part) => unpacked(part, job, keeper.readingCodec)) };
 }

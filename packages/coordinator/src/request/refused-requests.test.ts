@@ -58,6 +58,11 @@ describe('rejects a wrong request before anything is sent, and says what to do',
     ['reduce without a function', reduce({ initial: 0 }), /reduce must be a function/],
     ['reduce without an initial value', reduce({ reduce: sum.reduce }), /initial/],
     ['reduce with a negative groupLevel', reduce({ groupLevel: -1 }), /groupLevel must be a non-negative integer/],
+    [
+      'reduce with a condition on an element of the key that groupLevel cuts off',
+      reduce({ groupLevel: 1, where: [[1, '=', 'Bern']] }),
+      /where names the index 1 of the key, which groupLevel 1 cuts off/,
+    ],
     ['reduce with maxGroups 0', reduce({ maxGroups: 0 }), /maxGroups must be a positive integer/],
     [
       'reduce with a string as combiner',
