@@ -325,7 +325,7 @@ export function top<Row>(
   const options = typeof order === 'object' && order !== null ? order : { direction: order };
   const direction = directionOf(options);
   const isNumber = comparesNumbers(options, 'top');
-  const fresh = (): Best => ({ max: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
+  const fresh = (): Best => ({ max: rows, most: rows, direction, ...(isNumber && { compare: 'number' }), entries: [] });
   return changing('top', fresh, (state, row: Row) =>
     best(state, { by: orderedOf(by(row), 'top', isNumber) ?? null, row }, plainCopy),
   );
