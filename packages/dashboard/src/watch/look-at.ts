@@ -17,7 +17,7 @@ export function lookAt(node: NodeWatch, now: number): NodeLook {
     ...loadOf(facts),
     busy: executors?.busy,
     most: executors?.most,
-    ...(ended && { done: node.done.perMinute, failed: node.failed.perMinute }),
+    ...(ended && { done: node.done.count, failed: node.failed.count }),
     memory: node.memory,
     cpu: node.cpu === undefined ? undefined : Math.round(100 * node.cpu) / 100,
     sessions,

@@ -1,6 +1,7 @@
 import type { ClusterError, Clock } from '@muster/base';
 import type { NodeEvent, NodeFacts } from '@muster/rexi';
 import type { Source } from '../source.ts';
+import { LastMinute } from './last-minute.ts';
 
 /** How long a question for events may be held, in ms. */
 const holdMs = 5_000;
@@ -37,35 +38,6 @@ export interface NodeWatchOptions {
   readonly renewed: (node: NodeWatch) => void;
 }
 
-/** How much a counter grows in a minute. */
-class Rate {
-  readonly #samples: { readonly at: number; readonly value: number }[] = [];
-
-  /** `at`: milliseconds. A counter that goes back has begun anew. */
-  add(at: number, value: number): void {
-    const last = this.#samples.at(-1);
-    if (last !== undefined && value < last.value) this.#samples.length = 0;
-    if (last !== undefined && at - last.at < sampleMs && this.#samples.length > 1) this.#samples.pop();
-    this.#samples.push({ at, value });
-    while ((this.#samples[1]?.at ?? Infinity) <= at - minute) this.#samples.shift();
-  }
-
-  /** The growth of the last minute, as far as it is known. */
-  get perMinute(): number {
-    const [first, last] = [this.#samples[0], this.#samples.at(-1)];
-    if (first === undefined || last === undefined || last.at === first.at) return 0;
-    const grown = last.value - first.value;
-    const ms = last.at - first.at;
-    // At first, one failure would count like many.
-    return ms < enoughMs ? grown : Math.round((grown * minute) / ms);
-  }
-}
-
-const minute = 60_000;
-const sampleMs = 2_000;
-/** After so many milliseconds, the growth of a minute can be told. */
-const enoughMs = 10_000;
-
 /** What stands for the name of a node that was never reached. */
 export function nameOf(address: string): string {
   return address.replace(/^wss?:\/\//, '');
@@ -81,8 +53,8 @@ export class NodeWatch {
   memory: number | undefined;
   /** Processors in use. */
   cpu: number | undefined;
-  readonly done: Rate = new Rate();
-  readonly failed: Rate = new Rate();
+  readonly done: LastMinute = new LastMinute();
+  readonly failed: LastMinute = new LastMinute();
   readonly #options: NodeWatchOptions;
   /** The server's clock minus that of the node. The smallest difference is the one with the least delay. */
   #offset = Infinity;

@@ -1,0 +1,28 @@
+const minute = 60_000;
+/** The shortest time between two samples that are kept, in ms. */
+const sampleMs = 2_000;
+
+/** How much a counter has grown in the last minute. */
+export class LastMinute {
+  /** At most the first is older than a minute. */
+  readonly #samples: { readonly at: number; readonly value: number }[] = [];
+
+  /** `at`: milliseconds. A counter that goes back has begun anew. */
+  add(at: number, value: number): void {
+    const [before, last] = [this.#samples.at(-2), this.#samples.at(-1)];
+    if (last !== undefined && value < last.value) this.#samples.length = 0;
+    else if (last !== undefined && before !== undefined && last.at - before.at < sampleMs) this.#samples.pop();
+    this.#samples.push({ at, value });
+    while ((this.#samples[1]?.at ?? Infinity) <= at - minute) this.#samples.shift();
+  }
+
+  /** As far as it is known. Of the growth between the first two samples, only the share within the minute counts. */
+  get count(): number {
+    const [first, second] = this.#samples;
+    const last = this.#samples.at(-1);
+    if (first === undefined || second === undefined || last === undefined) return 0;
+    const tooOld = last.at - minute - first.at;
+    const earlier = tooOld > 0 ? ((second.value - first.value) * tooOld) / (second.at - first.at) : 0;
+    return Math.round(last.value - first.value - earlier);
+  }
+}
