@@ -49,6 +49,35 @@ describe('The context of a unit test', () => {
     expect(() => cluster.scatter('both')).toThrow(/use Cluster\.local/);
   });
 
+  it('gives the error of another job as a cluster does: as the cause of job_failed', async () => {
+    const error = Object.assign(new RangeError('Sold out.'), { code: 'E_STOCK' });
+    const jobs = {
+      reserve: async () => Promise.reject(error),
+      async *list() {
+        yield await Promise.reject(error);
+      },
+    };
+    const { cluster } = testContext({ jobs });
+    const told = { name: 'JobError', code: 'job_failed', cause: { name: 'RangeError', code: 'E_STOCK' } };
+    await expect(cluster.call('reserve')).rejects.toMatchObject({ ...told, job: 'reserve' });
+    await expect(cluster.stream('list').toArray()).rejects.toMatchObject({ ...told, job: 'list' });
+  });
+
+  it('streams only jobs that give rows, up to the limit, and calls only the others', async () => {
+    async function* rows(): AsyncGenerator<number> {
+      yield* [1, 2, 3];
+    }
+    const { cluster } = testContext({ jobs: { rows, wrapped: () => rows(), list: async () => [1] } });
+    expect(await cluster.stream('wrapped', {}, { limit: 2 }).toArray()).toEqual([1, 2]);
+    await expect(cluster.stream('list').toArray()).rejects.toThrow(/called, not streamed/);
+    await expect(cluster.call('rows')).rejects.toThrow(/streamed, not called/);
+  });
+
+  it('shares its node and its directory with the jobs that it asks for', async () => {
+    const jobs = { where: async (_: unknown, { node, dataDir }: JobContext) => [node, dataDir] };
+    expect(await testContext({ jobs, node: 'a', dataDir: 'files' }).cluster.call('where')).toEqual(['a', 'files']);
+  });
+
   it('applies the events of an actor, and lists its reminders and timers', async () => {
     const { options } = actor({
       durable: true,

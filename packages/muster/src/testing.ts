@@ -4,7 +4,7 @@ import type { Transaction } from '@muster/engine';
 import { Document } from '@muster/engine';
 import type { CheckpointContext } from '@muster/engine/jobs';
 import type { Caller } from '@muster/rexi';
-import { ValueCodec, verbsOf } from '@muster/rexi';
+import { JobError, rowsName, ValueCodec, verbsOf } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals, loadJobs } from '@muster/worker';
 import type { ActorContext, JobContext, MessageContext } from '@muster/worker/jobs';
@@ -61,13 +61,15 @@ export function testContext<Part = never, Row = never>(
 ): TestContext<Part, Row> {
   const connector = new MemoryConnector();
   const store = new Store({ name: 'test', connector });
-  return contextOf(checked(options), { store, locals: new Locals(systemClock) }) as TestContext<Part, Row>;
+  const node = { store, locals: new Locals(systemClock), dataDir: checked(options).dataDir };
+  return contextOf(options, node) as TestContext<Part, Row>;
 }
 
 /** What a job shares with those that it asks for. */
 interface Node {
   readonly store: Store;
   readonly locals: Locals;
+  dataDir: string | undefined;
 }
 
 const absent = { trace: undefined, shard: undefined, queued: undefined, groupLevel: undefined, deadline: undefined };
@@ -89,13 +91,12 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
   const codec = new ValueCodec({ refs: refHook(store) });
   // As on a cluster, it is a copy, and throws for what cannot travel.
   const sent = <T>(value: T): T => codec.unpack(codec.pack(value)) as T;
-  const child = (): JobContext => contextOf({ signal, ...(jobs && { jobs }) }, node);
+  const child = (): JobContext => contextOf({ signal, node: given.node ?? usual.node, ...(jobs && { jobs }) }, node);
   const document: Transaction = given.document ?? new Document().begin();
-  let { dataDir } = given;
   return {
     ...{ ...absent, ...usual, part: undefined, startAfter: undefined, ...given, signal, document, seen },
     get dataDir() {
-      return (dataDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
+      return (node.dataDir ??= mkdtempSync(join(tmpdir(), 'muster-test-')));
     },
     store: { put: (value) => store.put(value), ref: (from) => store.ref(from) },
     cluster: clusterOf(jobs, child, sent),
@@ -125,20 +126,42 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
 
 /** Runs single jobs here, with their schemas. All that needs nodes says so. */
 function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(value: T) => T): JobContext['cluster'] {
-  const start = async (name: string, args: unknown): Promise<unknown> => {
-    const job = jobs && loadJobs(jobs).get(name);
+  /** Returns the function that starts the job. */
+  const prepare = async (name: string, args: unknown, isStream: boolean): Promise<() => unknown> => {
+    const table = jobs && loadJobs(jobs);
+    const job = (isStream ? table?.get(rowsName(name)) : undefined) ?? table?.get(name);
     if (job === undefined)
       throw new ClusterError('unknown_job', `There is no job "${name}"; pass it in testContext({ jobs }).`);
+    if (job.stream !== isStream) {
+      const is = job.stream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
+      throw new ClusterError('bad_options', `The job "${name}" is ${is}.`);
+    }
     const result = (await job.schema?.['~standard'].validate(sent(args))) ?? { value: sent(args) };
-    if (result.issues === undefined) return job.run(result.value, child());
+    if (result.issues === undefined) return () => job.run(result.value, child());
     throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`);
   };
-  const call = async (name: string, args: unknown): Promise<unknown> => sent(await start(name, args));
-  async function* rows(name: string, args: unknown): AsyncGenerator {
-    for await (const row of (await start(name, args)) as AsyncIterable<unknown>) yield sent(row);
+  async function call(name: string, args: unknown): Promise<unknown> {
+    const start = await prepare(name, args, false);
+    const fail = (error: unknown): never => failed(name, error, sent);
+    return sent(await Promise.resolve().then(start).catch(fail));
   }
-  const stream = (name: string, args: unknown): AsyncIterable<unknown> => {
-    const all = rows(name, args);
+  async function* made(name: string, start: () => unknown): AsyncGenerator {
+    try {
+      yield* start() as AsyncIterable<unknown>;
+    } catch (error) {
+      failed(name, error, sent);
+    }
+  }
+  async function* rows(name: string, args: unknown, limit: number): AsyncGenerator {
+    const start = await prepare(name, args, true);
+    let left = limit;
+    for await (const row of left > 0 ? made(name, start) : []) {
+      yield sent(row);
+      if ((left -= 1) === 0) return;
+    }
+  }
+  const stream = (name: string, args: unknown, { limit = Infinity } = {}): AsyncIterable<unknown> => {
+    const all = rows(name, args, limit);
     const toArray = async (): Promise<unknown[]> => {
       const list = [];
       for await (const row of all) list.push(row);
@@ -155,4 +178,15 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(
   const others = 'hedged quorum all broadcast scatter cover merge unordered groups reduce map actor queue'.split(' ');
   const caller = { ...Object.fromEntries(others.map((verb) => [verb, refusing(verb)])), call, stream };
   return { ...caller, jobs: verbsOf(caller as unknown as Caller) } as unknown as JobContext['cluster'];
+}
+
+/** Throws what the caller of a job gets for its error. */
+function failed(job: string, error: unknown, sent: <T>(value: T) => T): never {
+  let cause = error;
+  try {
+    cause = sent(error);
+  } catch {
+    // A cluster would leave out the fields that cannot travel.
+  }
+  throw new JobError(error instanceof Error ? error.message : String(error), { job, cause });
 }
