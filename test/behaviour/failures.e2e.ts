@@ -106,6 +106,21 @@ describe('A failure', () => {
     expect(shown).not.toContain('card 42');
   });
 
+  it('has the lines that its job has logged just before it exited', async () => {
+    await failureOf(cluster.call('quits', {}));
+    expect(await some('quits', 1)).toMatchObject([{ code: 'executor_lost', lines: ['first', 'last'] }]);
+  });
+
+  it('in the init of an actor has its line and causes, also for later messages', async () => {
+    for (const _ of [1, 2]) await failureOf(cluster.actor('unborn', 'a').call('get'));
+    const told = {
+      where: expect.stringMatching(/failures\.mjs:\d+:\d+$/) as unknown,
+      stack: expect.stringContaining('TypeError: There is no rate.') as unknown,
+      causes: [expect.stringContaining('The file is empty.')],
+    };
+    expect(await some('unborn', 2)).toMatchObject([told, told]);
+  });
+
   it('of a queued job names its attempt', async () => {
     const { id } = await cluster.queue('work').add('charge', { card: 7 }, { attempts: 1 });
     expect(await some(id, 1)).toMatchObject([{ attempt: { number: 1, of: 1, series: `work/${id}` } }]);

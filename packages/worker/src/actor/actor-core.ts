@@ -310,8 +310,13 @@ function refuse<M>(message: M, refusal: Refusal): ActorEffect<M> {
   return { do: 'refuse', message, refusal };
 }
 
-/** The error for the sender of a message that the actor does not handle. */
-export function errorFor(name: string, { size }: ActorRules, { code, detail, cause }: Refusal): ClusterError {
+/** The error for the sender of a message that the actor does not handle. `fatal`: the error after which it was last given up. */
+export function errorFor(
+  name: string,
+  { size }: ActorRules,
+  { code, detail, cause }: Refusal,
+  fatal?: Error,
+): ClusterError {
   const says: Readonly<Record<string, string>> = {
     mailbox: `The mailbox of actor ${name} is full: ${size} messages are waiting.`,
     dropped: `The message was dropped from the full mailbox of actor ${name} for a newer one.`,
@@ -322,5 +327,5 @@ export function errorFor(name: string, { size }: ActorRules, { code, detail, cau
     moved: `The actor ${name} is moving to another node.`,
     closing: `The node of actor ${name} is closing.`,
   };
-  return new ClusterError(code, says[detail] ?? detail, { detail });
+  return new ClusterError(code, says[detail] ?? detail, { detail, cause: detail === 'gave up' ? fatal : undefined });
 }

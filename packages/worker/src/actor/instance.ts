@@ -1,11 +1,12 @@
 import type { Clock, Timer } from '@muster/rexi';
 import { ClusterError, ValueCodec } from '@muster/rexi';
 import { InvalidMessage } from '../wire/inbox.ts';
-import type { Executor, ExecutorEvents, Executors, Failure, Task } from '../executor/executor.ts';
+import type { Executor, ExecutorEvents, Executors, Task } from '../executor/executor.ts';
 import { jobOver, packRefusal } from '../wire/refusal.ts';
 import { lineCodec } from '../log/line-codec.ts';
 import type { Running } from '../supervisor/spec.ts';
 import type { ActorEnd } from './actor.ts';
+import { Crash } from './crash.ts';
 import type { ActorExit } from './orders.ts';
 import { overdue, trapOf } from './orders.ts';
 import type { ActorRules } from './rules.ts';
@@ -305,7 +306,7 @@ export class Instance implements Running {
         this.#up = undefined;
         this.#options.up(this);
       },
-      failed: (_task, failure) => this.#over(crashOf(failure)),
+      failed: (_task, failure) => this.#over(new Crash(failure)),
       stopped: () => this.#over(),
       exited: (cause) => this.#over(new ClusterError('executor_lost', `its executor died: ${cause}`)),
       request: (_task, request, operation, payload) => {
@@ -341,8 +342,4 @@ function textOf(line: Uint8Array): string {
   } catch {
     return 'an invalid line';
   }
-}
-
-function crashOf({ message }: Failure): ClusterError {
-  return new ClusterError('job_failed', message);
 }

@@ -12,6 +12,7 @@ import type { InstanceOptions } from './instance.ts';
 import type { Reminder } from './agenda.ts';
 import type { MessageLife } from './held-events.ts';
 import { intensityOf, specOf } from './child-spec.ts';
+import { Crash } from './crash.ts';
 import { FormerState } from './former-state.ts';
 import { HeldEvents } from './held-events.ts';
 import { Instance, maxPackingMs } from './instance.ts';
@@ -96,6 +97,8 @@ export class LiveActor {
   readonly #since: number;
   /** Why it crashed last. */
   #lastCrash: string | undefined;
+  /** The error after which its supervisor has given up. */
+  #fatal: Crash | undefined;
   /** Why the current run has lost its log. */
   #loss: JournalLoss | undefined;
   #timer: { readonly at: number; readonly timer: Timer } | undefined;
@@ -573,8 +576,8 @@ export class LiveActor {
     this.#supervisor = undefined;
     this.#instance = undefined;
     this.#overstay.over();
-    const failed = end.why === 'gave-up' || end.why === 'start-failed';
-    const error = failed ? errorOf(end) : undefined;
+    const error = end.why === 'gave-up' || end.why === 'start-failed' ? errorOf(end) : undefined;
+    this.#fatal = error?.cause instanceof Crash ? error.cause : undefined;
     const shortage =
       error?.cause instanceof ClusterError && error.cause.code === 'overloaded' ? error.cause : undefined;
     const cause = (shortage ?? error)?.text;
@@ -592,7 +595,7 @@ export class LiveActor {
   #refuse(message: Message, refusal: Refusal): void {
     const loss = this.#loss;
     if (refusal.detail !== 'moved' || loss === undefined)
-      return message.refuse(errorFor(this.name, this.#rules, refusal));
+      return message.refuse(errorFor(this.name, this.#rules, refusal, this.#fatal));
     const text = `The actor ${this.name} was stopped: ${loss.cause}.`;
     message.refuse(new ClusterError(refusal.code, text, { detail: homeOf(loss.owner) }));
   }

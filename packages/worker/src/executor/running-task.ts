@@ -180,6 +180,14 @@ export abstract class RunningTask implements HostedTask {
     return this.#notices?.takeRecent() ?? none;
   }
 
+  /** Its process exits, so there is no end of this turn at which its lines would be sent. */
+  exiting(): void {
+    if (this.state !== 'open' || this.#notices === undefined) return;
+    const { hasDropped } = this.#notices;
+    this.#notices.close();
+    if (hasDropped) this.report({ is: 'lines', lines: this.recentLines() });
+  }
+
   /** Reports the end, once. */
   protected finish(message: FromExecutor): void {
     if (this.state === 'ended') return;

@@ -222,6 +222,12 @@ export class Runtime implements Host, Tenants, Crowd {
     owner.actor?.blame(error);
   }
 
+  /** The process exits. Sends what its jobs have logged. */
+  exiting(): void {
+    for (const task of this.#tasks.values()) task.exiting();
+    this.flush();
+  }
+
   /** Counts printed lines for the job that printed them, if known. */
   printed(lines: number): void {
     const blame = this.#blameOf(this.contexts.owner);

@@ -222,6 +222,7 @@ export function serve({ watching, killProcess }: Watchdog): void {
   const inbox = new Inbox(maxFrameBytes, handle, {});
   process.on('uncaughtException', uncaught);
   process.on('unhandledRejection', uncaught);
+  process.on('exit', () => runtime?.exiting());
   socket.on('drain', drained);
   socket.on('end', killProcess).on('close', killProcess).on('error', killProcess);
   receive = (chunk) => inbox.push(chunk);

@@ -4,6 +4,7 @@ import type { Cast, CastArgs, Clock, Constants, Last, Message, Recast, Reply } f
 import { ClusterError, formatRef, isBatchPart, isQueuedPart, ValueCodec } from '@muster/rexi';
 import { ActorLogs } from '../../actor/actor-logs.ts';
 import { Actors } from '../../actor/actors.ts';
+import { Crash } from '../../actor/crash.ts';
 import type { Turn } from '../../actor/live-actor.ts';
 import type { Snapshots } from '../../actor/snapshots.ts';
 import { memorySnapshots } from '../../actor/snapshots.ts';
@@ -170,7 +171,8 @@ export class Jobs {
     const notPlaced = (error: unknown): void => {
       if (job.state === 'dying') return; // It was killed while it waited.
       if (!(error instanceof ClusterError)) throw error;
-      this.fail(job, { code: error.code, detail: error.detail ?? '', message: error.message });
+      const { code, detail = '', message, cause } = error;
+      this.fail(job, { code, detail, message, ...(cause instanceof Crash && { error: cause.thrown }) });
     };
     try {
       const waiting = this.place(job);
