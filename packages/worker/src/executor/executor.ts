@@ -206,6 +206,8 @@ export interface AcquireOptions {
   readonly fresh?: boolean;
   /** Whether all such tasks of the owner share one executor, which does not count towards the maximum. Default: no. */
   readonly aside?: boolean;
+  /** Whether the owner's shared executors must be fewer than the maximum of all, so that exclusive jobs find a place. Default: no. */
+  readonly leavesRoom?: boolean;
   /** The required start options. Default: the usual ones. */
   readonly make?: Make | undefined;
 }

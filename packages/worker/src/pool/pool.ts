@@ -164,7 +164,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
   acquire(
     isolation: Isolation,
     incarnation: string,
-    { left, parks = true, fresh = false, aside = false, make }: AcquireOptions = {},
+    { left, parks = true, fresh = false, aside = false, leavesRoom = false, make }: AcquireOptions = {},
   ): Executor | Promise<Executor> {
     const wish: ExecutorRequest = {
       isolation: isolation === 'exclusive' ? isolation : 'shared',
@@ -172,6 +172,7 @@ export class Pool<E extends PooledExecutor = PooledExecutor> implements Executor
       parks,
       fresh,
       aside,
+      leavesRoom,
       make: make === undefined ? this.#defaultMake : keyOf(make),
     };
     if (wish.make !== this.#defaultMake) this.#makes.add(wish.make);

@@ -68,6 +68,13 @@ describe('choosing an executor', () => {
     expect(choose([busy, other, warm], [], shared, limits)).toEqual({ do: 'take', slot: other });
   });
 
+  it('leaves a place beside the shared jobs of a queue, unless the node has only one', () => {
+    const [busy, warm, queued] = [sharing('a', 1), spare(), { ...shared, leavesRoom: true }];
+    expect(choose([busy, warm], [], queued, { executors: 2, shared: 8 })).toEqual({ do: 'take', slot: busy });
+    expect(choose([busy, warm], [], queued, { executors: 3, shared: 8 })).toEqual({ do: 'take', slot: warm });
+    expect(choose([warm], [], queued, { executors: 1, shared: 8 })).toEqual({ do: 'take', slot: warm });
+  });
+
   it('puts no job next to an aborted one; it uses another executor, or waits', () => {
     const dying = { ...sharing('a', 1), aborted: 1 };
     const calm = sharing('a', 9);

@@ -54,6 +54,8 @@ export interface ExecutorRequest {
   readonly fresh?: boolean;
   /** See `AcquireOptions`. Default: no. */
   readonly aside?: boolean;
+  /** See `AcquireOptions`. Default: no. */
+  readonly leavesRoom?: boolean;
   /** The required start options. */
   readonly make: string;
 }
@@ -125,7 +127,12 @@ export function findSlot<S extends Slot>(all: readonly S[], wish: ExecutorReques
     else busy += 1;
     if (tasks > 0 && (least === undefined || tasks < tasksOf(least))) least = slot;
   }
-  return busy >= (wish.aside === true ? 1 : limits.shared) ? least : (idle ?? spare() ?? least);
+  return busy >= mostShared(wish, limits) ? least : (idle ?? spare() ?? least);
+}
+
+function mostShared({ aside, leavesRoom }: ExecutorRequest, { shared, executors }: Limits): number {
+  if (aside === true) return 1;
+  return leavesRoom === true ? Math.max(1, Math.min(shared, executors - 1)) : shared;
 }
 
 /** Executors that can end: spares and idle shared executors beyond their limits. The longest idle ones come first. */

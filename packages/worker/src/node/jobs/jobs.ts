@@ -211,6 +211,8 @@ export class Jobs {
     const executor = this.executors.acquire(isolationOf(job), job.session.incarnation, {
       left: () => slotSignal(job),
       parks: job.entry.stream,
+      // A backlog keeps all its shared executors busy, and no job waits for those.
+      leavesRoom: job.task.ofQueue === true || isQueuedPart(job.task.shard),
       make: this.limiter.makeFor(job),
     });
     if (executor instanceof Promise) return executor.then((given) => this.#withExecutor(job, given));
