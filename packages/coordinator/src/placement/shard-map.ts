@@ -10,7 +10,7 @@ export interface Shard {
   readonly id: number | string;
   /** Names of nodes, as `muster-worker --id` gives them. */
   readonly nodes: readonly string[];
-  /** Any two serializable values. Jobs get them as `ctx.shard.range`. Muster itself uses only the ranges of a ring. */
+  /** Any two serializable values. Jobs get them as `ctx.shard.range`. Outside a ring, Muster only finds the pieces of a split shard by them; null is an open end. */
   readonly range?: readonly [unknown, unknown];
 }
 

@@ -50,3 +50,38 @@ it.each(['old', 'new'])('resumes the pieces of a shard that was split by hand, o
   const spec = { ...part('next', [15, 19]), map: { version: 2, shards } };
   expect(positionOf(spec, bookmark, codec)).toMatchObject({ after: 'row' });
 });
+
+/** Where a shard with its own range resumes, if the only position is that of a shard which has left the map. */
+function resumed(gone: readonly [unknown, unknown], range: readonly [unknown, unknown]): unknown {
+  const map = { version: 2, shards: [{ id: 'new', nodes: [], range }] };
+  const spec = { shard: 'new', nodes: [], value: codec.pack({ id: 'new', range }), map };
+  return positionOf(spec, { parts: [{ shard: 'old', range: gone, after: 'row' }] }, codec)?.after;
+}
+
+it.each([
+  { gone: [100, null], piece: [100, 199] },
+  { gone: [100, null], piece: [200, null] },
+  { gone: [null, 'm'], piece: [null, 'f'] },
+  { gone: [null, null], piece: [new Date(0), null] },
+  { gone: [[9], [100]], piece: [[20], [100]] },
+] as const)('resumes the piece $piece of a shard with the range $gone', ({ gone, piece }) => {
+  expect(resumed(gone, piece)).toBe('row');
+});
+
+it('begins a shard at its start if it only touches one that was split', () => {
+  expect([resumed([0, 100], [100, 200]), resumed([100, null], [null, 100])]).toEqual([undefined, undefined]);
+});
+
+it('rejects a bookmark for an open range that has taken in the shard of a position', () => {
+  expect(() => resumed([100, 199], [100, null])).toThrow(/only a piece/);
+  expect(() => resumed([100, 100], [100, null])).toThrow(/only a piece/);
+});
+
+it('keeps the position of a shard whose range of texts has grown, unless it has taken in another shard', () => {
+  const shard = { id: 'kept', nodes: [], range: ['a', 'z'] as const };
+  const spec = { shard: 'kept', nodes: [], value: codec.pack(shard), map: { version: 2, shards: [shard] } };
+  const kept = { shard: 'kept', range: ['a', 'm'] as const, after: 1 };
+  expect(positionOf(spec, { parts: [kept] }, codec)).toBe(kept);
+  const parts = [kept, { shard: 'gone', range: ['m', 'z'] as const, after: 2 }];
+  expect(() => positionOf(spec, { parts }, codec)).toThrow(/shard gone was only a piece/);
+});

@@ -1,6 +1,6 @@
 import { ClusterError } from '@muster/base';
 import type { ValueCodec } from '@muster/rexi';
-import { isSameValue } from '@muster/rexi';
+import { comparatorOf, isSameValue, kindOf } from '@muster/rexi';
 import { repack } from '@muster/store';
 import type { Bookmark, Position } from '../contract/results.ts';
 import { without } from '../cover/filling.ts';
@@ -73,16 +73,16 @@ export function positionOf(
   if (bookmark === undefined) return undefined;
   const range = rangeOf(spec, codec);
   const same = bookmark.parts.find((position) => isSame(position, { shard: spec.shard, range }));
-  if (same !== undefined) return same;
-  if (range === undefined) return undefined;
+  if (range === undefined || (same !== undefined && isSameValue(same.range ?? range, range))) return same;
   const near = bookmark.parts.filter(
-    (part) => part.range && (contains(part.range, range) || overlap(part.range, range)),
+    (part) => part !== same && part.range && (contains(part.range, range) || overlap(part.range, range)),
   );
   const related = near.length === 0 ? near : near.filter(mayBeSplit(spec.map));
   const containing = related.find((part) => part.range && contains(part.range, range));
-  if (containing !== undefined) return containing;
-  const [partial] = related;
-  if (partial === undefined) return undefined;
+  if (containing !== undefined) return same ?? containing;
+  // Outside a ring, a range often ends with the value that the next one begins with.
+  const partial = related.find((part) => isRing(spec.map) || !(part.range && adjoin(part.range, range)));
+  if (partial === undefined) return same;
   throw new ClusterError(
     'bad_options',
     `\`startAfter\` is from a shard map in which shard ${partial.shard} was only a piece of the current shard ${spec.shard}; start again without \`startAfter\`.`,
@@ -95,9 +95,13 @@ export function positionOf(
  * that is still in the map keeps its position to itself.
  */
 function mayBeSplit(map: ShardMap | undefined): (position: Position) => boolean {
-  if (map === undefined || map.hash !== undefined) return () => true;
-  const ranges = new Map<Position['shard'], Position['range']>(map.shards.map(({ id, range }) => [id, range]));
+  if (isRing(map)) return () => true;
+  const ranges = new Map<Position['shard'], Position['range']>(map?.shards.map(({ id, range }) => [id, range]));
   return ({ shard, range }) => !isSameValue(ranges.get(shard), range);
+}
+
+function isRing(map: ShardMap | undefined): boolean {
+  return map === undefined || map.hash !== undefined;
 }
 
 /** A piece of a split shard may keep its id, so the range counts as well. */
@@ -111,10 +115,28 @@ function rangeOf({ value }: PartSpec, codec: ValueCodec): readonly [unknown, unk
   return value.length === 0 ? undefined : (codec.unpack(value) as Partial<Position>).range;
 }
 
+/** An end that is null is open. */
 type Range = readonly [unknown, unknown];
 
+const compare = comparatorOf({});
+
+function isOpen(end: unknown): boolean {
+  return end === null || end === undefined;
+}
+
+/** False for ends of different types, such as a date and the text that JSON has made of one in an earlier release's bookmark. */
+function isAtMost(end: unknown, other: unknown): boolean {
+  return kindOf(end) === kindOf(other) && compare(end, other) <= 0;
+}
+
 function contains([first, last]: Range, [from, to]: Range): boolean {
-  return (first as number) <= (from as number) && (to as number) <= (last as number);
+  return (isOpen(first) || isAtMost(first, from)) && (isOpen(last) || isAtMost(to, last));
+}
+
+/** Whether one range ends where the other begins, and is more than that value. */
+function adjoin(one: Range, other: Range): boolean {
+  const meet = (last: unknown, first: unknown): boolean => !isOpen(last) && isSameValue(last, first);
+  return (meet(one[1], other[0]) || meet(other[1], one[0])) && !contains(other, one);
 }
 
 /** Compares hash ranges. Ranges of other kinds have a meaning only to their jobs. */
@@ -123,5 +145,6 @@ function differ(one: Range, other: Range): boolean {
 }
 
 function overlap([first, last]: Range, [from, to]: Range): boolean {
-  return (first as number) <= (to as number) && (from as number) <= (last as number);
+  const reaches = (begin: unknown, end: unknown): boolean => isOpen(begin) || isOpen(end) || isAtMost(begin, end);
+  return reaches(first, to) && reaches(from, last);
 }
