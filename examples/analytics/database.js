@@ -13,6 +13,14 @@ function sorting(order, typeOf) {
   return { nulls: 'last', ...(compare && { compare }), ...given };
 }
 
+/** Refuses a column whose values have another order once they have travelled: the text '99 days' is greater than '100 days'. */
+function checkOrder(name, type) {
+  if (/INTERVAL|ENUM|STRUCT|MAP|UNION|DECIMAL.*\]/.test(type))
+    throw new Error(
+      `The column ${name} has the type ${type}, which cannot be ordered or combined across shards; select a number, such as epoch() of an interval or enum_code() of an enum.`,
+    );
+}
+
 export function databaseOf(cluster) {
   const { grouped, rows } = cluster.jobs;
   const described = new Map();
@@ -31,15 +39,21 @@ export function databaseOf(cluster) {
     return typeOf;
   }
 
-  /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. */
-  async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }) {
+  /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. `usual`: the default of `orderBy`. */
+  async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }, usual) {
     const typeOf = await describe(sql, values);
     for (const name of by) typeOf(name);
+    const compared = [
+      ...Object.keys(of),
+      ...where.filter(([, relation]) => /[<>]/.test(relation)).map(([name]) => name),
+      ...(orderBy ?? (options.limit === undefined ? [] : by)).map((order) => order.field ?? order),
+    ];
+    for (const name of compared) checkOrder(name, typeOf(name));
     // Muster knows the elements of a key by their index.
     const place = (name) => (by.includes(name) ? by.indexOf(name) : name);
     options.where = where.map(([name, ...condition]) => [place(name), ...condition]);
-    if (orderBy !== undefined)
-      options.orderBy = orderBy
+    if ((orderBy ?? usual) !== undefined)
+      options.orderBy = (orderBy ?? usual)
         .map((order) => sorting(order, typeOf))
         .map((order) => ({ ...order, field: place(order.field) }));
     // A sum of no values is the number 0 in Muster, and null in SQL. Sums of decimals and bigints are never numbers otherwise.
@@ -62,7 +76,7 @@ export function databaseOf(cluster) {
      * 'min' or 'max'. Other options are those of `reduce`, with the names of columns as fields.
      */
     async grouped(sql, given) {
-      const { args, options, rowOf } = await grouping(sql, { orderBy: given.by, ...given });
+      const { args, options, rowOf } = await grouping(sql, given, given.by);
       return (await grouped.reduce(args, options)).map(rowOf);
     },
 
@@ -76,6 +90,7 @@ export function databaseOf(cluster) {
     async merged(sql, { values, orderBy, ...options }) {
       const typeOf = await describe(sql, values);
       const by = orderBy.map((order) => sorting(order, typeOf));
+      for (const { field } of by) checkOrder(field, typeOf(field));
       return (await rows.merge({ sql, values }, { by, ...options }).toArray()).map(withoutNumber);
     },
 

@@ -1,12 +1,18 @@
 // Opens DuckDB, and translates between its values and those that can travel.
-import { DuckDBInstance, DuckDBTypeId, timestampValue } from '@duckdb/node-api';
+import { DuckDBInstance, DuckDBTimestampTZValue, DuckDBTypeId, timestampValue } from '@duckdb/node-api';
+
+// The driver would print a time in the zone of its machine, and so make two groups of one moment.
+DuckDBTimestampTZValue.timezoneOffsetInMinutes = 0;
 
 /** A database in memory, to which files are attached. All extensions that we need are built in, so it fetches none. */
-export function openDuckDb() {
-  return DuckDBInstance.create(':memory:', {
+export async function openDuckDb() {
+  const duckDb = await DuckDBInstance.create(':memory:', {
     autoinstall_known_extensions: 'false',
     autoload_known_extensions: 'false',
   });
+  // All nodes must agree on when a day begins, and on what a `Date` in `values` means.
+  await connected(duckDb, (connection) => connection.run(`SET GLOBAL TimeZone = 'UTC'`));
+  return duckDb;
 }
 
 /** Runs `use` with a connection of its own. */
@@ -28,6 +34,7 @@ export async function execute(connection, sql, values = []) {
   const statement = await connection.prepare(sql);
   for (const [at, value] of values.entries()) {
     if (value === null) statement.bindNull(at + 1);
+    else if (value instanceof Uint8Array) statement.bindBlob(at + 1, value);
     else statement.bind({ [at + 1]: parameterOf(value) });
   }
   return statement.run();

@@ -119,6 +119,27 @@ describe('The example analytics, on nodes of their own,', () => {
     );
   });
 
+  it('finds bytes that are passed as a value', async () => {
+    expect(await db.small(`SELECT $1 = 'ab'::BLOB AS same`, { values: [Buffer.from('ab')] })).toEqual([{ same: true }]);
+  });
+
+  it('counts time in UTC, whatever the zone of a node', async () => {
+    const script = `import { execute, openDuckDb } from './duckdb.js';
+      const result = await execute(await (await openDuckDb()).connect(), 'SELECT $1::TIMESTAMPTZ', [new Date(0)]);
+      console.log((await result.getRows()).join());`;
+    const options = { cwd: project, env: { ...lab.env, TZ: 'Asia/Tokyo' } };
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], options);
+    expect(stdout).toBe('1970-01-01 00:00:00+00\n');
+  });
+
+  it('groups by intervals, but refuses to order them, since they travel as texts', async () => {
+    const sql = 'SELECT DISTINCT to_days((99 + o_orderkey % 2)::INTEGER) AS wait FROM orders ORDER BY wait';
+    expect(await db.grouped(sql, { by: ['wait'] })).toHaveLength(2);
+    for (const options of [{ of: { wait: 'max' } }, { by: ['wait'], limit: 1 }, { by: ['wait'], orderBy: ['wait'] }])
+      await expect(db.grouped(sql, options)).rejects.toThrow(/wait has the type INTERVAL/);
+    await expect(db.merged(sql, { orderBy: ['wait'] })).rejects.toThrow(/wait has the type INTERVAL/);
+  });
+
   it('gives the official answers while shards move to a new node', async () => {
     const plan = rebalance(await cluster.followShards(), names);
     const jobs = { export: 'exportShard', import: 'importShard', drop: 'dropShard' };
