@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import type { Listed, RunLook, StepLook } from '../../src/wire/answers.ts';
 import { Alone } from '../parts/alone.tsx';
 import { Frame } from '../parts/frame.tsx';
+import { Rest } from '../parts/listing.tsx';
 import { useAnswer } from '../state/use-answer.ts';
 
 const good = new Set(['running', 'completed', 'done']);
@@ -24,6 +25,7 @@ export function Runs(): JSX.Element {
           <One key={run.name} {...run} />
         ))}
       </ul>
+      <Rest of={value} />
     </Frame>
   );
 }

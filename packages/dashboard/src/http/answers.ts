@@ -57,7 +57,10 @@ const answers: Readonly<Record<string, QueryHandler>> = {
     ...complete(now, []),
     ...(cluster !== undefined && (await queues.read(cluster, now, format))),
   }),
-  runs: ofService((cluster, { format }) => runsOf(cluster, format)),
+  runs: async ({ cluster, now, format }) => ({
+    ...complete(now, []),
+    ...(cluster !== undefined && (await runsOf(cluster, format))),
+  }),
 };
 
 /** Answers questions of pages. */
@@ -87,10 +90,9 @@ export class PageAnswers {
 
 /** Empty where the page belongs to no service. */
 function ofService<T>(
-  ask: (cluster: ServiceCluster, options: AnswersOptions) => Promise<readonly T[]>,
+  ask: (cluster: ServiceCluster) => Promise<readonly T[]>,
 ): (options: AnswersOptions) => Promise<Listed<T>> {
-  return async (options) =>
-    complete(options.now, options.cluster === undefined ? [] : await ask(options.cluster, options));
+  return async (options) => complete(options.now, options.cluster === undefined ? [] : await ask(options.cluster));
 }
 
 function complete<T>(now: () => number, list: readonly T[]): Listed<T> {

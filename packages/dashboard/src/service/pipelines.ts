@@ -9,12 +9,12 @@ import type { ServiceCluster } from './cluster.ts';
 /** Catalogs that are asked, so that a page costs them little. */
 const maxCatalogs = 20;
 
-/** How far the stages of all pipelines are whose catalogs are in memory, and which catalogs do not answer. */
+/** How far the stages of all pipelines are whose catalogs are in memory, and which catalogs do not answer. `more` counts catalogs. */
 export async function pipelinesOf(
   source: Source,
   cluster: ServiceCluster,
   format: (message: string) => string,
-): Promise<Pick<Listed<PartitionLook>, 'list' | 'missing'>> {
+): Promise<Pick<Listed<PartitionLook>, 'list' | 'more' | 'missing'>> {
   const { answers } = await source.actors({ kind: 'catalog', limit: maxCatalogs });
   const names = [...new Set(answers.flatMap(({ value }) => value.actors.map(({ key }) => key)))].sort();
   const missing: Missing[] = [];
@@ -33,7 +33,8 @@ export async function pipelinesOf(
       }
     }),
   );
-  return { list: found.flat(), missing };
+  const more = answers.reduce((sum, { value }) => sum + value.more, names.length - found.length);
+  return { list: found.flat(), more, missing };
 }
 
 function lookOf(

@@ -1,6 +1,6 @@
 import type { Run as EngineRun } from '@muster/engine';
 import { ClusterError } from '@muster/base';
-import type { RunLook } from '../wire/answers.ts';
+import type { Listed, RunLook } from '../wire/answers.ts';
 import { answerSoon } from './cluster.ts';
 import type { ServiceCluster } from './cluster.ts';
 
@@ -8,12 +8,15 @@ import type { ServiceCluster } from './cluster.ts';
 const maxRuns = 20;
 
 /** The runs of the engine, the newest first. `format`: what may be shown of an error. */
-export async function runsOf(cluster: ServiceCluster, format: (message: string) => string): Promise<RunLook[]> {
+export async function runsOf(
+  cluster: ServiceCluster,
+  format: (message: string) => string,
+): Promise<Pick<Listed<RunLook>, 'list' | 'more'>> {
   const { listRuns, Run } = await import('@muster/engine');
   try {
-    const listed = [...(await answerSoon(listRuns(cluster)))].sort((a, b) => b.time - a.time).slice(0, maxRuns);
-    return await Promise.all(
-      listed.map(async ({ name, by, time }) => {
+    const all = [...(await answerSoon(listRuns(cluster)))].sort((a, b) => b.time - a.time);
+    const list = await Promise.all(
+      all.slice(0, maxRuns).map(async ({ name, by, time }) => {
         const about = { name, by, time };
         try {
           return { ...about, ...(await answerSoon(progressOf(new Run(cluster, { run: name }), format))) };
@@ -22,10 +25,11 @@ export async function runsOf(cluster: ServiceCluster, format: (message: string) 
         }
       }),
     );
+    return { list, more: all.length - list.length };
   } catch (error) {
     // No node has the jobs of the engine.
     const { cause } = error as Error;
-    if (cause instanceof ClusterError && cause.code === 'unknown_job') return [];
+    if (cause instanceof ClusterError && cause.code === 'unknown_job') return { list: [], more: 0 };
     throw error;
   }
 }
