@@ -116,12 +116,12 @@ describe('muster dev', () => {
 
     project.save(
       'jobs.mjs',
-      'export async function* rows({ n }, ctx) { ctx.log("begun"); yield { n }; yield 2n; throw new Error("no more"); }',
+      'export async function* rows({ n }, ctx) { ctx.log("begun"); yield { n }; yield undefined; yield 2n; throw new Error("no more"); }',
     );
     await project.says('Loaded again: rows\n');
     expect(await project.run('call', 'rows', '{"n":1}')).toEqual([
       1,
-      '{"n":1}\n"2"\n',
+      '{"n":1}\nnull\n"2"\n',
       expect.stringMatching(/^begun\nmuster call: .*no more[^]*jobs\.mjs:1:/),
     ]);
     for (const file of ['secret', 'dev.json'])

@@ -35,8 +35,7 @@ ${secretHelp}
     await using cluster = await clusterOf(args, { reminders: false });
     followStoredMap(cluster, terminal);
     try {
-      for await (const value of resultsOf(cluster, job, given, options))
-        if (value !== undefined) terminal.out(`${jsonLine(value)}\n`);
+      for await (const value of resultsOf(cluster, job, given, options)) terminal.out(`${jsonLine(value)}\n`);
       return 0;
     } catch (error) {
       if (!(error instanceof JobError)) throw error;
@@ -65,7 +64,8 @@ function optionsOf(args: Arguments, { end, err }: Terminal): Options {
 
 async function* resultsOf(cluster: Cluster, job: string, args: unknown, options: Options): AsyncGenerator {
   try {
-    yield await cluster.call(job, args, options);
+    const value = await cluster.call(job, args, options);
+    if (value !== undefined) yield value;
   } catch (error) {
     if (!saysRows(error)) throw error;
     yield* cluster.stream(job, args, options);
