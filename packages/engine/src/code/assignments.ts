@@ -1,6 +1,6 @@
 /** Finds what a statement does to the variables of its module while that is loaded. */
 import type { Loaders, Reference } from './references.ts';
-import { localsOf, namesIn, partsOf, referenceOf, referencesIn, usesOf } from './references.ts';
+import { localsOf, partsOf, referenceOf, referencesIn, usesOf } from './references.ts';
 import type { Syntax } from './syntax.ts';
 import { calledBy, childrenOf, isFunction, keyOf, withChildren } from './syntax.ts';
 
@@ -24,8 +24,10 @@ interface Placed extends Assignment {
   readonly node: Syntax;
   /** The outermost condition, loop or block with variables that is around it. */
   readonly root: Syntax | undefined;
-  /** The variables of the blocks and loops around it. */
-  readonly locals: readonly string[];
+  /** All that is around it. */
+  readonly around: readonly Syntax[];
+  /** The variables of the blocks and loops around it, and which of these declares each. */
+  readonly locals: ReadonlyMap<string, Syntax>;
 }
 
 /** Methods that change an array, a map or a set. */
@@ -34,21 +36,29 @@ const loop = /^(?:While|DoWhile|For\w*)Statement$/;
 const choice = /^(?:(?:If|Switch|Try)Statement|(?:Logical|Conditional)Expression)$/;
 
 export function assignmentsIn(statement: Syntax, loaders: Loaders): Assignment[] {
-  const all = [...placedIn(statement, loaders, undefined, [])];
-  const ofLocals = new Set(all.filter(({ name, locals }) => locals.includes(name)));
+  const all = [...placedIn(statement, loaders, { root: undefined, around: [], locals: new Map() })];
+  const ofLocals = new Set(all.filter(({ name, locals }) => locals.has(name)));
   return all.filter((each) => !ofLocals.has(each)).map((each) => withSetting(each, [...ofLocals], loaders));
 }
 
 /** Functions may never be called, so what they do does not count. */
-function* placedIn(node: Syntax, loaders: Loaders, root: Placed['root'], locals: Placed['locals']): Generator<Placed> {
-  for (const assignment of madeBy(node, loaders)) yield { ...assignment, node, root, locals };
+function* placedIn(
+  node: Syntax,
+  loaders: Loaders,
+  place: Pick<Placed, 'root' | 'around' | 'locals'>,
+): Generator<Placed> {
+  for (const assignment of madeBy(node, loaders)) yield { ...assignment, node, ...place };
   if (isFunction(node)) return;
   // A file of a bundle that is loaded when it is needed.
   const late = /^__esm(?:Min)?$/.test(calledBy(node)) ? node.arguments?.map(bodyOf) : undefined;
   const own = localsOf(node);
   const isRoot = own.length > 0 || loop.test(node.type) || choice.test(node.type);
-  for (const child of late ?? childrenOf(node))
-    yield* placedIn(child, loaders, root ?? (isRoot ? node : undefined), [...locals, ...own]);
+  const inside = {
+    root: place.root ?? (isRoot ? node : undefined),
+    around: [...place.around, node],
+    locals: own.length === 0 ? place.locals : new Map([...place.locals, ...own.map((name) => [name, node] as const)]),
+  };
+  for (const child of late ?? childrenOf(node)) yield* placedIn(child, loaders, inside);
 }
 
 /** By this node itself, not by its children. */
@@ -59,8 +69,7 @@ function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
   const to = (target: Syntax | undefined, value: Syntax = node): Assignment[] => {
     const found = referenceOf(target, loaders);
     if (found !== undefined) return [{ name: found.name, at: found.path, value, takes: [], heads: [] }];
-    if (target?.object !== undefined) return to(target.object);
-    return namesIn(target).map((name) => ({ name, at: [], value: node, takes: [], heads: [] }));
+    return target === undefined ? [] : changedWith(target).flatMap((each) => to(each));
   };
   // Its own name is no use of the variable.
   if (type === 'VariableDeclarator' && node.init === undefined) return to(node.id, { type });
@@ -71,6 +80,7 @@ function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
         : [{ name: target.name, at: [], value: node.init, takes: path, heads: beside }],
     );
   if (type === 'AssignmentExpression') return isPlaceholder(node) ? [] : to(left, operator === '=' ? right : node);
+  if (/^For(?:In|Of)/.test(type)) return to(left, { type, ...(right && { right }) });
   if (type === 'UpdateExpression' || operator === 'delete') return to(node.argument);
   if (changing.test(method)) return to(callee?.object);
   if (callee?.object?.name === 'Object' && method === 'defineProperty' && first && second)
@@ -81,6 +91,18 @@ function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
   return callee && isFunction(callee) && first?.operator === '||' ? to(first.left) : [];
 }
 
+/** What changes when this is assigned to or changed. A copy, such as `[...list]` or `list.slice()`, changes alone. */
+function changedWith(node: Syntax): Syntax[] {
+  const { type, object, callee, left, argument, value } = node;
+  const method = calledBy(node);
+  if (callee?.object !== undefined && (method === 'get' || changing.test(method))) return [callee.object];
+  if (/^(?:Object|Array)Pattern|^Logical/.test(type)) return childrenOf(node);
+  if (type === 'ConditionalExpression') return childrenOf(node).filter((child) => child !== node.test);
+  if (type === 'Property') return [value as Syntax];
+  const inner = /^(?:Member|Assignment|Rest)/.test(type) ? (object ?? left ?? argument) : undefined;
+  return inner === undefined ? [] : [inner];
+}
+
 /**
  * Adds the root as a head, without the statements that have no say in this assignment. The value stays apart, since
  * only a member of it may count. In its place the root lists the local variables that it uses, and the value has their numbers.
@@ -89,34 +111,46 @@ function withSetting(placed: Placed, ofLocals: readonly Placed[], loaders: Loade
   const { root, locals, value, heads } = placed;
   if (root === undefined) return placed;
   const named = [value, ...heads].flatMap((code) => [...referencesIn(code, loaders)]).map(({ name }) => name);
-  const used = [...new Set(named)].filter((name) => locals.includes(name));
+  const used = [...new Set(named)].filter((name) => locals.has(name));
   const hole = { type: 'Assignment', elements: used.map((name) => ({ type: 'Identifier', name })) };
   const kept = new Map<Syntax, Syntax>([[placed.node, hole]]);
+  const holding = new Set([placed.node, ...placed.around]);
+  const hasSay = (node: Syntax | undefined): boolean => node !== undefined && (holding.has(node) || leaves(node));
   for (;;) {
-    const setting = only(kept, root);
+    const setting = only(kept, hasSay, root);
     const names = new Set(identifiersIn(setting).map(({ name }) => name));
-    const more = ofLocals.filter(({ name, node }) => names.has(name) && !kept.has(node));
+    const more = ofLocals.filter(
+      ({ name, node, locals: its }) => names.has(name) && !kept.has(node) && hasSay(its.get(name)),
+    );
     if (more.length === 0)
       return {
         ...placed,
         value: numbered(value, used),
         heads: [...heads.map((head) => numbered(head, used)), setting],
       };
-    for (const { node } of more) kept.set(node, node);
+    for (const { node, around } of more) {
+      kept.set(node, node);
+      for (const each of [node, ...around]) holding.add(each);
+    }
   }
 }
 
-/** With what `kept` has in the place of its keys, and without the statements that neither have one of them nor jump. */
-function only(kept: ReadonlyMap<Syntax, Syntax>, node: Syntax): Syntax {
+/** With what `kept` has in the place of its keys, and without the statements that have no say. */
+function only(kept: ReadonlyMap<Syntax, Syntax>, hasSay: (node: Syntax) => boolean, node: Syntax): Syntax {
   if (kept.has(node) || isFunction(node)) return kept.get(node) ?? node;
-  const holds = (code: Syntax): boolean => kept.has(code) || childrenOf(code).some(holds);
   const rest = withChildren(node, (child) =>
-    !/(?:Statement|Declara\w+|Clause)$/.test(child.type) || holds(child) || jumps(child)
-      ? only(kept, child)
-      : undefined,
+    !/(?:Statement|Declara\w+|Clause)$/.test(child.type) || hasSay(child) ? only(kept, hasSay, child) : undefined,
   );
   const [first, second] = childrenOf(rest);
   return rest.type === 'BlockStatement' && first !== undefined && second === undefined ? first : rest;
+}
+
+/** Each assignment asks about all statements of its root. */
+const leaving = new WeakMap<Syntax, boolean>();
+
+function leaves(node: Syntax): boolean {
+  if (!leaving.has(node)) leaving.set(node, jumps(node));
+  return leaving.get(node) === true;
 }
 
 /** Whether a `break` or `continue` may lead out of it. `ending`: those that end at something inside, unless they have a label. */

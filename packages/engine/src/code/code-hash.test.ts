@@ -97,6 +97,40 @@ describe('The code of a checkpoint has changed with', () => {
       'another function of a package that a file exports',
       { 'j.mjs': `import { rm, cp } from './m.mjs'; ${a('«rm|cp»()')}`, 'm.mjs': `export * from 'fs'` },
     ],
+    ['the second call of a chain', `const m = new Map(); m.set('x', 1).set('y', «1|2»); ${a('m')}`],
+    ['what is added to a list in a map', `const m = new Map([['x', []]]); m.get('x').push(«1|2»); ${a('m')}`],
+    ['what is added to a list that may be new', `const s = {}; (s.l ??= []).push(«1|2»); ${a('s.l')}`],
+    ['what is added to one of two lists', `const l = [], m = []; (c ? l : m).push(«1|2»); ${a('l')}`],
+    ['a member that a pattern sets', `const s = {}; [s.host, s.port] = f(«1|2»); ${a('s.host')}`],
+    ['what a loop assigns to it', `let n; for (n of [«1|2»]) if (f(n)) break; ${a('n')}`],
+    [
+      'a variable of a block that skips',
+      `const l = []; for (;;) { { const k = «1|2»; if (k) break } l.push(1) } ${a('l')}`,
+    ],
+    [
+      'a member that a method of a file uses, which no variable holds',
+      { 'j.mjs': a(`require('./m.cjs').up()`), 'm.cjs': 'module.exports = { n: «1|2», up() { f(this.n) } }' },
+    ],
+    [
+      'a member that an exported getter uses',
+      {
+        'j.mjs': `import { url } from './m.cjs'; ${a('url')}`,
+        'm.cjs': 'module.exports = { n: «1|2», get url() { return this.n } }',
+      },
+    ],
+    [
+      'a member that a getter uses whose result is in another object',
+      `const s = { n: «1|2», get m() { return this.n } }, t = { m: s.m }; ${a('t.m')}`,
+    ],
+    ['the condition of a spread that gives its member', `const s = { ...(«c|d» && { n: 1 }) }; ${a('s.n')}`],
+    ['the branch that gives its member', `const s = c ? «{ n: 1 } : {}|{} : { n: 1 }»; ${a('s.n')}`],
+    [
+      'a member that is set on a class which is the default export',
+      {
+        'j.mjs': `import M from './m.mjs'; ${a('M.up()')}`,
+        'm.mjs': 'export default class M { static up() { M.n } } M.n = «1|2»',
+      },
+    ],
     ['an item that is set', `const l = [0]; l[1] = «1|2»; ${a('l.join()')}`],
     ['a list that is filled', `const l = []; for (const x of «[1]|[2]») l.push(x); ${a('return l')}`],
     ['a condition', `let n = 1; if («true|false») n = 2; ${a('return n')}`],
@@ -297,6 +331,31 @@ describe('The code of a checkpoint has not changed with', () => {
     [
       'another member of an object from a block',
       `let s; try { const k = f(); s = { n: k«|, m: 2» } } catch { «|g()» } ${a('s.n')}`,
+    ],
+    [
+      'a copy of its list that is reversed',
+      `const l = [1]; «|const m = [...l].reverse(), k = l.slice().sort();» ${a('l')}`,
+    ],
+    ['a copy of its object that gets more', `const s = { n: 1 }; «|const t = Object.assign({ ...s }, u);» ${a('s.n')}`],
+    [
+      'a spread under a condition that gives other members',
+      `const s = { n: 1«|, ...(c && { m: 2 }), ...(d ? { k: 3 } : {})» }; ${a('s.n')}`,
+    ],
+    ['another member of one of two objects', `const s = c ? { n: 1«|, m: 1» } : { n: 2 }; ${a('s.n')}`],
+    [
+      'another loop whose variable has the same name',
+      `const l = []; if (c) { for (const x of m) l.push(x); «|for (const x of k) f(x)» } ${a('l')}`,
+    ],
+    [
+      'another export beside a constructor that passes `this` on',
+      {
+        'j.cjs': `const { M } = require('./m.cjs'); exports.a = checkpoint(() => new M())`,
+        'm.cjs': 'exports.M = function () { f(this) }; «|exports.n = 1»',
+      },
+    ],
+    [
+      'a sorted answer of its client',
+      `const api = make(); «|const l = (await api.get('x')).sort();» ${a('api.post()')}`,
     ],
     ['freezing a list', `const l = «[1]|Object.freeze([1])»; ${a('l.join()')}`],
     [

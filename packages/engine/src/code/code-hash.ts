@@ -18,11 +18,7 @@ export interface LoadedFiles {
 
 type Path = readonly string[];
 
-interface Member {
-  readonly module: Module;
-  readonly name: string;
-  readonly path: Path;
-}
+type Member = Reference & { readonly module: Module };
 
 /** Ends the paths of objects that contain themselves. A shorter path only makes more count. */
 const longestPath = 8;
@@ -77,7 +73,7 @@ class Walk {
   readonly #found: Map<Syntax, { readonly at: number; readonly module: Module }> = new Map();
   /** Variables that are being followed: they may refer to each other. */
   readonly #open: Set<string> = new Set();
-  /** The variables whose members are being followed, from the outside in. */
+  /** The variables and modules whose members are being followed, from the outside in. */
   readonly #holders: Member[] = [];
   /** What methods take from their `this`. */
   readonly #ofThis: Set<string> = new Set();
@@ -110,16 +106,16 @@ class Walk {
         this.runsScripts ||= reference === undefined || script !== undefined;
         this.#script(script);
       }
-      for (let next; (next = this.#waiting.shift());) this.#follow(next.module, { ...next, is: 'variable' }, []);
+      for (let next; (next = this.#waiting.shift());) this.#follow(next.module, next, []);
     }
     return createHash('sha256').update(this.#parts.join('\n')).digest('base64url').slice(0, 16);
   }
 
   #follow(module: Module, { is, name, path: first }: Reference, rest: Path): void {
     const path = [...first, ...rest];
-    if (is !== 'variable') return this.#module(module, { is, name, path });
-    this.#holders.push({ module, name, path });
-    this.#member(module, name, path);
+    this.#holders.push({ module, is, name, path });
+    if (is === 'variable') this.#member(module, name, path);
+    else this.#module(module, { is, name, path });
     this.#holders.pop();
   }
 
@@ -226,6 +222,8 @@ class Walk {
     if (reference !== undefined) return this.#follow(module, reference, path);
     if (unfrozen(node) !== node) return this.#value(module, unfrozen(node), path);
     const [key, ...rest] = path;
+    if (key !== undefined && (node.test !== undefined || node.operator === '&&'))
+      return this.#choice(module, node, path);
     if (node.type !== 'ObjectExpression' || key === undefined || key in Object.prototype) {
       this.#add(module, node);
       this.#noteThis(membersOfThis(node, module.loaders), path.length);
@@ -239,18 +237,36 @@ class Walk {
         this.#add(module, property);
         this.#noteThis(membersOfThis(property, module.loaders), rest.length);
       }
+      // A getter runs on its own object, even if the code reads a copy of its result.
+      if (name === key && property.kind === 'get')
+        this.#noteThis(membersOfThis(property, module.loaders), rest.length, this.#holders.at(-1));
+    }
+  }
+
+  /** A member of `a ? b : c` or `a && b`. The condition counts only if a branch gives that member. */
+  #choice(module: Module, node: Syntax, path: Path): void {
+    const condition = (node.test ?? node.left) as Syntax;
+    for (const [side, branch] of Object.entries(node)) {
+      if (!/^(?:consequent|alternate|right)$/.test(side)) continue;
+      const before = this.#parts.length;
+      this.#value(module, branch as Syntax, path);
+      if (this.#parts.length === before) continue;
+      this.#parts.push(side);
+      this.#add(module, condition);
     }
   }
 
   /** `this` is the object from which a method was taken. `left`: how much of the path comes behind the method. */
-  #noteThis(members: readonly Path[], left: number): void {
-    const holder = this.#holders.find(({ path }) => path.length > left);
+  #noteThis(members: readonly Path[], left: number, known?: Member): void {
+    // A function that a variable has taken from a module is not called on that module.
+    const holder =
+      known ?? this.#holders.find(({ is, path }, at) => path.length > left && (is === 'variable' || at === 0));
     if (holder === undefined) return;
     for (const member of members) {
       // Compilers pass `this` on in each async function, which does not mean that it uses all of its module.
       if (member.length === 0 && this.#namespaces.includes(left + 1)) continue;
       const next = { ...holder, path: [...holder.path.slice(0, -left - 1), ...member].slice(0, longestPath) };
-      const key = JSON.stringify([next.module.path, next.name, next.path]);
+      const key = JSON.stringify([next.module.path, next.is, next.name, next.path]);
       if (!this.#ofThis.has(key)) this.#waiting.push(next);
       this.#ofThis.add(key);
     }

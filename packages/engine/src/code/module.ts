@@ -67,7 +67,8 @@ export class Module {
         exports(nameOf(as), source === undefined ? variable(nameOf(local)) : from(nameOf(local) ?? ''));
     } else if (type === 'ExportDefaultDeclaration' && declaration !== undefined) {
       this.#take(declaration);
-      exports('default', declaration);
+      const [name] = declaredIn(declaration);
+      exports('default', name === undefined ? declaration : variable(name));
     } else {
       const loaded = referenceOf(statement.expression, this.loaders);
       if (loaded !== undefined && loaded.is !== 'variable') this.effects.push(loaded);
