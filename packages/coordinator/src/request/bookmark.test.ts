@@ -64,12 +64,24 @@ it.each([
   { gone: [null, 'm'], piece: [null, 'f'] },
   { gone: [null, null], piece: [new Date(0), null] },
   { gone: [[9], [100]], piece: [[20], [100]] },
+  { gone: ['1', '5000'], piece: ['600', '5000'] },
+  { gone: ['500', null], piece: ['1000', null] },
+  { gone: ['-20.5', '100'], piece: ['-3', '99.5'] },
+  { gone: [0, '9007199254740993'], piece: [0, 500] },
+  { gone: ['1', '2'], piece: ['15', '2'] },
+  { gone: ['10', '7f'], piece: ['20', '7f'] },
 ] as const)('resumes the piece $piece of a shard with the range $gone', ({ gone, piece }) => {
   expect(resumed(gone, piece)).toBe('row');
 });
 
 it('begins a shard at its start if it only touches one that was split', () => {
   expect([resumed([0, 100], [100, 200]), resumed([100, null], [null, 100])]).toEqual([undefined, undefined]);
+});
+
+it('compares ranges of numeric texts by all their digits', () => {
+  expect(resumed(['0', '99'], ['100', '299'])).toBeUndefined();
+  expect(resumed(['0', '9007199254740992'], ['9007199254740993', null])).toBeUndefined();
+  expect(() => resumed(['100', '999'], ['100', '3000'])).toThrow(/only a piece/);
 });
 
 it('rejects a bookmark for an open range that has taken in the shard of a position', () => {

@@ -44,15 +44,24 @@ export function bookmarkOf(
   });
   const asked = [...marks.keys()].map(({ spec }) => ({ shard: spec.shard, range: rangeOf(spec, codec) }));
   const [first] = marks.keys();
-  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked, first?.spec.map));
+  const map = first?.spec.map;
+  const read = readerOf(map, startAfter);
+  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked, map, read));
   return { parts: [...parts, ...others].map((position) => keepable(position, codec)) };
 }
 
 /** The remainder of a position that no asked part covers: missing ranges, and shards that the request did not ask. */
-function remaindersOf(position: Position, asked: readonly Omit<Position, 'after'>[], map?: ShardMap): Position[] {
+function remaindersOf(
+  position: Position,
+  asked: readonly Omit<Position, 'after'>[],
+  map: ShardMap | undefined,
+  read: Reader,
+): Position[] {
   const { range } = position;
   if (asked.some((part) => isSame(position, part))) return [];
-  const overlapping = asked.flatMap((part) => (range && part.range && overlap(range, part.range) ? [part.range] : []));
+  const overlapping = asked.flatMap((part) =>
+    range && part.range && overlap(read(range), read(part.range)) ? [part.range] : [],
+  );
   if (range === undefined || overlapping.length === 0 || !mayBeSplit(map)(position)) return [position];
   // Only hashes can be subtracted from each other. What remains of other ranges is unknown.
   if (![range, ...overlapping].flat().every(Number.isInteger)) return [];
@@ -74,14 +83,16 @@ export function positionOf(
   const range = rangeOf(spec, codec);
   const same = bookmark.parts.find((position) => isSame(position, { shard: spec.shard, range }));
   if (range === undefined || (same !== undefined && isSameValue(same.range ?? range, range))) return same;
+  const read = readerOf(spec.map, bookmark);
+  const own = read(range);
   const near = bookmark.parts.filter(
-    (part) => part !== same && part.range && (contains(part.range, range) || overlap(part.range, range)),
+    (part) => part !== same && part.range && (contains(read(part.range), own) || overlap(read(part.range), own)),
   );
   const related = near.length === 0 ? near : near.filter(mayBeSplit(spec.map));
-  const containing = related.find((part) => part.range && contains(part.range, range));
+  const containing = related.find((part) => part.range && contains(read(part.range), own));
   if (containing !== undefined) return same ?? containing;
   // Outside a ring, a range often ends with the value that the next one begins with.
-  const partial = related.find((part) => isRing(spec.map) || !(part.range && adjoin(part.range, range)));
+  const partial = related.find((part) => isRing(spec.map) || !(part.range && adjoin(read(part.range), own)));
   if (partial === undefined) return same;
   throw new ClusterError(
     'bad_options',
@@ -118,7 +129,34 @@ function rangeOf({ value }: PartSpec, codec: ValueCodec): readonly [unknown, unk
 /** An end that is null is open. */
 type Range = readonly [unknown, unknown];
 
+type Reader = (range: Range) => Range;
+
 const compare = comparatorOf({});
+
+/**
+ * Long ids are often texts, and '999' is less than '1000' then. Texts count as numbers if all ends are numeric and no range would run
+ * backwards, as one of prefixes such as ['15', '2'] does.
+ */
+function readerOf(map: ShardMap | undefined, bookmark: Bookmark | undefined): Reader {
+  const all = isRing(map) ? [] : [...(map?.shards ?? []), ...(bookmark?.parts ?? [])];
+  const hasTexts = all.some(({ range }) => range?.some((end) => typeof end === 'string'));
+  return hasTexts && all.every(({ range }) => range === undefined || isNumeric(asNumbers(range)))
+    ? asNumbers
+    : (range) => range;
+}
+
+function asNumbers([first, last]: Range): Range {
+  return [asNumber(first), asNumber(last)];
+}
+
+function asNumber(end: unknown): unknown {
+  if (typeof end !== 'string' || !/^-?\d+(?:\.\d+)?$/.test(end)) return end;
+  return end.includes('.') ? Number(end) : BigInt(end);
+}
+
+function isNumeric(range: Range): boolean {
+  return range.every((end) => isOpen(end) || kindOf(end) === 'number') && overlap(range, range);
+}
 
 function isOpen(end: unknown): boolean {
   return end === null || end === undefined;
@@ -135,7 +173,8 @@ function contains([first, last]: Range, [from, to]: Range): boolean {
 
 /** Whether one range ends where the other begins, and is more than that value. */
 function adjoin(one: Range, other: Range): boolean {
-  const meet = (last: unknown, first: unknown): boolean => !isOpen(last) && isSameValue(last, first);
+  const meet = (last: unknown, first: unknown): boolean =>
+    !isOpen(last) && isAtMost(last, first) && isAtMost(first, last);
   return (meet(one[1], other[0]) || meet(other[1], one[0])) && !contains(other, one);
 }
 
