@@ -25,7 +25,7 @@ export function databaseOf(cluster) {
   const { grouped, rows } = cluster.jobs;
   const described = new Map();
 
-  /** Returns a function that tells the type of a column of the query. One shard is asked, once for each SQL text. */
+  /** Returns the names of the query's columns, and a function that tells the type of one. One shard is asked, once for each SQL text. */
   async function describe(sql, values) {
     if (described.has(sql)) return described.get(sql);
     const columns = await rows.scatter({ sql: `DESCRIBE ${sql}`, values }, { over: [cluster.shards[0].id] }).toArray();
@@ -35,14 +35,21 @@ export function databaseOf(cluster) {
       return types.get(name);
     };
     if (described.size >= 1_000) described.clear();
-    described.set(sql, typeOf);
-    return typeOf;
+    const description = { names: columns.map(({ column_name }) => column_name), typeOf };
+    described.set(sql, description);
+    return description;
   }
 
   /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. `usual`: the default of `orderBy`. */
   async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }, usual) {
-    const typeOf = await describe(sql, values);
-    for (const name of by) typeOf(name);
+    const { names, typeOf } = await describe(sql, values);
+    const named = [...by, ...Object.keys(of)];
+    for (const name of named) typeOf(name);
+    for (const [at, name] of names.entries()) {
+      if (names.indexOf(name) !== at) throw new Error(`The query has two columns ${name}; rename one with AS.`);
+      if (!named.includes(name))
+        throw new Error(`The column ${name} is in neither by nor of; add it to one, or do not select it.`);
+    }
     const compared = [
       ...Object.keys(of),
       ...where.filter(([, relation]) => /[<>]/.test(relation)).map(([name]) => name),
@@ -82,13 +89,13 @@ export function databaseOf(cluster) {
 
     /** The same for any number of groups: the nodes combine them, and this yields them in batches. */
     async *streamed(sql, given) {
-      const { args, options, rowOf } = await grouping(sql, given);
+      const { args, options, rowOf } = await grouping(sql, given, given.limit === undefined ? undefined : given.by);
       for await (const groups of grouped.groups(args, options).batches()) yield groups.map(rowOf);
     },
 
     /** Merges the rows of all shards. The SQL must sort them by `orderBy` and leave no ties, so that all replicas agree. */
     async merged(sql, { values, orderBy, ...options }) {
-      const typeOf = await describe(sql, values);
+      const { typeOf } = await describe(sql, values);
       const by = orderBy.map((order) => sorting(order, typeOf));
       for (const { field } of by) checkOrder(field, typeOf(field));
       return (await rows.merge({ sql, values }, { by, ...options }).toArray()).map(withoutNumber);
@@ -96,7 +103,9 @@ export function databaseOf(cluster) {
 
     /** Asks any one node. For SQL that reads only small tables. */
     async small(sql, { values, ...options } = {}) {
-      return (await rows.scatter({ sql, values }, { parts: [0], ...options }).toArray()).map(withoutNumber);
+      // Another node may have the rows in another order. If one takes over, it begins anew, and only its rows count.
+      const all = await rows.scatter({ sql, values, anew: true }, { parts: [0], ...options }).toArray();
+      return all.slice(all.findLastIndex((row) => row['#'] === 1)).map(withoutNumber);
     },
   };
 }

@@ -44,11 +44,11 @@ async function select({ sql, values }, ctx) {
   });
 }
 
-/** Yields the rows of a query, each with its number as `#`. If a node dies, the other replica goes on after the last number. */
+/** Yields the rows of a query, each with its number as `#`. If a node dies, the other replica goes on after the last number, or `anew`. */
 export const rows = job({
   resumable: true,
-  async *run(query, ctx) {
-    const last = ctx.startAfter?.['#'] ?? 0;
+  async *run({ anew, ...query }, ctx) {
+    const last = anew ? 0 : (ctx.startAfter?.['#'] ?? 0);
     let number = 0;
     for (const row of (await select(query, ctx)).rows) if (++number > last) yield { ...row, '#': number };
   },

@@ -14,7 +14,9 @@ import { until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
 type Rows = readonly Record<string, unknown>[];
-type Database = Record<'grouped' | 'merged' | 'small', (sql: string, options?: object) => Promise<Rows>>;
+type Database = Record<'grouped' | 'merged' | 'small', (sql: string, options?: object) => Promise<Rows>> & {
+  streamed(sql: string, options: object): AsyncIterable<Rows>;
+};
 
 interface Example {
   readonly databaseOf: (cluster: Cluster) => Database;
@@ -62,6 +64,7 @@ describe('The example analytics, on nodes of their own,', () => {
   let nodes: Worker[];
   let cluster: Cluster;
   let db: Database;
+  let databaseOf: Example['databaseOf'];
   /** What is wrong in the answers to the ten queries, which are all asked at once. */
   let wrongAnswers: () => Promise<string[]>;
 
@@ -79,7 +82,8 @@ describe('The example analytics, on nodes of their own,', () => {
       { shards: map },
     );
     await example.load(cluster, await example.generate(0.1, map), names);
-    db = example.databaseOf(cluster);
+    ({ databaseOf } = example);
+    db = databaseOf(cluster);
     const check = async (name: string): Promise<string[]> => {
       const difference = example.differenceOf((await queries[name]?.(db)) ?? [], official[name]);
       return difference === undefined ? [] : [`${name}: ${difference}`];
@@ -138,6 +142,38 @@ describe('The example analytics, on nodes of their own,', () => {
     for (const options of [{ of: { wait: 'max' } }, { by: ['wait'], limit: 1 }, { by: ['wait'], orderBy: ['wait'] }])
       await expect(db.grouped(sql, options)).rejects.toThrow(/wait has the type INTERVAL/);
     await expect(db.merged(sql, { orderBy: ['wait'] })).rejects.toThrow(/wait has the type INTERVAL/);
+  });
+
+  it('streams the least decimal keys if it has a limit and no order', async () => {
+    const groups = db.streamed('SELECT DISTINCT l_quantity AS size FROM lineitem', { by: ['size'], limit: 2 });
+    const rows = [];
+    for await (const batch of groups) rows.push(...batch);
+    expect(rows).toEqual([{ size: '1.00' }, { size: '2.00' }]);
+  });
+
+  it('refuses a column that it would drop', async () => {
+    const of = { n: 'sum' };
+    await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS tax FROM lineitem', { of })).rejects.toThrow(
+      /tax is in neither/,
+    );
+    await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS n FROM lineitem', { of })).rejects.toThrow(
+      /two columns n/,
+    );
+  });
+
+  it('gives each row of small tables once, although the node that takes over has another order', async () => {
+    const sql = 'SELECT n_nationkey FROM nation ORDER BY random()';
+    const toArray = async (args: object, options: object): Promise<unknown[]> => {
+      const first = cluster.scatter('rows', args, { ...options, limit: 10 });
+      const before = await first.toArray();
+      return [
+        ...before,
+        ...(await cluster.scatter('rows', args, { ...options, startAfter: first.bookmark }).toArray()),
+      ];
+    };
+    const rows = { scatter: (args: object, options: object) => ({ toArray: () => toArray(args, options) }) };
+    const nations = await databaseOf({ jobs: { rows } } as object as Cluster).small(sql);
+    expect([nations.length, new Set(nations.map((row) => row['n_nationkey'])).size]).toEqual([25, 25]);
   });
 
   it('gives the official answers while shards move to a new node', async () => {
