@@ -10,7 +10,7 @@ import type { NodeSource } from './node-source.ts';
  */
 export function nodesFrom(text: string, { secure = true }: { readonly secure?: boolean } = {}): string[] | NodeSource {
   if (text.startsWith('file:')) return nodesFromFile(text.slice('file:'.length));
-  if (!text.startsWith('dns:')) return text.split(',');
+  if (!text.startsWith('dns:')) return text.split(',').map((address) => address.trim());
   const [, server, name = '', port] = /^dns:(?:\/\/([^/]+)\/)?([^/:]+)(?::(\d+))?$/.exec(text) ?? [];
   if (name === '') {
     const forms = '"dns:_muster._tcp.example.org", "dns:example.org:7101" or "dns://127.0.0.1:8600/NAME"';

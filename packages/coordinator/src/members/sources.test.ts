@@ -129,6 +129,7 @@ describe('nodesFromFile', () => {
 describe('The option --nodes', () => {
   it('takes addresses, a file, or a name in DNS, and says what is wrong with others', () => {
     expect(nodesFrom('ws://a:1,ws://b:1')).toEqual(['ws://a:1', 'ws://b:1']);
+    expect(nodesFrom('ws://a:1, ws://b:1')).toEqual(['ws://a:1', 'ws://b:1']);
     for (const text of ['file:nodes', 'dns:_muster._tcp.test', 'dns:test:7101', 'dns://127.0.0.1:8600/_m._tcp.test'])
       expect(isNodeSource(nodesFrom(text))).toBe(true);
     expect(() => nodesFrom('dns:')).toThrow('Invalid DNS name of nodes');

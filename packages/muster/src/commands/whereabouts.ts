@@ -46,7 +46,7 @@ export function located(
 ): Arguments {
   const isElsewhere = otherPlaces.some((name) => args.text(name) !== undefined);
   const nodes = args.text('nodes') ?? (isElsewhere ? undefined : env['MUSTER_NODES'] || dev?.nodes.join());
-  const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address)) === true;
+  const isDev = nodes?.split(',').every((address) => dev?.nodes.includes(address.trim())) === true;
   const needsSecret = (nodes ?? args.text('through')) !== undefined && args.text('role-key') === undefined;
   const found = isDev ? dev?.secret : env['MUSTER_SECRET_FILE'] || undefined;
   const secret = args.text('secret') ?? (needsSecret ? found : undefined);
