@@ -153,6 +153,15 @@ describe('muster dev', () => {
     expect((await dev.gone('muster dev', 30_000)).code).toBe(0);
   });
 
+  it('says why it ends when one of its nodes is drained', async () => {
+    const project = new Project('drained', { 'jobs.mjs': 'export const one = async () => 1;' });
+    const dev = project.start(['jobs.mjs', '--port', String(await twoFreePorts())]);
+    await project.says('2 nodes with the jobs of jobs.mjs: one\n');
+    await project.run('drain', 'n2', '--nodes', project.told.nodes.join(', '));
+    expect((await dev.gone('muster dev', 30_000)).code).toBe(1);
+    expect(dev.errors).toBe('n2 was drained, so muster dev ends.\n');
+  });
+
   it('shows type errors of TypeScript, which do not keep jobs from running', async () => {
     const typed = (value: string): string =>
       `export async function three(): Promise<number> {\n  return ${value};\n}\n`;

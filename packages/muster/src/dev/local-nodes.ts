@@ -35,6 +35,7 @@ export class LocalNodes {
   #temporary: string | undefined;
   #loading: Promise<void> | undefined;
   #ended = false;
+  #isClosing = false;
 
   constructor(options: LocalNodesOptions) {
     this.#options = options;
@@ -71,6 +72,7 @@ export class LocalNodes {
 
   /** Nodes that run do not wait for a module that is being loaded. */
   async close(): Promise<void> {
+    this.#isClosing = true;
     await Promise.all(this.#nodes.map((node) => node.leaveQueues()));
     const end = (): Promise<unknown> => Promise.all(this.#nodes.map((node) => node.close()));
     await end();
@@ -102,8 +104,9 @@ export class LocalNodes {
       const own = { id, listen, peers, dataDir: join(dir, id), log: logOf(id, tell), note, showJobData: true };
       const node = await startNode({ ...own, ...settingsOf(this.#options), jobs, secret, ...(logs && { logs }) });
       void node.closed.then((failure) => {
-        this.#ended = true;
         if (failure !== undefined) tell(`${id} has ended: ${failure.text}`);
+        else if (!this.#isClosing) tell(`${id} was drained, so muster dev ends.`);
+        this.#ended = true;
       });
       return node;
     } catch (error) {
