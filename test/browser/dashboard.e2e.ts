@@ -356,6 +356,25 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     await context.close();
   });
 
+  it('says how many clean-ups it does not list', async () => {
+    const { url } = await open();
+    const { page, context } = await openPage(browser, url);
+    const list = Array.from({ length: 103 }, (_, at) => ({ at, ms: 1, jobs: 1, node: 'a', cause: 'caller' }));
+    await page.route('**/api/clean-ups*', (route) => route.fulfill({ json: { now: 0, list, more: 0, missing: [] } }));
+    await page.goto(`${url}#/clean-up`);
+    await page.getByText('3 more are not listed.').waitFor();
+    await context.close();
+  });
+
+  it('says that a search counts only the last failures', async () => {
+    const { url } = await open();
+    const { page, context } = await openPage(browser, `${url}#/errors`);
+    await page.getByText('Since the nodes were started').waitFor();
+    await page.getByLabel('Search failures').fill('fail');
+    await page.getByText('A search counts only the last 100 failures of each node').waitFor();
+    await context.close();
+  });
+
   it('an observer has no buttons that change anything', async () => {
     const { url } = await open();
     const { page, context } = await openPage(browser, `${url}#/node/a`);

@@ -109,6 +109,17 @@ describe('An observer that asks for events', () => {
     expect(parked?.ms).toBeGreaterThanOrEqual(900);
   });
 
+  it('is told of a stream without unread rows before other jobs', async () => {
+    const { world, cluster, observer } = await scene('a');
+    void cluster.call('hang').catch(() => undefined);
+    await world.clock.pass(10);
+    const row = cluster.stream('slowly').next();
+    await world.clock.pass(10);
+    const { answers } = await world.run(observer.jobs({ sort: 'open', limit: 1 }));
+    expect(answers[0]?.value).toMatchObject({ jobs: [{ job: 'slowly', open: { bytes: 0 } }], more: 1 });
+    await world.run(row);
+  });
+
   it('sees who ended a job early, and how long nothing was left of it', async () => {
     const { world, cluster, events } = await scene('a');
     const { next } = await events();

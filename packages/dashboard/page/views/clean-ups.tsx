@@ -27,6 +27,7 @@ const causes: Readonly<Record<string, string>> = {
 export function CleanUps(): JSX.Element {
   const asked = useAnswer<Listed<CleanUp>>('clean-ups', {}, 2_000);
   const list = asked.value?.list ?? [];
+  const newest = list.slice(0, 100);
   const slowest = list.reduce((most, { ms }) => Math.max(most, ms), 0);
   return (
     <Listing
@@ -40,7 +41,7 @@ export function CleanUps(): JSX.Element {
               'job',
             )}.`
       }
-      asked={asked.value === undefined ? asked : { ...asked, value: { ...asked.value, list: list.slice(0, 100) } }}
+      asked={{ ...asked, value: asked.value && { ...asked.value, list: newest, more: list.length - newest.length } }}
       none="Nothing had to end early while somebody looked."
       keyOf={({ at, node, ms, job }) => `${at} ${node} ${ms} ${job}`}
       columns={[

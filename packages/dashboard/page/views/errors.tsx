@@ -12,10 +12,14 @@ export function Errors(): JSX.Element {
   const search = useSignal(place.value.query.get('search') ?? '');
   const asked = useAnswer<Listed<ErrorLook>>('errors', search.value === '' ? {} : { search: search.value }, 5_000);
   const { value } = asked;
+  const scope =
+    search.value === ''
+      ? 'Since the nodes were started'
+      : 'A search counts only the last 100 failures of each node, and the last of each kind';
   return (
     <Frame
       title="Errors"
-      hint="Since the nodes were started: the same job, code and message count as one, apart from numbers."
+      hint={`${scope}: the same job, code and message count as one, apart from numbers.`}
       panel="failed"
       asked={asked}
       tools={

@@ -19,9 +19,7 @@ function verdictOf({ parked = 0, ran = 0, state, open, window }: JobLook): strin
 }
 
 export function Streams(): JSX.Element {
-  const found = useAnswer<Listed<JobLook>>('jobs', { sort: 'open' }, 1_000);
-  const streams = found.value?.list.filter(({ window }) => window !== undefined) ?? [];
-  const asked = { ...found, value: found.value && { ...found.value, list: streams.slice(0, 50) } };
+  const asked = useAnswer<Listed<JobLook>>('streams', {}, 1_000);
   return (
     <Listing
       title="Streams"

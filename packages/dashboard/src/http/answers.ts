@@ -9,7 +9,7 @@ import type { Requests } from '../service/requests.ts';
 import type { Source } from '../source.ts';
 import type { Watcher } from '../watch/watcher.ts';
 import type { Listed } from '../wire/answers.ts';
-import { actors, errors, failure, jobs, maxListed, objects, ofNode, only, parts } from './node-answers.ts';
+import { actors, errors, failure, jobs, maxListed, objects, ofNode, only, parts, streams } from './node-answers.ts';
 import type { TaskStream } from '../watch/task-stream.ts';
 
 export interface AnswersOptions {
@@ -36,6 +36,7 @@ const answers: Readonly<Record<string, QueryHandler>> = {
   'trace.json': ({ watcher }) => chromeTrace(watcher.tasks.all),
   // Of nodes.
   jobs,
+  streams,
   errors,
   failure,
   actors,

@@ -1,6 +1,7 @@
 /** What nodes answer to questions of the page, joined into one list. */
 import type { Answers, NodeFailure } from '@muster/coordinator';
 import type { ActorFacts, FailureFacts, FailureGroup, JobFacts, PartFacts } from '@muster/rexi';
+import { mostListed } from '@muster/rexi';
 import type { Source } from '../source.ts';
 import { nameOf } from '../watch/node-watch.ts';
 import type { Watcher } from '../watch/watcher.ts';
@@ -38,18 +39,44 @@ export function only(
 
 export async function jobs(asked: Asked, query: URLSearchParams): Promise<Listed<JobLook>> {
   const { source, now } = asked;
-  const sort = query.get('sort') === 'open' ? 'open' : undefined;
   const [job, coordinator] = [query.get('job') || undefined, query.get('coordinator') || undefined];
-  const found = await source.jobs({ limit: 1_000, sort, job, coordinator, ...only(asked, query) });
   const search = query.get('search')?.toLowerCase() ?? '';
+  const found = await source.jobs({
+    limit: search === '' ? 1_000 : mostListed,
+    job,
+    coordinator,
+    ...only(asked, query),
+  });
   const fits = ({ ref, job: name, name: client = '', trace = '', state }: JobFacts): boolean =>
     [ref, name, client, trace, state].some((text) => text.toLowerCase().includes(search));
-  const order =
-    sort === 'open'
-      ? (a: JobFacts, b: JobFacts): number => (b.open?.bytes ?? 0) - (a.open?.bytes ?? 0)
-      : (a: JobFacts, b: JobFacts): number => b.age - a.age;
-  const all = found.answers.flatMap(({ node, value }) => value.jobs.map((one) => ({ ...one, node })));
-  return listed(found, all.filter(fits).sort(order), now(), search === '' ? unasked(found) : 0);
+  const oldest = jobsOf(found)
+    .filter(fits)
+    .sort((a, b) => b.age - a.age);
+  if (search === '') return listed(found, oldest, now(), unasked(found));
+  const unsearched = found.answers
+    .filter(({ value }) => value.more > 0)
+    .map(({ node }) => ({ node: `the newest jobs of ${node}`, why: `Only the oldest ${mostListed} are searched.` }));
+  const shown = listed(found, oldest, now());
+  return { ...shown, missing: [...shown.missing, ...unsearched] };
+}
+
+/** The jobs that yield rows, those with the most unread bytes first. */
+export async function streams({ source, now }: Asked): Promise<Listed<JobLook>> {
+  const found = await source.jobs({ limit: 1_000, sort: 'open' });
+  const fullest = jobsOf(found)
+    .filter(isStream)
+    .sort((a, b) => (b.open?.bytes ?? 0) - (a.open?.bytes ?? 0));
+  // A node names its streams first, so it has left out none if it has named another job.
+  const answers = found.answers.filter(({ value }) => value.jobs.every(isStream));
+  return listed(found, fullest, now(), unasked({ ...found, answers }));
+}
+
+function isStream({ window }: JobFacts): boolean {
+  return window !== undefined;
+}
+
+function jobsOf({ answers }: Answers<{ readonly jobs: readonly JobFacts[] }>): JobLook[] {
+  return answers.flatMap(({ node, value }) => value.jobs.map((one) => ({ ...one, node })));
 }
 
 export async function errors(asked: Asked, query: URLSearchParams): Promise<Listed<ErrorLook>> {

@@ -105,7 +105,7 @@ export function jobFacts({ agent, clock }: RequestedNode, value: unknown): Opera
     ({ session, entry }) =>
       (coordinator === undefined || session.incarnation === coordinator) && (name === undefined || entry.name === name),
   );
-  const order = sort === 'open' ? (a: Job, b: Job): number => openBytes(b) - openBytes(a) : byAge;
+  const order = sort === 'open' ? streamsFirst : byAge;
   const some = fit.sort(order).slice(0, most);
   const peers = byIncarnation(agent.peers);
   const now = clock.now();
@@ -116,6 +116,8 @@ export function jobFacts({ agent, clock }: RequestedNode, value: unknown): Opera
 }
 
 const byAge = (a: Job, b: Job): number => a.since - b.since;
+const streamsFirst = (a: Job, b: Job): number =>
+  Number(b.entry.stream) - Number(a.entry.stream) || openBytes(b) - openBytes(a);
 
 function openBytes({ sent, acked }: Job): number {
   return sent.bytes - acked.bytes;
