@@ -1,6 +1,7 @@
 import { ValueCodec } from '@muster/rexi';
 import { expect, it } from 'vitest';
 import type { PartSpec } from '../placement/placement.ts';
+import type { Shard } from '../placement/shard-map.ts';
 import { bookmarkOf, positionOf } from './bookmark.ts';
 import type { Part } from './part.ts';
 
@@ -96,4 +97,49 @@ it('keeps the position of a shard whose range of texts has grown, unless it has 
   expect(positionOf(spec, { parts: [kept] }, codec)).toBe(kept);
   const parts = [kept, { shard: 'gone', range: ['m', 'z'] as const, after: 2 }];
   expect(() => positionOf(spec, { parts }, codec)).toThrow(/shard gone was only a piece/);
+});
+
+function specsOf(shards: readonly Shard[]): [PartSpec, PartSpec] {
+  const map = { version: 2, shards };
+  const specs = shards.map((shard): PartSpec => ({ shard: shard.id, nodes: [], value: codec.pack(shard), map }));
+  return specs as [PartSpec, PartSpec];
+}
+
+it.each([
+  { whole: [0, null], first: [0, 49], second: [50, null] },
+  { whole: [0, 100], first: [0, 50], second: [50, 100] },
+  { whole: ['a', 'z'], first: ['a', 'm'], second: ['n', 'z'] },
+] as const)('keeps the position of the piece $second if a page asks only for $first', ({ whole, first, second }) => {
+  for (const id of ['old', 'new']) {
+    const shards = [
+      { id, nodes: [], range: first },
+      { id: 'next', nodes: [], range: second },
+    ];
+    const [one, other] = specsOf(shards);
+    const mark = { bytes: codec.packRows([codec.snapshot('later')]), count: 1, at: 0 };
+    const before = { parts: [{ shard: 'old', range: whole, after: 'row' }] };
+    const next = bookmarkOf(new Map([[{ spec: one } as object as Part, mark]]), before, codec);
+    expect([one, other].map((spec) => positionOf(spec, next, codec)?.after)).toEqual(['later', 'row']);
+  }
+});
+
+it('still rejects a bookmark for a shard that reaches beyond a split one, after a page that did not ask it', () => {
+  const shards = [
+    { id: 'piece', nodes: [], range: ['a', 'f'] as const },
+    { id: 'wide', nodes: [], range: ['g', 'z'] as const },
+  ];
+  const [piece, wide] = specsOf(shards);
+  const before = { parts: [{ shard: 'old', range: ['a', 'm'] as const, after: 'row' }] };
+  const next = bookmarkOf(new Map([[{ spec: piece } as object as Part, undefined]]), before, codec);
+  expect(() => positionOf(wide, next, codec)).toThrow(/only a piece/);
+});
+
+it('keeps the position of a split shard if a page asks only for a neighbour that touches it', () => {
+  const [neighbour, piece] = specsOf([
+    { id: 'neighbour', nodes: [], range: [0, 100] },
+    { id: 'piece', nodes: [], range: [100, 150] },
+  ]);
+  const before = { parts: [{ shard: 'old', range: [100, 200] as const, after: 'row' }] };
+  const next = bookmarkOf(new Map([[{ spec: neighbour } as object as Part, undefined]]), before, codec);
+  expect(positionOf(piece, next, codec)?.after).toBe('row');
 });

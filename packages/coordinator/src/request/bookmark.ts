@@ -46,24 +46,66 @@ export function bookmarkOf(
   const [first] = marks.keys();
   const map = first?.spec.map;
   const read = readerOf(map, startAfter);
-  const others = (startAfter?.parts ?? []).flatMap((position) => remaindersOf(position, asked, map, read));
+  const before = startAfter?.parts ?? [];
+  const unplaced = unplacedOf(map, asked, before);
+  const others = before.flatMap(
+    (position) => handedDown(position, asked, unplaced, read) ?? remaindersOf(position, asked, map, read),
+  );
   return { parts: [...parts, ...others].map((position) => keepable(position, codec)) };
+}
+
+/** A shard, or the part of one that a request asks. */
+type Place = Omit<Position, 'after'>;
+
+/** The shards outside a ring that were not asked and have no position of their own. */
+function unplacedOf(map: ShardMap | undefined, asked: readonly Place[], before: readonly Position[]): Unplaced {
+  if (map === undefined || isRing(map)) return { shards: [], isGone: () => false };
+  const isGone = mayBeSplit(map);
+  const placed = new Set([...asked, ...before.filter((position) => !isGone(position))].map(({ shard }) => shard));
+  return {
+    shards: map.shards.flatMap(({ id, range }) => (range && !placed.has(id) ? [{ shard: id, range }] : [])),
+    isGone,
+  };
+}
+
+interface Unplaced {
+  readonly shards: readonly (Place & { readonly range: Range })[];
+  readonly isGone: (position: Position) => boolean;
+}
+
+/** If only some pieces of a split shard were asked, the others take its position. Undefined: that is not so. */
+function handedDown(
+  position: Position,
+  asked: readonly Place[],
+  { shards, isGone }: Unplaced,
+  read: Reader,
+): Position[] | undefined {
+  if (position.range === undefined || !isGone(position)) return undefined;
+  const whole = read(position.range);
+  const isNear = ({ range }: Place): boolean => range !== undefined && share(whole, read(range));
+  const near = shards.filter(isNear);
+  if (near.length === 0 || !asked.some(isNear)) return undefined;
+  const pieces = near
+    .filter(({ range }) => contains(whole, read(range)))
+    .map((piece) => ({ ...piece, after: position.after }));
+  // A shard that reaches beyond it cannot resume. The position stays, so that `positionOf` says so.
+  return pieces.length === near.length ? pieces : [...pieces, position];
 }
 
 /** The remainder of a position that no asked part covers: missing ranges, and shards that the request did not ask. */
 function remaindersOf(
   position: Position,
-  asked: readonly Omit<Position, 'after'>[],
+  asked: readonly Place[],
   map: ShardMap | undefined,
   read: Reader,
 ): Position[] {
   const { range } = position;
   if (asked.some((part) => isSame(position, part))) return [];
   const overlapping = asked.flatMap((part) =>
-    range && part.range && overlap(read(range), read(part.range)) ? [part.range] : [],
+    range && part.range && (isRing(map) ? overlap : share)(read(range), read(part.range)) ? [part.range] : [],
   );
   if (range === undefined || overlapping.length === 0 || !mayBeSplit(map)(position)) return [position];
-  // Only hashes can be subtracted from each other. What remains of other ranges is unknown.
+  // Only integers can be subtracted from each other.
   if (![range, ...overlapping].flat().every(Number.isInteger)) return [];
   const others = overlapping.map((each) => ({ range: each as readonly [number, number] }));
   others.sort((a, b) => a.range[0] - b.range[0]);
@@ -116,7 +158,7 @@ function isRing(map: ShardMap | undefined): boolean {
 }
 
 /** A piece of a split shard may keep its id, so the range counts as well. */
-function isSame(position: Omit<Position, 'after'>, { shard, range }: Omit<Position, 'after'>): boolean {
+function isSame(position: Place, { shard, range }: Place): boolean {
   return (
     position.shard === shard && (position.range === undefined || range === undefined || !differ(position.range, range))
   );
@@ -176,6 +218,11 @@ function adjoin(one: Range, other: Range): boolean {
   const meet = (last: unknown, first: unknown): boolean =>
     !isOpen(last) && isAtMost(last, first) && isAtMost(first, last);
   return (meet(one[1], other[0]) || meet(other[1], one[0])) && !contains(other, one);
+}
+
+/** Whether two ranges outside a ring have rows in common. */
+function share(one: Range, other: Range): boolean {
+  return overlap(one, other) && !adjoin(one, other);
 }
 
 /** Compares hash ranges. Ranges of other kinds have a meaning only to their jobs. */
