@@ -102,10 +102,13 @@ export function databaseOf(cluster) {
     },
 
     /** Asks any one node. For SQL that reads only small tables. */
-    async small(sql, { values, ...options } = {}) {
-      // Another node may have the rows in another order. If one takes over, it begins anew, and only its rows count.
-      const all = await rows.scatter({ sql, values, anew: true }, { parts: [0], ...options }).toArray();
-      return all.slice(all.findLastIndex((row) => row['#'] === 1)).map(withoutNumber);
+    async small(sql, { values, skip = 0, limit = Infinity, ...options } = {}) {
+      if (![skip, limit].every((count) => count >= 0 && Math.floor(count) === count))
+        throw new Error(`skip and limit must be whole numbers from 0; got ${JSON.stringify({ skip, limit })}.`);
+      // Another node may have the rows in another order. If one takes over, it begins anew, and only its rows count, also for the limit.
+      const query = { sql, values, anew: true, most: skip + limit };
+      const all = await rows.scatter(query, { parts: [0], ...options }).toArray();
+      return all.slice(all.findLastIndex((row) => row['#'] === 1) + skip).map(withoutNumber);
     },
   };
 }

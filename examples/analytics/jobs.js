@@ -44,13 +44,16 @@ async function select({ sql, values }, ctx) {
   });
 }
 
-/** Yields the rows of a query, each with its number as `#`. If a node dies, the other replica goes on after the last number, or `anew`. */
+/** Yields up to `most` rows of a query, numbered in `#`. If a node dies, the other replica goes on after the last number, or `anew`. */
 export const rows = job({
   resumable: true,
-  async *run({ anew, ...query }, ctx) {
+  async *run({ anew, most = Infinity, ...query }, ctx) {
     const last = anew ? 0 : (ctx.startAfter?.['#'] ?? 0);
     let number = 0;
-    for (const row of (await select(query, ctx)).rows) if (++number > last) yield { ...row, '#': number };
+    for (const row of (await select(query, ctx)).rows) {
+      if (++number > most) return;
+      if (number > last) yield { ...row, '#': number };
+    }
   },
 });
 

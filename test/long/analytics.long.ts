@@ -161,19 +161,25 @@ describe('The example analytics, on nodes of their own,', () => {
     );
   });
 
-  it('gives each row of small tables once, although the node that takes over has another order', async () => {
+  it.each([
+    { options: {}, count: 25 },
+    { options: { limit: 15 }, count: 15 },
+    { options: { skip: 20, limit: 15 }, count: 5 },
+  ])('gives $count rows of small tables, although the node that takes over has another order', async (given) => {
     const sql = 'SELECT n_nationkey FROM nation ORDER BY random()';
-    const toArray = async (args: object, options: object): Promise<unknown[]> => {
+    // The rows of both nodes count towards the limit of a request.
+    const toArray = async (args: object, options: { limit?: number }): Promise<unknown[]> => {
       const first = cluster.scatter('rows', args, { ...options, limit: 10 });
       const before = await first.toArray();
-      return [
-        ...before,
-        ...(await cluster.scatter('rows', args, { ...options, startAfter: first.bookmark }).toArray()),
-      ];
+      const rest = await cluster.scatter('rows', args, { ...options, startAfter: first.bookmark }).toArray();
+      return [...before, ...rest].slice(0, options.limit);
     };
     const rows = { scatter: (args: object, options: object) => ({ toArray: () => toArray(args, options) }) };
-    const nations = await databaseOf({ jobs: { rows } } as object as Cluster).small(sql);
-    expect([nations.length, new Set(nations.map((row) => row['n_nationkey'])).size]).toEqual([25, 25]);
+    const nations = await databaseOf({ jobs: { rows } } as object as Cluster).small(sql, given.options);
+    expect([nations.length, new Set(nations.map((row) => row['n_nationkey'])).size]).toEqual([
+      given.count,
+      given.count,
+    ]);
   });
 
   it('gives the official answers while shards move to a new node', async () => {
