@@ -51,9 +51,9 @@ describe('The verdict on a cluster', () => {
     expect(inWords({ nodes: [node('a', { done: 0, failed: 4 })] })).toEqual([]);
   });
 
-  it('says which job fails most, and why', () => {
+  it('gives a failure of the job that fails most as an example', () => {
     const failures = [{ job: 'thumb', code: 'job_failed', text: 'no such image', count: 9 }];
     const [found] = problemsOf(signs({ nodes: [node('a', { failed: 10 })], failures }));
-    expect(found).toMatchObject({ hint: 'Most of them: thumb, job_failed: no such image', view: 'errors' });
+    expect(found).toMatchObject({ hint: 'For example: thumb, job_failed: no such image', view: 'errors' });
   });
 });

@@ -86,7 +86,7 @@ function failing({ nodes, failures }: Signs): Problem[] {
   const share = failed / Math.max(1, done + failed);
   if (failed < minFailures || share < someFail) return [];
   const [most] = failures;
-  const hint = most && `Most of them: ${most.job}, ${most.code}: ${most.text}`;
+  const hint = most && `For example: ${most.job}, ${most.code}: ${most.text}`;
   const text = `${percent(share)} of all jobs fail: ${failed.toLocaleString('en')} in the last minute`;
   return [{ level: share < manyFail ? 'warn' : 'bad', text, hint, view: 'errors' }];
 }

@@ -4,8 +4,9 @@ import { verdictOf } from '@muster/rexi';
 interface Kind {
   readonly job: string;
   readonly code: string;
+  /** That of the latest one. Others may differ. */
   readonly text: string;
-  count: number;
+  readonly count: number;
 }
 
 const minute = 60_000;
@@ -29,8 +30,8 @@ export class RecentFailures {
     this.#slots.set(slot, kinds);
     const key = `${job} ${code}`;
     const kind = kinds.get(key);
-    if (kind !== undefined) kind.count += count;
-    else if (kinds.size < 1_000) kinds.set(key, { job, code, text: cause, count });
+    if (kind !== undefined || kinds.size < 1_000)
+      kinds.set(key, { job, code, text: cause, count: count + (kind?.count ?? 0) });
     for (const old of this.#slots.keys()) if (old < slot - minute / 10_000) this.#slots.delete(old);
   }
 
@@ -39,11 +40,7 @@ export class RecentFailures {
     const sums = new Map<string, Kind>();
     for (const [slot, kinds] of this.#slots) {
       if (slot * 10_000 < now - minute) continue;
-      for (const [key, kind] of kinds) {
-        const sum = sums.get(key);
-        if (sum === undefined) sums.set(key, { ...kind });
-        else sum.count += kind.count;
-      }
+      for (const [key, kind] of kinds) sums.set(key, { ...kind, count: kind.count + (sums.get(key)?.count ?? 0) });
     }
     return [...sums.values()].sort((a, b) => b.count - a.count);
   }

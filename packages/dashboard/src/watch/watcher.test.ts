@@ -52,7 +52,7 @@ describe('The watcher', () => {
     expect(nodes.filter(({ state }) => state === 'lost')).toHaveLength(6);
     expect(level).toBe('bad');
     expect(problems[0]?.text).toMatch(/^6 nodes \(10\.0\.0\.3:7101, 10\.0\.0\.42:7101, …\) do not answer$/);
-    expect(problems.find(({ view }) => view === 'errors')?.hint).toMatch(/^Most of them: \w+, job_failed: [A-Z]/);
+    expect(problems.find(({ view }) => view === 'errors')?.hint).toMatch(/^For example: \w+, job_failed: [A-Z]/);
     expect(totals.most).toBe(8 * 194);
     leave();
   });
