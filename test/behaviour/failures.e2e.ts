@@ -28,6 +28,20 @@ async function some(search: string, count: number): Promise<readonly FailureFact
   return failures(search);
 }
 
+/** What `muster errors --search` prints. */
+async function printed(search: string): Promise<string> {
+  let output = '';
+  const terminal = {
+    out: (text: string) => void (output += text),
+    err: String,
+    isScreen: false,
+    pause,
+    end: new AbortController().signal,
+  };
+  await main(['errors', '--search', search, '--nodes', node.address, '--secret', lab.secretFile], terminal, String);
+  return output;
+}
+
 const done = async (): Promise<number> => (await observer.nodes()).answers[0]?.value.ended?.done ?? 0;
 
 describe('No failure is', () => {
@@ -76,19 +90,7 @@ describe('A failure', () => {
     });
     expect([second?.lines?.length, second?.lines?.at(-1)]).toEqual([20, 'charging { line: 1000 }']);
 
-    let output = '';
-    const terminal = {
-      out: (text: string) => void (output += text),
-      err: String,
-      isScreen: false,
-      pause,
-      end: new AbortController().signal,
-    };
-    await main(
-      ['errors', '--search', 'order-17', '--nodes', node.address, '--secret', lab.secretFile],
-      terminal,
-      String,
-    );
+    const output = await printed('order-17');
     for (const text of [id, 'failures.mjs:13:', 'The bank says no.', 'line: 1000', 'attempt 1 on a'])
       expect(output).toContain(text);
     expect(output).not.toContain('odd');
@@ -124,6 +126,15 @@ describe('A failure', () => {
   it('of a queued job names its attempt', async () => {
     const { id } = await cluster.queue('work').add('charge', { card: 7 }, { attempts: 1 });
     expect(await some(id, 1)).toMatchObject([{ attempt: { number: 1, of: 1, series: `work/${id}` } }]);
+  });
+
+  it('that is found by its reference shows ten other attempts, and counts the rest', async () => {
+    const options = { attempts: 13, backoff: { first: 1, max: 1 } };
+    const { id } = await cluster.queue('work').add('charge', { card: 8 }, options);
+    const [last] = await some(id, 13);
+    expect(await printed(String(last?.ref))).toMatch(
+      /also failed +attempt 12 on a[^]*attempt 3 on a.*\n +and 2 more\n/,
+    );
   });
 
   it.each([

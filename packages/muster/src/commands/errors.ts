@@ -31,7 +31,13 @@ ${lookingUsage}`,
       else {
         const inFull = all.slice(0, search === undefined ? 1 : mostInFull);
         const hint = all.length > inFull.length ? ['', 'To see another one in full, add --search REF.'] : [];
-        const lines = [...errorLines(found), ...inFull.flatMap((one) => ['', ...detailLines(one, all)]), ...hint];
+        // A search for a reference does not find the attempts before it.
+        const attemptsOf = async ({ attempt }: Failure): Promise<readonly Failure[]> =>
+          search === undefined || attempt === undefined
+            ? all
+            : errorsOf(await observer.errors({ search: attempt.series }));
+        const details = await Promise.all(inFull.map(async (one) => ['', ...detailLines(one, await attemptsOf(one))]));
+        const lines = [...errorLines(found), ...details.flat(), ...hint];
         terminal.out(`${lines.join('\n')}\n`);
       }
       return complain(terminal, found.failures) ? 1 : 0;
@@ -42,7 +48,8 @@ ${lookingUsage}`,
 /** `all`: where its other attempts are looked for. */
 function detailLines(failure: Failure, all: readonly Failure[]): string[] {
   const { job, node, age, ref, code, message, trace, attempt, where, stack, causes = [], lines, args } = failure;
-  const others = all.filter((other) => other !== failure && seriesOf(other) === seriesOf(failure) && other.ref !== ref);
+  const others = all.filter((other) => seriesOf(other) === seriesOf(failure) && other.ref !== ref);
+  const more = others.length > mostInFull ? [`and ${others.length - mostInFull} more`] : [];
   const fields: [string, string | undefined][] = [
     ['ref', ref],
     ['code', code],
@@ -51,7 +58,7 @@ function detailLines(failure: Failure, all: readonly Failure[]): string[] {
       'attempt',
       attempt && `${attempt.number}${attempt.of === undefined ? '' : ` of ${attempt.of}`} (${attempt.series})`,
     ],
-    ['also failed', others.slice(0, mostInFull).map(attemptLine).join('\n') || undefined],
+    ['also failed', [...others.slice(0, mostInFull).map(attemptLine), ...more].join('\n') || undefined],
     ['trace', trace?.traceparent?.split('-')[1]],
     ['correlation', trace?.correlationId],
     ['arguments', args],
