@@ -177,7 +177,8 @@ describe('muster looks', () => {
     await within('both have ended', 25_000, Promise.all([drawn.ended, said.ended]));
     expect(codes([drawn, said])).toEqual([0, 0]);
     expect([drawn.errors, said.errors]).toEqual(['', '']);
-    for (const line of said.output.trim().split('\n')) expect(JSON.parse(line)).toMatchObject({ failures: [] });
+    for (const line of said.output.trim().split('\n'))
+      expect(JSON.parse(line)).toMatchObject({ more: { b: 0 }, failures: [] });
     await until('their links are gone', async () => {
       const { links } = (await cluster.request('a', 'stats')) as { links: Record<string, number> };
       return links['observer'] === undefined && links['operator'] === undefined;

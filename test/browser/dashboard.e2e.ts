@@ -366,6 +366,18 @@ describe.skipIf(lacksBrowser)('In a real browser', () => {
     await context.close();
   });
 
+  it('says how many services of a node it does not list', async () => {
+    const { url } = await open();
+    const { page, context } = await openPage(browser, url);
+    const sessions = [{ coordinator: 'c', session: 1, jobs: 0, lease: 1 }];
+    await page.route('**/api/sessions*', (route) =>
+      route.fulfill({ json: { value: { sessions, more: 7 }, missing: [] } }),
+    );
+    await page.goto(`${url}#/node/a`);
+    await page.getByText('7 more are not listed.').waitFor();
+    await context.close();
+  });
+
   it('says that a search counts only the last failures', async () => {
     const { url } = await open();
     const { page, context } = await openPage(browser, `${url}#/errors`);

@@ -17,27 +17,30 @@ export function BarTable(): JSX.Element {
   const rowOf = (place: number): ReturnType<typeof tasks.rows.get> => tasks.rows.get(tasks.row[place] ?? 0);
   const howOf = (place: number): number => tasks.outcome[place] ?? 0;
   return (
-    <Table
-      rows={places}
-      keyOf={(place) => String(tasks.id[place])}
-      columns={[
-        { name: 'Job', cell: (place) => tasks.jobs.get(tasks.job[place] ?? 0) },
-        { name: 'Node', cell: (place) => rowOf(place)?.node },
-        { name: 'Executor', cell: (place) => rowOf(place)?.executor },
-        {
-          name: 'State',
-          cell: (place) => (
-            <span class={howOf(place) === outcome.failed ? 'bad' : ''}>
-              {endOf(place).isLost ? 'not known' : states[howOf(place)]}
-            </span>
-          ),
-        },
-        {
-          name: 'Time',
-          isNumber: true,
-          cell: (place) => time(Math.max(0, endOf(place).end - (tasks.start[place] ?? 0))),
-        },
-      ]}
-    />
+    <>
+      <Table
+        rows={places}
+        keyOf={(place) => String(tasks.id[place])}
+        columns={[
+          { name: 'Job', cell: (place) => tasks.jobs.get(tasks.job[place] ?? 0) },
+          { name: 'Node', cell: (place) => rowOf(place)?.node },
+          { name: 'Executor', cell: (place) => rowOf(place)?.executor },
+          {
+            name: 'State',
+            cell: (place) => (
+              <span class={howOf(place) === outcome.failed ? 'bad' : ''}>
+                {endOf(place).isLost ? 'not known' : states[howOf(place)]}
+              </span>
+            ),
+          },
+          {
+            name: 'Time',
+            isNumber: true,
+            cell: (place) => time(Math.max(0, endOf(place).end - (tasks.start[place] ?? 0))),
+          },
+        ]}
+      />
+      {places.length === maxRows && <p class="hint more">Only the newest {maxRows} jobs are listed.</p>}
+    </>
   );
 }

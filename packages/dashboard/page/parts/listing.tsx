@@ -35,10 +35,15 @@ export function Rest({ of }: { readonly of: Listed<unknown> | undefined }): JSX.
   if (of === undefined) return null;
   return (
     <>
-      {of.more > 0 && <p class="hint more">{count(of.more)} more are not listed.</p>}
+      <More left={of.more} />
       <Missed missing={of.missing} />
     </>
   );
+}
+
+/** How many entries a list has left out, if any. */
+export function More({ left }: { readonly left: number }): JSX.Element | null {
+  return left > 0 ? <p class="hint more">{count(left)} more are not listed.</p> : null;
 }
 
 /** Nodes that have not answered, with the same reason together. */

@@ -26,6 +26,8 @@ const shares = computed(() => {
   return [...sums].map(([job, ms]) => ({ job, ms })).sort((a, b) => b.ms - a.ms);
 });
 
+const maxNamed = 12;
+
 interface LegendProps {
   readonly chosen: number | undefined;
   readonly choose: (job: number) => void;
@@ -36,7 +38,7 @@ export function TaskLegend({ chosen, choose }: LegendProps): JSX.Element {
   const colours = palette();
   return (
     <ul class="legend">
-      {shares.value.slice(0, 12).map(({ job }) => (
+      {shares.value.slice(0, maxNamed).map(({ job }) => (
         <li key={job}>
           <button aria-pressed={chosen === job} onClick={() => choose(job)} title="Show only this job">
             <i style={{ background: colours.job(tasks.jobs.get(job) ?? '') }} />
@@ -44,6 +46,7 @@ export function TaskLegend({ chosen, choose }: LegendProps): JSX.Element {
           </button>
         </li>
       ))}
+      {shares.value.length > maxNamed && <li class="key">and {shares.value.length - maxNamed} more</li>}
       <li class="key">
         <i class="failed" /> failed
       </li>

@@ -23,11 +23,14 @@ const causes: Readonly<Record<string, string>> = {
   drain: 'the node drains',
 };
 
+const maxDrawn = 500;
+
 /** How long it took until nothing was left of what had to end. */
 export function CleanUps(): JSX.Element {
   const asked = useAnswer<Listed<CleanUp>>('clean-ups', {}, 2_000);
   const list = asked.value?.list ?? [];
   const newest = list.slice(0, 100);
+  const more = (asked.value?.more ?? 0) + list.length - newest.length;
   const slowest = list.reduce((most, { ms }) => Math.max(most, ms), 0);
   return (
     <Listing
@@ -41,7 +44,7 @@ export function CleanUps(): JSX.Element {
               'job',
             )}.`
       }
-      asked={{ ...asked, value: asked.value && { ...asked.value, list: newest, more: list.length - newest.length } }}
+      asked={{ ...asked, value: asked.value && { ...asked.value, list: newest, more } }}
       none="Nothing had to end early while somebody looked."
       keyOf={({ at, node, ms, job }) => `${at} ${node} ${ms} ${job}`}
       columns={[
@@ -52,7 +55,8 @@ export function CleanUps(): JSX.Element {
         { name: 'Took', isNumber: true, cell: ({ ms }) => <span class={ms > 5_500 ? 'bad' : ''}>{time(ms)}</span> },
       ]}
     >
-      {list.length > 0 && <Plot list={list} />}
+      {list.length > 0 && <Plot list={list.slice(0, maxDrawn)} />}
+      {list.length > maxDrawn && <p class="hint">The chart has the newest {maxDrawn}.</p>}
     </Listing>
   );
 }
@@ -96,7 +100,7 @@ function Plot({ list }: { readonly list: readonly CleanUp[] }): JSX.Element {
           </text>
         </g>
       ))}
-      {list.slice(0, 500).map(({ at, ms, jobs, node }, index) => (
+      {list.map(({ at, ms, jobs, node }, index) => (
         <circle
           key={`${at} ${index}`}
           cx={x(at)}

@@ -14,7 +14,7 @@ export function Errors(): JSX.Element {
   const { value } = asked;
   const scope =
     search.value === ''
-      ? 'Since the nodes were started'
+      ? 'Since the nodes were started, but only the last 200 kinds of each node'
       : 'A search counts only the last 100 failures of each node, and the last of each kind';
   return (
     <Frame

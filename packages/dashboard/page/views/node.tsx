@@ -5,7 +5,7 @@ import type { NodeLook } from '../../src/wire/events.ts';
 import { bytes, count, many, time } from '../format.ts';
 import { give, mayAct } from '../parts/dialog.tsx';
 import { Sign } from '../parts/level.tsx';
-import { Missed } from '../parts/listing.tsx';
+import { Missed, More } from '../parts/listing.tsx';
 import type { TableProps } from '../parts/table.tsx';
 import { Table } from '../parts/table.tsx';
 import { linkTo, place } from '../state/place.ts';
@@ -205,7 +205,7 @@ function Sessions({ node }: { readonly node: string }): JSX.Element {
 interface RowsProps<T> extends TableProps<T> {
   readonly title: string;
   readonly none: string;
-  readonly of: OfNode<unknown> | undefined;
+  readonly of: OfNode<{ readonly more: number }> | undefined;
 }
 
 /** One of the tables of a node. */
@@ -215,6 +215,7 @@ function Rows<T>({ title, none, of, ...table }: RowsProps<T>): JSX.Element {
       <h2>{title}</h2>
       {of?.value !== undefined && table.rows.length === 0 && <p class="empty">{none}</p>}
       {table.rows.length > 0 && <Table {...table} />}
+      <More left={of?.value?.more ?? 0} />
       {of !== undefined && <Missed missing={of.missing} />}
     </section>
   );

@@ -4,7 +4,7 @@ import { brief, count, many, time } from '../format.ts';
 import { Alone } from '../parts/alone.tsx';
 import { give, mayAct } from '../parts/dialog.tsx';
 import { Frame } from '../parts/frame.tsx';
-import { Rest } from '../parts/listing.tsx';
+import { More, Rest } from '../parts/listing.tsx';
 import { Chart } from '../parts/numbers.tsx';
 import { Table, type Column } from '../parts/table.tsx';
 import { hello } from '../state/server.ts';
@@ -67,6 +67,7 @@ function Queue(queue: QueueLook): JSX.Element {
         ))}
       </div>
       {failures.length > 0 && <Table rows={failures} keyOf={({ id }) => id} columns={failureColumns(name)} />}
+      {failures.length > 0 && <More left={queue.failed - failures.length} />}
       {schedules.length > 0 && (
         <Table
           rows={schedules}

@@ -14,7 +14,12 @@ export function Requests(): JSX.Element {
   const running = list?.filter(({ outcome }) => outcome === undefined) ?? [];
   const ended = list?.filter(({ outcome }) => outcome !== undefined) ?? [];
   return (
-    <Frame title="Requests" hint="Which nodes this service has asked, and who answered." panel="requests" asked={asked}>
+    <Frame
+      title="Requests"
+      hint="Which nodes this service has asked, and who answered: for up to 200 requests under way, and the last 200 that have ended."
+      panel="requests"
+      asked={asked}
+    >
       <Alone what="its requests" />
       {running.length > 0 && <h2>Under way, the oldest first</h2>}
       <ListOf requests={running} />

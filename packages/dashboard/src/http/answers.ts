@@ -31,7 +31,7 @@ const freshMs = 900;
 
 const answers: Readonly<Record<string, QueryHandler>> = {
   history: ({ watcher, now }) => watcher.hour.read(now()),
-  'clean-ups': ({ watcher, now }) => complete(now, watcher.cleanUps.list),
+  'clean-ups': ({ watcher, now }) => ({ ...complete(now, watcher.cleanUps.list), more: watcher.cleanUps.more }),
   bar: ({ watcher }, query) => watcher.tasks.find(Number(query.get('id'))) ?? {},
   'trace.json': ({ watcher }) => chromeTrace(watcher.tasks.all),
   // Of nodes.

@@ -57,6 +57,12 @@ describe('The watcher', () => {
     leave();
   });
 
+  it('counts the clean-ups that are too old for its list', () => {
+    const { cleanUps } = scene(1).watcher;
+    for (let at = 0; at < 4_500; at += 1) cleanUps.add({ at, node: 'a', cause: 'caller', ms: 1, jobs: 1 });
+    expect([cleanUps.list.length, cleanUps.more]).toEqual([2_000, 2_500]);
+  });
+
   it('ends each bar of the task stream once, whatever page reads it from where', async () => {
     const { clock, watcher } = scene(2);
     const leave = watcher.join();

@@ -48,8 +48,10 @@ const promised = 5_500;
 /** Whatever had to end early in the last time. */
 class CleanUps {
   readonly #all: CleanUp[] = [];
+  #count = 0;
 
   add(cleanUp: CleanUp): void {
+    this.#count += 1;
     this.#all.push(cleanUp);
     if (this.#all.length > 2 * capacity) this.#all.splice(0, capacity);
   }
@@ -57,6 +59,11 @@ class CleanUps {
   /** The newest first. */
   get list(): readonly CleanUp[] {
     return this.#all.slice(-capacity).toReversed();
+  }
+
+  /** How many are too old for the list. */
+  get more(): number {
+    return Math.max(0, this.#count - capacity);
   }
 
   /** Those that took longer than promised. */

@@ -52,6 +52,13 @@ describe('jobs', () => {
   });
 });
 
+it('A list of failures says so if a node has told as many as it keeps', () => {
+  const failure: FailureFacts = { ref: 'r', job: 'j', code: 'job_failed', detail: '', message: 'no', age: 1 };
+  const lastOf = (length: number): unknown => errorLines(answers(Array.from({ length }, () => failure))).at(-1);
+  expect(lastOf(99)).toMatch(/ no$/);
+  expect(lastOf(100)).toBe('Only the last 100 of each node are listed.');
+});
+
 describe('what jobs have said', () => {
   it('moves no cursor and breaks no line: control characters are dots, and it is cut short', () => {
     const message = `\u001b[2J\r\nall\tgone\u202e${'x'.repeat(300)}`;

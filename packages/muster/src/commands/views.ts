@@ -131,9 +131,14 @@ export function errorsOf({ answers }: Answers<readonly FailureFacts[]>): At<Fail
   return all.sort((a, b) => a.age - b.age);
 }
 
+/** How many failures a node tells. */
+const keptFailures = 100;
+
 export function errorLines(found: Answers<readonly FailureFacts[]>): string[] {
   const all = errorsOf(found);
-  return all.length === 0 ? [nothing('No job has failed', found)] : table(errorColumns, all);
+  if (all.length === 0) return [nothing('No job has failed', found)];
+  const isFull = found.answers.some(({ value }) => value.length >= keptFailures);
+  return [...table(errorColumns, all), ...(isFull ? [`Only the last ${keptFailures} of each node are listed.`] : [])];
 }
 
 /** `constants.lease = 5000`, a line each. */

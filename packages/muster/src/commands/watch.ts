@@ -43,9 +43,11 @@ async function look(observer: Operator, limit: number): Promise<Seen> {
 
 function lineOf(terminal: Terminal, { nodes, jobs }: Seen, limit: number): void {
   const all = jobsOf(jobs);
+  const cut = (node: string): number => all.slice(limit).filter((job) => job.node === node).length;
   const line = {
     nodes: nodes.answers.map(({ address, value }) => ({ address, ...value })),
     jobs: all.slice(0, limit),
+    more: Object.fromEntries(jobs.answers.map(({ node, value }) => [node, value.more + cut(node)])),
     failures: failuresOf(nodes.failures),
   };
   terminal.out(`${JSON.stringify(line)}\n`);
