@@ -7,6 +7,8 @@ interface Source extends Partial<Iterable<unknown>>, Partial<AsyncIterable<unkno
   /** A stream of Node. */
   readonly destroy?: unknown;
   readonly pipe?: unknown;
+  /** An event emitter. */
+  readonly on?: unknown;
   /** A stream of the web. */
   readonly getReader?: () => ReadableStreamDefaultReader<unknown>;
 }
@@ -26,6 +28,8 @@ export class Items {
       const text = `The items of map must be a list, a stream or another iterable object; got ${shown(items)}.`;
       throw new ClusterError('bad_options', text, { job });
     }
+    // An emitter such as readline runs already, and keeps only what comes after its iterator was made.
+    if (typeof source.on === 'function' && Symbol.asyncIterator in source) this.#iterator = iteratorOf(source);
   }
 
   /** Must not be called while it waits. @throws what the source throws, or rejects with it */

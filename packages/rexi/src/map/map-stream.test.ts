@@ -2,6 +2,7 @@ import type { ErrorCode } from '@muster/base';
 import { ClusterError, onAbort } from '@muster/base';
 import fc from 'fast-check';
 import { getEventListeners } from 'node:events';
+import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
@@ -138,6 +139,20 @@ describe('a map', () => {
     const [ordered, unordered] = [mapOf(slowFirst()), mapOf(slowFirst(), { ordered: false })];
     await Promise.all([ordered.read(30), unordered.read(30)]);
     expect([ordered.results.stats.taken, ordered.got.length, unordered.got.length]).toEqual([8, 0, 30]);
+  });
+
+  it.each([
+    { early: 'a\nb\n', late: 'c\n' },
+    { early: 'a\nb\nc\n', late: undefined },
+  ])('has the lines that readline gave before the results were read: $early', async ({ early, late }) => {
+    const input = new PassThrough();
+    const { got, read } = mapOf(createInterface({ input }));
+    input.write(early);
+    if (late === undefined) input.end();
+    await setImmediate();
+    const reading = read();
+    if (late !== undefined) input.end(late);
+    expect([await reading, got.length]).toEqual(['end', 3]);
   });
 
   it('awaits promises in a list', async () => {
