@@ -119,6 +119,13 @@ describe('A reduction', () => {
       'bad_options',
       /as nothing at another/,
     ],
+    [
+      'a measure that only a later answer has',
+      { combine },
+      [...other('CH'), ...parts],
+      'bad_options',
+      /as nothing at another/,
+    ],
   ])('rejects %s', (_what, options, rows, code, message) => {
     const groups = new Groups('cities', options);
     expect(() => rows.forEach((row) => groups.add(row))).toThrow(

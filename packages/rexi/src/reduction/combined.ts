@@ -64,12 +64,11 @@ export class Groups {
 
   #combined(a: GroupPart, b: GroupPart): GroupPart {
     const of = { ...a.of };
+    for (const name in b.of) if (of[name] === undefined) throw this.#unlike(name, b.of[name] as Partial, undefined);
     for (const name in of) {
       const [one, other] = [of[name] as Partial, b.of[name]];
       if (other === undefined || (other.is !== one.is && kindOfMeasure(other.is) !== kindOfMeasure(one.is)))
-        throw this.#invalid(
-          `"${name}" is measured as ${one.is} at one node and as ${other?.is ?? 'nothing'} at another; deploy the same job to all nodes.`,
-        );
+        throw this.#unlike(name, one, other);
       of[name] = { is: one.is, state: this.#combiner(name, one.is)(one.state, other.state) };
     }
     return { key: a.key, of };
@@ -84,6 +83,12 @@ export class Groups {
     if (own !== undefined) return own as (a: unknown, b: unknown) => unknown;
     throw this.#invalid(
       `combine.${name} is missing; pass a function (a, b) that combines two results of the job's custom measure.`,
+    );
+  }
+
+  #unlike(name: string, one: Partial, other: Partial | undefined): ClusterError {
+    return this.#invalid(
+      `"${name}" is measured as ${one.is} at one node and as ${other?.is ?? 'nothing'} at another; deploy the same job to all nodes.`,
     );
   }
 
