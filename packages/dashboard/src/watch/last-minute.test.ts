@@ -4,7 +4,7 @@ import { LastMinute } from './last-minute.ts';
 /** The count after a counter was read every `step` seconds, until `end`. */
 function after(end: number, counter: (second: number) => number, step = 1): number {
   const minute = new LastMinute();
-  for (let second = 0; second <= end; second += step) minute.add(1_000 * second, counter(second));
+  for (let second = 0; second <= end; second += step) minute.add(1_000 * second, counter(second), 'first');
   return minute.count;
 }
 
@@ -22,7 +22,12 @@ describe('The count of the last minute', () => {
     expect(after(601, (second) => 10 * second, step)).toBe(600);
   });
 
-  it('begins anew with a counter that goes back', () => {
-    expect(after(32, (second) => (second < 30 ? second : second - 30))).toBe(2);
+  it.each([0, 5, 130, 200])('goes on after a restart of the node, which then has counted %i', (since) => {
+    const minute = new LastMinute();
+    minute.add(0, 0, 'first');
+    minute.add(5_000, 130, 'first');
+    minute.add(10_000, since, 'second');
+    minute.add(15_000, since + 1, 'second');
+    expect(minute.count).toBe(131 + since);
   });
 });

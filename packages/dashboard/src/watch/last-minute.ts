@@ -6,13 +6,17 @@ const sampleMs = 2_000;
 export class LastMinute {
   /** At most the first is older than a minute. */
   readonly #samples: { readonly at: number; readonly value: number }[] = [];
+  #incarnation: string | undefined;
+  /** What earlier incarnations have counted. */
+  #carried = 0;
 
-  /** `at`: milliseconds. A counter that goes back has begun anew. */
-  add(at: number, value: number): void {
+  /** `at`: milliseconds. Each incarnation of a node counts from 0. */
+  add(at: number, value: number, incarnation: string): void {
     const [before, last] = [this.#samples.at(-2), this.#samples.at(-1)];
-    if (last !== undefined && value < last.value) this.#samples.length = 0;
-    else if (last !== undefined && before !== undefined && last.at - before.at < sampleMs) this.#samples.pop();
-    this.#samples.push({ at, value });
+    if (incarnation !== this.#incarnation) this.#carried = last?.value ?? 0;
+    this.#incarnation = incarnation;
+    if (last !== undefined && before !== undefined && last.at - before.at < sampleMs) this.#samples.pop();
+    this.#samples.push({ at, value: this.#carried + value });
     while ((this.#samples[1]?.at ?? Infinity) <= at - minute) this.#samples.shift();
   }
 

@@ -118,8 +118,8 @@ export class NodeWatch {
     this.facts = facts;
     this.silence = undefined;
     if (facts.ended === undefined) return;
-    this.done.add(now, facts.ended.done);
-    this.failed.add(now, facts.ended.failed);
+    this.done.add(now, facts.ended.done, facts.incarnation);
+    this.failed.add(now, facts.ended.failed, facts.incarnation);
   }
 
   #fell({ code, text }: Pick<ClusterError, 'code' | 'text'>): void {
