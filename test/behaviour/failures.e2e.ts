@@ -93,7 +93,7 @@ describe('A failure', () => {
     const output = await printed('order-17');
     for (const text of [id, 'failures.mjs:13:', 'The bank says no.', 'line: 1000', 'attempt 1 on a'])
       expect(output).toContain(text);
-    expect(output).not.toContain('odd');
+    expect(output).not.toMatch(/odd|The other attempts/);
 
     const page = dashboard({ observer, format: (text) => text.replaceAll('42', '##') });
     const ask = async (path: string): Promise<string> =>
@@ -163,4 +163,13 @@ it('The metrics count the same failures, and nothing of queues and runs', async 
   expect(counts.reduce((sum, count) => sum + count)).toBe((await failures()).length);
   expect(page).toContain('muster_jobs_failed_total{muster_job="postpones"} 0');
   expect(page).not.toMatch(/muster_job="(work\.|runs\.|deploy\?)/);
+});
+
+it('A failure says so if later ones have pushed out its other attempts', async () => {
+  const options = { attempts: 2, backoff: { first: 1, max: 1 } };
+  const queued = await cluster.queue('work').add('charge', { card: 9 }, options);
+  await failureOf(queued.result());
+  const even = Array.from({ length: 100 }, () => 2);
+  for await (const _ of cluster.map('odd', even, { batch: 100, partial: true }));
+  expect(await printed(queued.id)).toContain('The other attempts did not fail, or their nodes no longer keep them.');
 });

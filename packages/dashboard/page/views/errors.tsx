@@ -84,6 +84,8 @@ function Group({ job, code, text, count: times, first, last, nodes, example }: E
   );
 }
 
+const maxAttempts = 200;
+
 /** The last failure of a group, in full. */
 function Failure({ job: ref, message }: { readonly job: string; readonly message: string }): JSX.Element {
   const asked = useAnswer<FailureLook>('failure', { ref, message: message.slice(0, 200) }, 5_000);
@@ -110,6 +112,9 @@ function Failure({ job: ref, message }: { readonly job: string; readonly message
                 This is attempt {attempt.number}
                 {attempt.of !== undefined && ` of ${attempt.of}`} for <code>{attempt.series}</code>
               </p>
+            )}
+            {(attempts.length < (attempt?.number ?? 1) || attempts.length === maxAttempts) && (
+              <p class="hint">Only failed attempts that the nodes still keep are listed, {maxAttempts} at most.</p>
             )}
             {attempts.map((one) => (
               <p key={one.ref}>

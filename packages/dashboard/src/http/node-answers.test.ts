@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { jobs, streams } from './node-answers.ts';
+import { failure, jobs, streams } from './node-answers.ts';
 
 const some = (count: number, job: string, more = {}): object[] =>
   Array.from({ length: count }, (_, at) => ({ ref: `ref-${at}`, job, state: 'running', age: 0, ...more }));
@@ -37,5 +37,31 @@ describe('A search for jobs', () => {
   it('says so if it has not seen all jobs of a node', async () => {
     const { missing } = await jobs(nodeWith(...calls(5_000)), query);
     expect(missing).toEqual([{ node: 'the newest jobs of a', why: 'Only the oldest 4096 are searched.' }]);
+  });
+});
+
+describe('A failure in full', () => {
+  /** These failures, spread over three nodes. */
+  function nodesWith(all: readonly object[]): Parameters<typeof failure>[0] {
+    const answers = ['a', 'b', 'c'].map((node, own) => ({ node, value: all.filter((_, at) => at % 3 === own) }));
+    const errors = async (): Promise<object> => ({ answers, failures: [] });
+    return { source: { errors }, format: String } as unknown as Parameters<typeof failure>[0];
+  }
+
+  it('has the newest 200 attempts of all nodes', async () => {
+    const all = Array.from({ length: 260 }, (_, age) => ({
+      ref: `ref-${age}`,
+      message: 'down',
+      age,
+      attempt: { number: 260 - age, series: 'mails/1' },
+    }));
+    const { attempts } = await failure(nodesWith(all), new URLSearchParams({ ref: 'ref-0' }));
+    expect(attempts.map(({ attempt }) => attempt?.number)).toEqual(Array.from({ length: 200 }, (_, at) => 61 + at));
+  });
+
+  it('is found by a beginning of its message that ends within an emoji', async () => {
+    const message = 'no 😀';
+    const query = new URLSearchParams({ ref: 'ref-0', message: message.slice(0, 4) });
+    expect(await failure(nodesWith([{ ref: 'ref-0', message }]), query)).toMatchObject({ failure: { message } });
   });
 });

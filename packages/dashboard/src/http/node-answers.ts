@@ -106,7 +106,9 @@ export async function errors(asked: Asked, query: URLSearchParams): Promise<List
 
 /** `ref` names the failure. The items of a batch share theirs, so the beginning of its `message` tells them apart. */
 export async function failure({ source, format }: Asked, query: URLSearchParams): Promise<FailureLook> {
-  const [ref, message] = [query.get('ref') ?? '', query.get('message') ?? ''];
+  const ref = query.get('ref') ?? '';
+  // Half of an emoji at the end arrives as U+FFFD.
+  const message = (query.get('message') ?? '').replace(/\uFFFD$/, '');
   const find = async (search: string): Promise<At<FailureFacts>[]> => {
     const { answers } = await source.errors({ search });
     return answers.flatMap(({ node, value }) => value.map((one) => ({ ...formatted(one, format), node })));
@@ -116,7 +118,8 @@ export async function failure({ source, format }: Asked, query: URLSearchParams)
   const series = found?.attempt?.series ?? ref;
   const attempts = (series === ref ? named : await find(series))
     .filter((one) => (one.attempt?.series ?? one.ref) === series && (one.ref !== ref || one.message === found?.message))
-    .slice(0, maxListed)
+    .sort((a, b) => b.age - a.age)
+    .slice(-maxListed)
     .map(({ ref: own, node, code, message: text, age, attempt }) => ({
       ref: own,
       node,
@@ -125,7 +128,7 @@ export async function failure({ source, format }: Asked, query: URLSearchParams)
       age,
       attempt,
     }));
-  return { failure: found, attempts: attempts.sort((a, b) => b.age - a.age) };
+  return { failure: found, attempts };
 }
 
 /** Each of these texts may repeat the message. */

@@ -70,7 +70,7 @@ export interface ErrorLook extends FailureGroup {
 export interface FailureLook {
   /** Undefined: its node no longer has it, or does not answer. */
   readonly failure?: At<FailureFacts> | undefined;
-  /** The failed attempts of the same request, queued job or checkpoint, the oldest first. */
+  /** The last 200 failed attempts of the same request, queued job or checkpoint, the oldest first. */
   readonly attempts: readonly At<Pick<FailureFacts, 'ref' | 'code' | 'message' | 'age' | 'attempt'>>[];
 }
 

@@ -50,6 +50,9 @@ function detailLines(failure: Failure, all: readonly Failure[]): string[] {
   const { job, node, age, ref, code, message, trace, attempt, where, stack, causes = [], lines, args } = failure;
   const others = all.filter((other) => seriesOf(other) === seriesOf(failure) && other.ref !== ref);
   const more = others.length > mostInFull ? [`and ${others.length - mostInFull} more`] : [];
+  const known = [failure, ...others];
+  if (known.some((one) => (one.attempt?.number ?? 1) > known.length))
+    more.push('The other attempts did not fail, or their nodes no longer keep them.');
   const fields: [string, string | undefined][] = [
     ['ref', ref],
     ['code', code],
