@@ -123,6 +123,11 @@ describe('A failure', () => {
     expect(await some('unborn', 2)).toMatchObject([told, told]);
   });
 
+  it('is a message for a handler that its actor does not have', async () => {
+    await failureOf(cluster.actor('unborn', 'a').call('renamed'));
+    expect(await failures('renamed')).toMatchObject([{ job: 'unborn.renamed', code: 'unknown_job' }]);
+  });
+
   it('of a queued job names its attempt', async () => {
     const { id } = await cluster.queue('work').add('charge', { card: 7 }, { attempts: 1 });
     expect(await some(id, 1)).toMatchObject([{ attempt: { number: 1, of: 1, series: `work/${id}` } }]);

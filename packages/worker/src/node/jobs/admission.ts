@@ -147,8 +147,7 @@ export class Admission {
     const { actors, executors, exits, metrics } = this.#jobs;
     const { job, trace } = cast;
     const [entry, reason] = [executors.jobs.get(job) ?? actors.orderEntry(job), { code, detail, message }];
-    // Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint.
-    const own = entry === undefined ? /[.?]/.test(job) : isOwn(entry);
+    const own = entry === undefined ? isProbe(job, executors.jobs.values()) : isOwn(entry);
     const ref = formatRef({ incarnation: session.incarnation, counter });
     if (!own) metrics.refused(entry, code);
     exits.add({ ref, job, trace: trace && traceOf(trace, counter) }, reason, {
@@ -157,4 +156,12 @@ export class Admission {
     });
     exits.send(session, counter, reason);
   }
+}
+
+/** Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint. It asks a user's actor only for orders. */
+function isProbe(unknownJob: string, entries: Iterable<JobEntry>): boolean {
+  const [kind, handler] = unknownJob.split('.');
+  if (unknownJob.includes('?') || handler?.startsWith('$') === true) return true;
+  if (handler === undefined) return false;
+  return ![...entries].some((entry) => entry.actor !== undefined && entry.name.startsWith(`${kind}.`) && !isOwn(entry));
 }
