@@ -5,10 +5,13 @@ type Step = IteratorResult<unknown>;
 /** What a source may have besides its iterator. */
 interface Source extends Partial<Iterable<unknown>>, Partial<AsyncIterable<unknown>> {
   /** A stream of Node. */
-  readonly destroy?: unknown;
+  readonly destroy?: (error?: unknown) => void;
   readonly pipe?: unknown;
   /** An event emitter. */
-  readonly on?: unknown;
+  readonly on?: (event: string, listener: (value: unknown) => void) => void;
+  /** `readline`. Only the stream of a file has `autoClose`. */
+  readonly input?: Source & { readonly autoClose?: boolean };
+  readonly close?: () => void;
   /** A stream of the web. */
   readonly getReader?: () => ReadableStreamDefaultReader<unknown>;
 }
@@ -28,8 +31,14 @@ export class Items {
       const text = `The items of map must be a list, a stream or another iterable object; got ${shown(items)}.`;
       throw new ClusterError('bad_options', text, { job });
     }
+    if (typeof source.on !== 'function' || !(Symbol.asyncIterator in source)) return;
     // An emitter such as readline runs already, and keeps only what comes after its iterator was made.
-    if (typeof source.on === 'function' && Symbol.asyncIterator in source) this.#iterator = iteratorOf(source);
+    this.#iterator = iteratorOf(source);
+    // Streams of other makers may forget an error.
+    if (!isStream(source) || !('errored' in source)) return;
+    // The iterator of a stream listens only from its first step. Until then, items would flow past it, and an error would be uncaught.
+    source.on('readable', nothing);
+    source.on('error', (error) => source.destroy?.(error));
   }
 
   /** Must not be called while it waits. @throws what the source throws, or rejects with it */
@@ -51,7 +60,12 @@ export class Items {
     if (state === 'over') return;
     this.#state = 'over';
     const source = this.#source;
-    if (typeof source.destroy === 'function' && typeof source.pipe === 'function') source.destroy();
+    if (isStream(source)) source.destroy?.();
+    else if (typeof source.on === 'function' && isStream(source.input ?? {})) {
+      // The iterator of readline closes neither it nor its file. Other inputs, such as a socket, may still be needed.
+      source.close?.();
+      if (source.input?.autoClose === true) source.input.destroy?.();
+    }
     // Later, because the source itself may have ended the map, and a running generator cannot be closed.
     const closed = Promise.resolve()
       .then(() => (this.#iterator ?? iteratorOf(source)).return?.())
@@ -69,6 +83,10 @@ export class Items {
       if (this.#state === 'waiting') this.#state = 'idle';
     }
   }
+}
+
+function isStream({ destroy, pipe }: Source): boolean {
+  return typeof destroy === 'function' && typeof pipe === 'function';
 }
 
 function iteratorOf(source: Source): Iterator<unknown> | AsyncIterator<unknown> {

@@ -155,6 +155,25 @@ describe('a map', () => {
     expect([await reading, got.length]).toEqual(['end', 3]);
   });
 
+  it('has the items of a stream that flows to another listener before the results are read', async () => {
+    const heard: unknown[] = [];
+    const source = new PassThrough({ objectMode: true }).on('data', (item) => heard.push(item));
+    const { got, read } = mapOf(source);
+    for (const item of upTo(3)) source.write(item);
+    source.end();
+    await setImmediate();
+    expect([await read(), got, heard]).toEqual(['end', [0, 2, 4], upTo(3)]);
+  });
+
+  it.each(['destroy', 'emit'])('throws the error that a stream had before the results were read: %s', async (how) => {
+    const [source, error] = [new PassThrough(), new Error('The file is missing.')];
+    const { read } = mapOf(source);
+    if (how === 'destroy') source.destroy(error);
+    else source.emit('error', error);
+    await setImmediate();
+    expect(await read()).toBe(error);
+  });
+
   it('awaits promises in a list', async () => {
     const { got, read } = mapOf([Promise.resolve({ n: 1 }), { n: 2 }]);
     expect([await read(), got]).toEqual(['end', [2, 4]]);
@@ -331,6 +350,12 @@ describe('a map that is left', () => {
     }
     await mapOf(unread).results.return();
     expect([silent.destroyed, unread.destroyed, isCancelled]).toEqual([true, true, true]);
+  });
+
+  it.each([true, false])('closes readline, and its input only if that is a file to close: %s', async (autoClose) => {
+    const input = Object.assign(new PassThrough(), { autoClose });
+    await mapOf(createInterface({ input })).results.return();
+    expect([input.isPaused(), input.destroyed]).toEqual([true, autoClose]);
   });
 
   it('throws cancelled at an abort, also if the source itself aborts', async () => {
