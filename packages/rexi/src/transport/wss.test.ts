@@ -338,13 +338,13 @@ describe('Certificates in files', () => {
     const told: (string | undefined)[] = [];
     const { listener } = await listen(on, { renewed: (error) => void told.push(error?.detail) });
     const minutesUntil = (count: number): Promise<void> => on.until(() => (on.advance(60_000), told.length >= count));
-    write({ ...certificates(worker), key: 'half of it' });
+    const renewed = authority().issue({ ...worker, hosts }, days(20), anyKey);
+    write({ ca: authority().cert, ...renewed, key: 'half of it' });
     await minutesUntil(1);
     for (let minute = 0; minute < 5; minute += 1) await on.quiet().then(() => on.advance(60_000));
-    // The last check has read the files once this later one has. They must not change meanwhile.
     await expect(listener.reload?.()).rejects.toMatchObject({ detail: 'tlsKey' });
-    const renewed = authority().issue({ ...worker, hosts }, days(20), anyKey);
-    write({ ca: authority().cert, ...renewed });
+    // Only one file changes, since a check may be between two of them.
+    writeFileSync(paths.key, renewed.key);
     await minutesUntil(2);
     expect(told).toEqual(['tlsKey', undefined]);
     expect(await shown(listener.address)).toBe(pinOfCertificate(renewed.cert));
