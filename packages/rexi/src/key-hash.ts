@@ -1,3 +1,4 @@
+import { ClusterError, shown } from '@muster/base';
 import { createHash } from 'node:crypto';
 
 /** Number of hashes on a ring: 0 to 2^32 - 1. */
@@ -6,8 +7,14 @@ export const ringSize: number = 2 ** 32;
 /**
  * The hash of a key on the ring: the first 32 bits, big-endian, of the SHA-256 of its UTF-8 bytes. It is easy to
  * compute in any language, and clients cannot easily choose keys that all fall into one shard.
+ * @throws ClusterError `bad_options` for another type of key
  */
 export function placeOf(key: string | Uint8Array): number {
+  if (typeof key !== 'string' && !ArrayBuffer.isView(key))
+    throw new ClusterError(
+      'bad_options',
+      `A key must be a string or bytes; got ${shown(key)}. For a number, pass String(key).`,
+    );
   return digestOf(key).readUInt32BE(0);
 }
 

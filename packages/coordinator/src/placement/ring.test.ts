@@ -19,6 +19,12 @@ describe('The hash of a key', () => {
     expect([placeOf(key), placeOf(Buffer.from(key))]).toEqual([place, place]);
   });
 
+  it.each([42, 42n, undefined])('is refused for %s, which is no string', (key) => {
+    const error = refused(/must be a string or bytes; got (42|undefined)/);
+    expect(() => placeOf(key as never)).toThrow(error);
+    expect(() => shardOf(ring({ shards: 2, nodes: ['a'] }), key as never)).toThrow(error);
+  });
+
   it('is evenly distributed over the ring', () => {
     const keys = Array.from({ length: 100_000 }, (_, i) => placeOf(`user-${i}`));
     const counts = Array.from({ length: 100 }, () => 0);

@@ -99,7 +99,7 @@ export function ring(options: RingOptions): Ring {
 
 /**
  * Returns the shard of a key. The shards may be in any order.
- * @throws ClusterError `bad_options` if the map is no ring or has a gap there.
+ * @throws ClusterError `bad_options` if the key is no string or bytes, or the map is no ring or has a gap there.
  */
 export function shardOf({ hash: algorithm, shards }: Ring, key: string | Uint8Array): RingShard {
   const hash = placeOf(key);
