@@ -21,14 +21,21 @@ function checkOrder(name, type) {
     );
 }
 
+/** Tells apart the values that DuckDB gets as different types. */
+const kindOf = (value) => (Number.isInteger(value) ? 'integer' : Object.prototype.toString.call(value));
+
 export function databaseOf(cluster) {
   const { grouped, rows } = cluster.jobs;
   const described = new Map();
 
-  /** Returns the names of the query's columns, and a function that tells the type of one. One shard is asked, once for each SQL text. */
-  async function describe(sql, values) {
-    if (described.has(sql)) return described.get(sql);
-    const columns = await rows.scatter({ sql: `DESCRIBE ${sql}`, values }, { over: [cluster.shards[0].id] }).toArray();
+  const askOne = (sql, values) => rows.scatter({ sql, values }, { over: [cluster.shards[0].id] }).toArray();
+
+  /** Returns the names of the query's columns, and a function that tells the type of one. */
+  async function describe(sql, values = []) {
+    // `price * $1` is a decimal for 1, and a double for 1.5.
+    const key = JSON.stringify([sql, values.map(kindOf)]);
+    if (described.has(key)) return described.get(key);
+    const columns = await askOne(`DESCRIBE ${sql}`, values);
     const types = new Map(columns.map(({ column_name, column_type }) => [column_name, column_type]));
     const typeOf = (name) => {
       if (!types.has(name)) throw new Error(`The query has no column ${name}; it has ${[...types.keys()].join(', ')}.`);
@@ -36,8 +43,14 @@ export function databaseOf(cluster) {
     };
     if (described.size >= 1_000) described.clear();
     const description = { names: columns.map(({ column_name }) => column_name), typeOf };
-    described.set(sql, description);
+    described.set(key, description);
     return description;
+  }
+
+  /** A time has many spellings. DuckDB turns a text into the form in which the values of its type travel. */
+  async function comparable(value, type) {
+    if (typeof value !== 'string' || !/^(TIME|DATE|UUID)/.test(type)) return value;
+    return (await askOne(`SELECT $1::${type} AS value`, [value]))[0].value;
   }
 
   /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. `usual`: the default of `orderBy`. */
@@ -58,7 +71,9 @@ export function databaseOf(cluster) {
     for (const name of compared) checkOrder(name, typeOf(name));
     // Muster knows the elements of a key by their index.
     const place = (name) => (by.includes(name) ? by.indexOf(name) : name);
-    options.where = where.map(([name, ...condition]) => [place(name), ...condition]);
+    options.where = await Promise.all(
+      where.map(async ([name, relation, value]) => [place(name), relation, await comparable(value, typeOf(name))]),
+    );
     if ((orderBy ?? usual) !== undefined)
       options.orderBy = (orderBy ?? usual)
         .map((order) => sorting(order, typeOf))

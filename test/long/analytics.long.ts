@@ -151,6 +151,20 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(rows).toEqual([{ size: '1.00' }, { size: '2.00' }]);
   });
 
+  it.each(['1998-08-01', '1998-08-01T00:00:00.000Z'])('compares a timestamp with %s as a time', async (time) => {
+    const sql = `SELECT DISTINCT date_trunc('month', o_orderdate)::TIMESTAMP AS month FROM orders`;
+    expect(await db.grouped(sql, { by: ['month'], where: [['month', '=', time]] })).toEqual([
+      { month: '1998-08-01 00:00:00' },
+    ]);
+  });
+
+  it('sorts by value if another parameter gives a column another type', async () => {
+    const sql = 'SELECT DISTINCT l_quantity * $1 AS size FROM lineitem';
+    const least = (rate: number): Promise<Rows> => db.grouped(sql, { values: [rate], by: ['size'], limit: 2 });
+    expect(await least(1.5)).toEqual([{ size: 1.5 }, { size: 3 }]);
+    expect(await least(1)).toEqual([{ size: '1.00' }, { size: '2.00' }]);
+  });
+
   it('refuses a column that it would drop', async () => {
     const of = { n: 'sum' };
     await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS tax FROM lineitem', { of })).rejects.toThrow(
