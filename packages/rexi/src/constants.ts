@@ -14,7 +14,7 @@ export const defaults = {
   killGrace: 250,
   /** Time within which a kill must be done. */
   kill: 500,
-  /** Time for each step of a connection; also how long a request waits for a lost node. */
+  /** Time for each step of a connection; also how long a request waits for a lost node, twice if it was lost before. */
   connect: 5_000,
   /** Time without a byte written, after which a link is given up. */
   write: 10_000,

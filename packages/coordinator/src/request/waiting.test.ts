@@ -54,4 +54,13 @@ describe('A request whose replicas are all away', () => {
       ['deadline', 1],
     ]);
   });
+
+  it('waits twice five seconds if they were away before it began', async () => {
+    const { world, cluster } = await up(['w1', 'w2'], { shards });
+    for (const node of world.nodes.values()) await world.run(node.crash());
+    await world.clock.pass(2_000);
+    const began = world.clock.now();
+    const [outcome] = await world.run(cluster.all('who', undefined, { partial: true }));
+    expect([outcome?.error?.code, Math.round((world.clock.now() - began) / 1_000)]).toEqual(['down', 10]);
+  });
 });
