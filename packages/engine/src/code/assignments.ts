@@ -74,11 +74,12 @@ function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
   // Its own name is no use of the variable.
   if (type === 'VariableDeclarator' && node.init === undefined) return to(node.id, { type });
   if (/Declara(?:tor|tion)$/.test(type))
-    return partsOf(node.id).flatMap(({ target, path, beside }) =>
-      node.init === undefined || target.name === undefined
-        ? to(target)
-        : [{ name: target.name, at: [], value: node.init, takes: path, heads: beside }],
-    );
+    return partsOf(node.id).flatMap(({ target, path, beside }) => {
+      if (node.init === undefined || target.name === undefined) return to(target);
+      // After `const config = (module.exports = {})`, both name one object.
+      const same = target === node.id && isPlainAssignment(node.init, loaders) ? to(node.init.left, target) : [];
+      return [{ name: target.name, at: [], value: node.init, takes: path, heads: beside }, ...same];
+    });
   if (type === 'AssignmentExpression') return isPlaceholder(node) ? [] : to(left, operator === '=' ? right : node);
   if (/^For(?:In|Of)/.test(type)) return to(left, { type, ...(right && { right }) });
   if (type === 'UpdateExpression' || operator === 'delete') return to(node.argument);
@@ -89,6 +90,11 @@ function madeBy(node: Syntax, loaders: Loaders): Assignment[] {
     return node.arguments?.slice(1).flatMap((value) => to(first, value)) ?? [];
   // A compiled enum or namespace: `(function (E) { … })(E || (E = {}))`.
   return callee && isFunction(callee) && first?.operator === '||' ? to(first.left) : [];
+}
+
+/** Whether it is `a = b` or `a.member = b`. */
+export function isPlainAssignment({ operator, left }: Syntax, loaders: Loaders): boolean {
+  return operator === '=' && referenceOf(left, loaders) !== undefined;
 }
 
 /** What changes when this is assigned to or changed. A copy, such as `[...list]` or `list.slice()`, changes alone. */

@@ -53,6 +53,12 @@ describe('The code of a checkpoint has changed with', () => {
     ['what a switch decides on', `let n; switch («1|2») { case 1: n = 1 } ${a('return n')}`],
     ['the default of a member', `const { n = «1|2» } = process.env; ${a('return n')}`],
     ['a member that is spread in', `const b = { n: «1|2» }, s = { ...b }; ${a('s.n')}`],
+    ['an object that hides a spread member', `const b = { db: { n: 1 } }, s = { ...b«|, db: {}» }; ${a('s.db.n')}`],
+    ['the same from a spread', `const b = { db: { n: 1 } }, c = { «|db: {}» }, s = { ...b, ...c }; ${a('s.db.n')}`],
+    [
+      'a member that is set on another name of the exports',
+      { 'j.mjs': `import s from './s.cjs'; ${a('s.n')}`, 's.cjs': 'const s = module.exports = {}; s.n = «1|2»' },
+    ],
     ['a member that is set later', `const s = {}; s.n = «1|2»; ${a('s.n')}`],
     ['a member that is set on an instance', `const u = new URL(base); u.pathname = '«a|b»'; ${a('f(u.href)')}`],
     ['a part of an instance', `const u = new URL(base); u.searchParams.set('v', «1|2»); ${a('u.toString()')}`],
@@ -236,6 +242,15 @@ it.each([
 describe('The code of a checkpoint has not changed with', () => {
   it.each<[string, string | Files]>([
     ['comments, layout and quotes', a(`«return {a:"x",b}|// why\nreturn { 'a': 'x', b: b, };;»`)],
+    ['a spread of other members or of nothing', `const s = { n: 1«|, ...(ci ? { m: 1 } : null)» }; ${a('s.n')}`],
+    [
+      'an override that keeps the member',
+      `const b = { db: { n: 1 } }, s = { ...b«|, db: { ...b.db, m: 1 }» }; ${a('s.db.n')}`,
+    ],
+    [
+      'another member of exports with two names',
+      { 'j.mjs': `import s from './s.cjs'; ${a('s.n')}`, 's.cjs': 'module.exports = exports = { n: 1, m: «1|2» }' },
+    ],
     ['another checkpoint', `${a('return 1')} «|export const b = checkpoint(() => 2);»`],
     [
       'the definition of the run',

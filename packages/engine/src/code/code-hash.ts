@@ -1,6 +1,7 @@
 /** A hash of all code that an export of the jobs module uses, and of nothing else. */
 import { createHash } from 'node:crypto';
 import type { Origin } from './assignments.ts';
+import { isPlainAssignment } from './assignments.ts';
 import { exported, Module } from './module.ts';
 import type { Reference } from './references.ts';
 import { membersOfThis, referenceOf, referencesIn, scriptsIn, variablesIn } from './references.ts';
@@ -221,6 +222,7 @@ class Walk {
       this.#parts.push([reference.name, ...reference.path, ...path].join('.'));
     if (reference !== undefined) return this.#follow(module, reference, path);
     if (unfrozen(node) !== node) return this.#value(module, unfrozen(node), path);
+    if (isPlainAssignment(node, module.loaders)) return this.#value(module, node.left as Syntax, path);
     const [key, ...rest] = path;
     if (key !== undefined && (node.test !== undefined || node.operator === '&&'))
       return this.#choice(module, node, path);
@@ -229,14 +231,18 @@ class Walk {
       this.#noteThis(membersOfThis(node, module.loaders), path.length);
       return void this.#parts.push(path.join('.'));
     }
-    for (const property of node.properties ?? []) {
-      const name = keyOf(property);
+    const { properties = [] } = node;
+    const last = properties.findLastIndex((each) => each.kind === 'init' && keyOf(each) === key);
+    for (const property of properties.slice(Math.max(last, 0))) {
+      const [name, before] = [keyOf(property), this.#parts.length];
       if (property.argument !== undefined) this.#value(module, property.argument, path);
       else if (name === key) this.#value(module, property.value as Syntax, rest);
       else if (name === undefined) {
         this.#add(module, property);
         this.#noteThis(membersOfThis(property, module.loaders), rest.length);
       }
+      // An object without the member hides one that a spread has given.
+      if (name === key && this.#parts.length === before) this.#parts.push('without');
       // A getter runs on its own object, even if the code reads a copy of its result.
       if (name === key && property.kind === 'get')
         this.#noteThis(membersOfThis(property, module.loaders), rest.length, this.#holders.at(-1));
@@ -247,7 +253,7 @@ class Walk {
   #choice(module: Module, node: Syntax, path: Path): void {
     const condition = (node.test ?? node.left) as Syntax;
     for (const [side, branch] of Object.entries(node)) {
-      if (!/^(?:consequent|alternate|right)$/.test(side)) continue;
+      if (!/^(?:consequent|alternate|right)$/.test(side) || isNothing(branch as Syntax)) continue;
       const before = this.#parts.length;
       this.#value(module, branch as Syntax, path);
       if (this.#parts.length === before) continue;
@@ -300,6 +306,10 @@ function isInstance(value: Syntax, path: Path): boolean {
   if (path.length === 0) return /^(?:New|Array|Class)[ED]/.test(node.type);
   const member = node.properties?.findLast((property) => keyOf(property) === path[0])?.value as Syntax | undefined;
   return member !== undefined && isInstance(member, path.slice(1));
+}
+
+function isNothing({ type, name, value }: Syntax): boolean {
+  return name === 'undefined' || (type === 'Literal' && value === null);
 }
 
 function unfrozen(node: Syntax): Syntax {
