@@ -149,6 +149,11 @@ describe('A plan', () => {
     expect(planOf(known(given, done), { backTo: 'b' }).undo).toEqual(undo);
   });
 
+  it('finishes going back to a checkpoint that waits for one that was undone with it', () => {
+    const halfway = { ...known(given, 'a'), begun: [{ name: 'c', resources: ['db'] }], isAhead: true };
+    expect(planOf(halfway, { backTo: 'c' }).restore).toEqual([{ resource: 'db', before: 'c' }]);
+  });
+
   it('goes back to a checkpoint that waits for a changed one', () => {
     const now = { ...given, a: { args: 2 } };
     expect(planOf(known(now, 'a b c', given), { backTo: 'c' }).undo).toEqual(['c']);

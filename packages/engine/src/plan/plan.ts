@@ -54,6 +54,8 @@ export interface Planning extends Known {
   readonly completed: readonly (Known['completed'][number] & { readonly undo?: Outside | undefined })[];
   /** In the order in which they are undone. */
   readonly begun?: readonly Outside[] | undefined;
+  /** An execution has begun to go back, and has not finished that. */
+  readonly isAhead?: boolean | undefined;
 }
 
 /** The first completed checkpoint that has to be undone. Later ones may rely on what it did, so none of them is kept. */
@@ -79,7 +81,9 @@ export function planOf(known: Planning, options: PlanOptions = {}, changes: Chan
     throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
   // Going back runs nothing again, so an earlier change waits for the next execution.
   const counted = backTo === undefined ? first : breakOf(known, changes, 'keep');
-  const problem = from === undefined ? undefined : obstacle(known, from, counted);
+  // What a checkpoint waits for may have been completed later, and so be undone already.
+  const goesOnBack = backTo !== undefined && known.isAhead === true;
+  const problem = from === undefined || goesOnBack ? undefined : obstacle(known, from, counted);
   if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
   const kept = Math.min(place, counted.at);
   const done = new Set(completed.slice(0, kept).map(({ name }) => name));

@@ -331,7 +331,8 @@ export class Engine extends Run {
       facts,
       signal,
     });
-    const known = { checkpoints, completed: facts.completed, begun: facts.leftovers?.begun, ...described };
+    const { begun, isAhead } = facts.leftovers ?? {};
+    const known = { checkpoints, completed: facts.completed, begun, isAhead, ...described };
     return { ...known, changes: changesOf(known) };
   }
 
