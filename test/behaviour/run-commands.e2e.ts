@@ -112,6 +112,16 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.log({ level: 'warn' })).toMatchObject([{ fields: { left: 'a use of the document' } }]);
   });
 
+  it('has a warning in the log while it waits for an answer that nobody can give', async () => {
+    const engine = new Engine(cluster, { run: 'asks' }).register('asks');
+    const handle = engine.execute();
+    const lines: string[] = [];
+    handle.on('line', ({ message }) => lines.push(message));
+    await until('it is told', () => lines.some((line) => line.includes('standard input')), 20_000).finally(() =>
+      handle.cancel(),
+    );
+  });
+
   it('fails if work that it has not awaited fails at once', async () => {
     const engine = new Engine(cluster, { run: 'forgetsFailure' }).register('forgetsFailure');
     expect((await engine.execute().done).status).toBe('failed');
@@ -228,6 +238,7 @@ describe('muster run', () => {
     const dir = project('killed');
     const first = start(dir, ['run', jobs, '--define', 'blocking']);
     await first.says('shown');
+    expect(readFileSync(join(dir, '.muster', '.gitignore'), 'utf8')).toBe('*\n');
     writeFileSync(join(dir, 'last'), '');
     await until('its command has printed', () => existsSync(join(dir, 'said')), 60_000);
     first.child.kill('SIGKILL');

@@ -220,6 +220,7 @@ export class Output {
     process.exitCode = undefined; // That of an earlier job.
     this.#streams = [this.#divert(process.stdout, 'info'), this.#divert(process.stderr, 'warn')];
     this.#listen('exit', () => this.flush(true));
+    this.#watchInput();
     if (spool.forms.length === 0) return;
     // The node logs errors that nobody catches.
     const events: NodeJS.EventEmitter = process;
@@ -284,6 +285,20 @@ export class Output {
       }
     }
     return this.#pipe?.empty() === true ? this.#pipe.input : undefined;
+  }
+
+  /** The input is empty, and a question of `readline` does not end with it. */
+  #watchInput(): void {
+    const warn = (event: unknown): void => {
+      if (event !== 'data') return;
+      process.stdin.off('newListener', warn);
+      this.#spool.write(
+        'warn',
+        'The checkpoint reads standard input, which is empty, so a question waits for ever. Give the answer in `args` or as a secret, or pause the run before this checkpoint.',
+      );
+    };
+    process.stdin.on('newListener', warn);
+    this.#restores.push(() => process.stdin.off('newListener', warn));
   }
 
   #listen(event: string, listener: (...said: unknown[]) => void): void {

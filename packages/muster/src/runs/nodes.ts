@@ -8,7 +8,7 @@ import { logLevels } from '@muster/rexi';
 import type { Log } from '@muster/worker';
 import { randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Arguments, Options } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
@@ -155,7 +155,7 @@ async function alone<T>(
 ): Promise<Done<T>> {
   const log = warnings((text) => err(`muster: ${printable(text)}\n`));
   const secret = randomBytes(32).toString('hex');
-  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  makeOwn(dir);
   const node = await startNode({
     ...{ id: 'local', listen: 'ws://127.0.0.1:0', secret, dataDir: nodeIn(dir), log },
     jobs: jobs?.module ?? import.meta.resolve('@muster/engine/jobs'),
@@ -183,6 +183,13 @@ async function alone<T>(
     rmSync(file, { force: true });
     await node.close();
   }
+}
+
+/** A checkpoint may commit, stash or publish all of the project. A directory that was there may have files of the user. */
+function makeOwn(dir: string): void {
+  const isOwn = mkdirSync(dir, { recursive: true, mode: 0o700 }) !== undefined || basename(dir) === '.muster';
+  const ignored = join(dir, '.gitignore');
+  if (isOwn && !existsSync(ignored)) writeFileSync(ignored, '*\n');
 }
 
 function warnings(tell: (text: string) => void): Log {
