@@ -295,6 +295,11 @@ describe('A selection of groups', () => {
     expect(() => selected(groups(), { orderBy: ['constructor'] })).toThrow(/no measure "constructor".*rows, revenue/);
     expect(() => selected(groups(), { where: [[0, '>', '1970-01-01']] })).toThrow(/where cannot compare/);
   });
+
+  it.each<Selection>([{ where: [[1, '!=', 5]] }, { orderBy: [0, 1] }, { orderBy: [{ field: 1, direction: 'desc' }] }])(
+    'refuses an index beyond the key in %o',
+    (selection) => expect(() => selected(groups(), selection)).toThrow(/has no index 1; indexes begin at 0/),
+  );
 });
 
 it.each([

@@ -52,7 +52,7 @@ export function isRelation(relation: unknown): boolean {
 
 /**
  * Finishes complete groups, and filters, sorts and cuts them.
- * @throws ClusterError `bad_options` for a measure that the groups lack, or a value that cannot be compared with theirs
+ * @throws ClusterError `bad_options` for a measure or an index that a group lacks, or a value that cannot be compared with theirs
  */
 export function selected(
   parts: Iterable<GroupPart>,
@@ -62,7 +62,10 @@ export function selected(
   let groups: Finished[] = [];
   /** Groups behind this one are beyond the limit. */
   let last: Finished | undefined;
+  const fields = [...where.map(([field]) => field), ...orderBy.map((by) => (typeof by === 'object' ? by.field : by))];
+  const lastIndex = Math.max(-1, ...fields.filter((field) => typeof field === 'number'));
   for (const part of parts) {
+    if (part.key.length <= lastIndex) throw noIndex(part.key, lastIndex);
     compare ??= orderOf(sortFieldsOf(orderBy, part));
     const value: Record<string, unknown> = { ...part.of };
     for (const name in value) value[name] = resultOf(value[name] as Partial);
@@ -74,6 +77,11 @@ export function selected(
     last = groups.at(-1);
   }
   return groups.sort(compare).slice(0, limit);
+}
+
+function noIndex(key: GroupKey, index: number): ClusterError {
+  const text = `A key of length ${key.length} has no index ${index}; indexes begin at 0 and end below groupLevel. Name a lower one in where and orderBy, or fill short keys with null.`;
+  return new ClusterError('bad_options', text);
 }
 
 /** The fields of `orderBy`, each with its comparison for groups like this one. @throws ClusterError `bad_options` */
