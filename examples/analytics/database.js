@@ -30,21 +30,31 @@ export function databaseOf(cluster) {
 
   const askOne = (sql, values) => rows.scatter({ sql, values }, { over: [cluster.shards[0].id] }).toArray();
 
-  /** Returns the names of the query's columns, and a function that tells the type of one. */
+  /** Returns the names of the query's columns, a function that tells the type of one, and all as a text for the nodes to check. */
   async function describe(sql, values = []) {
     // `price * $1` is a decimal for 1, and a double for 1.5.
     const key = JSON.stringify([sql, values.map(kindOf)]);
     if (described.has(key)) return described.get(key);
-    const columns = await askOne(`DESCRIBE ${sql}`, values);
-    const types = new Map(columns.map(({ column_name, column_type }) => [column_name, column_type]));
+    const pairs = (await askOne(`DESCRIBE ${sql}`, values)).map((row) => [row.column_name, row.column_type]);
+    const types = new Map(pairs);
     const typeOf = (name) => {
       if (!types.has(name)) throw new Error(`The query has no column ${name}; it has ${[...types.keys()].join(', ')}.`);
       return types.get(name);
     };
     if (described.size >= 1_000) described.clear();
-    const description = { names: columns.map(({ column_name }) => column_name), typeOf };
+    const columns = pairs.map((pair) => pair.join(' ')).join();
+    const description = { names: pairs.map(([name]) => name), typeOf, columns };
     described.set(key, description);
     return description;
+  }
+
+  /** Asks once more if the kept descriptions may be from before a shard got a new file. */
+  function withFreshTypes(ask) {
+    return ask().catch((error) => {
+      if (!/has other columns|has no column|in neither by nor of|cannot be ordered/.test(error.message)) throw error;
+      described.clear();
+      return ask();
+    });
   }
 
   /** A time has many spellings. DuckDB turns a text into the form in which the values of its type travel. */
@@ -55,7 +65,7 @@ export function databaseOf(cluster) {
 
   /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. `usual`: the default of `orderBy`. */
   async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }, usual) {
-    const { names, typeOf } = await describe(sql, values);
+    const { names, typeOf, columns } = await describe(sql, values);
     const named = [...by, ...Object.keys(of)];
     for (const name of named) typeOf(name);
     for (const [at, name] of names.entries()) {
@@ -89,7 +99,7 @@ export function databaseOf(cluster) {
       for (const { name, none } of measured) row[name] = value[name] === none ? null : (value[name] ?? null);
       return row;
     }
-    return { args: { sql, values, by, of }, options, rowOf };
+    return { args: { sql, values, columns, by, of }, options, rowOf };
   }
 
   return {
@@ -97,23 +107,35 @@ export function databaseOf(cluster) {
      * Combines the groups of all shards. `by` names the columns of the key, and `of` says how each other column is combined: 'sum',
      * 'min' or 'max'. Other options are those of `reduce`, with the names of columns as fields.
      */
-    async grouped(sql, given) {
-      const { args, options, rowOf } = await grouping(sql, given, given.by);
-      return (await grouped.reduce(args, options)).map(rowOf);
+    grouped(sql, given) {
+      return withFreshTypes(async () => {
+        const { args, options, rowOf } = await grouping(sql, given, given.by);
+        return (await grouped.reduce(args, options)).map(rowOf);
+      });
     },
 
     /** The same for any number of groups: the nodes combine them, and this yields them in batches. */
     async *streamed(sql, given) {
-      const { args, options, rowOf } = await grouping(sql, given, given.limit === undefined ? undefined : given.by);
-      for await (const groups of grouped.groups(args, options).batches()) yield groups.map(rowOf);
+      const { batches, first, rowOf } = await withFreshTypes(async () => {
+        const { args, options, rowOf } = await grouping(sql, given, given.limit === undefined ? undefined : given.by);
+        const batches = grouped.groups(args, options).batches();
+        return { batches, first: await batches.next(), rowOf };
+      });
+      try {
+        for (let next = first; !next.done; next = await batches.next()) yield next.value.map(rowOf);
+      } finally {
+        await batches.return();
+      }
     },
 
     /** Merges the rows of all shards. The SQL must sort them by `orderBy` and leave no ties, so that all replicas agree. */
-    async merged(sql, { values, orderBy, ...options }) {
-      const { typeOf } = await describe(sql, values);
-      const by = orderBy.map((order) => sorting(order, typeOf));
-      for (const { field } of by) checkOrder(field, typeOf(field));
-      return (await rows.merge({ sql, values }, { by, ...options }).toArray()).map(withoutNumber);
+    merged(sql, { values, orderBy, ...options }) {
+      return withFreshTypes(async () => {
+        const { typeOf, columns } = await describe(sql, values);
+        const by = orderBy.map((order) => sorting(order, typeOf));
+        for (const { field } of by) checkOrder(field, typeOf(field));
+        return (await rows.merge({ sql, values, columns }, { by, ...options }).toArray()).map(withoutNumber);
+      });
     },
 
     /** Asks any one node. For SQL that reads only small tables. */

@@ -26,8 +26,27 @@ async function attached(ctx, duckDb, name) {
   return (await ctx.local(file, attach, options)).alias;
 }
 
+/** Refuses a result whose `columns` differ from those by which the service sorts and combines it. */
+async function checkColumns(connection, { sql, values, columns }, result) {
+  const types = result.columnTypes();
+  if (
+    columns === undefined ||
+    columns ===
+      result
+        .columnNames()
+        .map((name, at) => `${name} ${types[at]}`)
+        .join()
+  )
+    return;
+  // The driver spells a few types in another way.
+  const described = await (await execute(connection, `DESCRIBE ${sql}`, values)).getRows();
+  const found = described.map(([name, type]) => `${name} ${type}`).join();
+  if (found !== columns)
+    throw new Error(`This shard has other columns (${found}) than the first (${columns}); give all the same tables.`);
+}
+
 /** Runs SQL on the small tables, and on the job's shard if it has one. */
-async function select({ sql, values }, ctx) {
+async function select(query, ctx) {
   const duckDb = await ctx.local('duckdb', openDuckDb);
   const names = ctx.shard === undefined ? ['small'] : ['small', ctx.shard.id];
   const aliases = await Promise.all(names.map((name) => attached(ctx, duckDb, name)));
@@ -37,7 +56,9 @@ async function select({ sql, values }, ctx) {
     const interrupt = () => connection.interrupt();
     ctx.signal.addEventListener('abort', interrupt);
     try {
-      return await tableOf(await execute(connection, sql, values));
+      const result = await execute(connection, query.sql, query.values);
+      await checkColumns(connection, query, result);
+      return await tableOf(result);
     } finally {
       ctx.signal.removeEventListener('abort', interrupt);
     }

@@ -1,7 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
 import { rebalance, ring } from 'muster';
 import { execFile, spawn } from 'node:child_process';
-import { cpSync, readdirSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
@@ -163,6 +163,28 @@ describe('The example analytics, on nodes of their own,', () => {
     const least = (rate: number): Promise<Rows> => db.grouped(sql, { values: [rate], by: ['size'], limit: 2 });
     expect(await least(1.5)).toEqual([{ size: 1.5 }, { size: 3 }]);
     expect(await least(1)).toEqual([{ size: '1.00' }, { size: '2.00' }]);
+  });
+
+  it('sorts by the new type of a column after its files were replaced, and refuses shards that differ in it', async () => {
+    const shards = ['left', 'right'].map((id) => ({ id, nodes: ['n4'] }));
+    const service = await lab.cluster([nodes[3]?.address ?? ''], { shards });
+    const other = databaseOf(service);
+    const replace = async (name: string, type: string): Promise<void> => {
+      const file = join(lab.dir, `${name}-${type}.duckdb`);
+      const script = `import { openDuckDb } from './duckdb.js';
+        await (await (await openDuckDb()).connect()).run(process.argv[1]);`;
+      const sql = `ATTACH '${file}' AS f; CREATE TABLE f.t AS SELECT unnest([9, 10])::${type} AS size; DETACH f`;
+      await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script, sql], { cwd: project });
+      await cluster.call('receive', { name, pieces: [readFileSync(file)], last: true }, { node: 'n4' });
+    };
+    const least = (): Promise<Rows> => other.grouped('FROM t', { by: ['size'], limit: 1 });
+    for (const { id } of shards) await replace(id, 'INTEGER');
+    expect(await least()).toEqual([{ size: 9 }]);
+    await replace('left', 'DECIMAL');
+    await expect(least()).rejects.toThrow(/has other columns \(size INTEGER\)/);
+    await replace('right', 'DECIMAL');
+    expect(await least()).toEqual([{ size: '9.000' }]);
+    for (const shard of shards) await service.call('dropShard', undefined, { shard: shard.id });
   });
 
   it('refuses a column that it would drop', async () => {
