@@ -249,6 +249,7 @@ describe('reduce', () => {
       code: 'incomplete',
       parts: [{ error: { message: expect.stringContaining('allow more with maxGroups') as string } }],
     });
+    await expect(few).rejects.not.toThrow(/resumable/); // A job with partials cannot be that.
     const enough = await world.run(cluster.reduce('mortal', args, { partial: true }));
     expect(enough).toMatchObject({ value: [], missing: [{ shard: 0 }, { shard: 1 }] });
   });

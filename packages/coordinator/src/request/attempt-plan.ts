@@ -362,11 +362,13 @@ function lacksObjects(error: ClusterError): ClusterError {
   );
 }
 
+export const resumeAdvice = ' Declare the job resumable to allow that.';
+
 /** There is another replica, but the caller would get its rows twice. */
 function cannotBeginAgain(error: ClusterError): ClusterError {
   const what = error.text.replace(/\.$/, '');
   return retold(
     error,
-    `${what}; the caller already had rows of it, so no other replica could continue. Declare the job resumable to allow that.`,
+    `${what}; the caller already had rows of it, so no other replica could continue.${resumeAdvice}`,
   );
 }

@@ -6,6 +6,7 @@ import type { Incarnation } from '../hub/incarnation.ts';
 import { Reservation } from '../limits/reservation.ts';
 import type { JobFacts } from '../members/job-facts.ts';
 import type { PartSpec } from '../placement/placement.ts';
+import { resumeAdvice } from './attempt-plan.ts';
 import type { AttemptsEvents, AttemptsOwner, SentCast } from './attempts.ts';
 import { Attempts } from './attempts.ts';
 import { canCover, Covering } from './covering.ts';
@@ -292,7 +293,8 @@ function undeclaredOption<T>({ job, retry, startAfter, isKeyed }: RequestSpec<T>
 
 /** Some groups of the part were counted early, for lack of room to hold them. The value is neither with nor without the part. */
 function halfCounted(error: ClusterError): ClusterError {
-  const what = error.text.replace(/\.$/, '');
+  // A job with partials cannot be resumable.
+  const what = error.text.replace(resumeAdvice, '').replace(/\.$/, '');
   const text = `${what}; some of its groups have counted already, as there were too many to hold: allow more with maxGroups.`;
   return retold(error, text);
 }
