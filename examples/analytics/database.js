@@ -15,27 +15,32 @@ function sorting(order, typeOf) {
 
 /** Refuses a column whose values have another order once they have travelled: the text '99 days' is greater than '100 days'. */
 function checkOrder(name, type) {
-  if (/INTERVAL|ENUM|STRUCT|MAP|UNION|DECIMAL.*\]/.test(type))
+  if (/INTERVAL|ENUM|STRUCT|MAP|UNION|\]/.test(type))
     throw new Error(
       `The column ${name} has the type ${type}, which cannot be ordered or combined across shards; select a number, such as epoch() of an interval or enum_code() of an enum.`,
     );
 }
 
 /** Tells apart the values that DuckDB gets as different types. */
-const kindOf = (value) => (Number.isInteger(value) ? 'integer' : Object.prototype.toString.call(value));
+const kindOf = (value) =>
+  Number.isInteger(value) ? `integer ${value === (value | 0)}` : Object.prototype.toString.call(value);
 
 export function databaseOf(cluster) {
   const { grouped, rows } = cluster.jobs;
   const described = new Map();
 
-  const askOne = (sql, values) => rows.scatter({ sql, values }, { over: [cluster.shards[0].id] }).toArray();
+  /** Asks the first shard of a query with these options. */
+  function askOne(sql, values, { over, timeout, signal }) {
+    const shard = (Array.isArray(over) ? over[0] : undefined) ?? cluster.shards[0].id;
+    return rows.scatter({ sql, values }, { over: [shard], timeout, signal }).toArray();
+  }
 
   /** Returns the names of the query's columns, a function that tells the type of one, and all as a text for the nodes to check. */
-  async function describe(sql, values = []) {
+  async function describe(sql, values = [], options) {
     // `price * $1` is a decimal for 1, and a double for 1.5.
     const key = JSON.stringify([sql, values.map(kindOf)]);
     if (described.has(key)) return described.get(key);
-    const pairs = (await askOne(`DESCRIBE ${sql}`, values)).map((row) => [row.column_name, row.column_type]);
+    const pairs = (await askOne(`DESCRIBE ${sql}`, values, options)).map((row) => [row.column_name, row.column_type]);
     const types = new Map(pairs);
     const typeOf = (name) => {
       if (!types.has(name)) throw new Error(`The query has no column ${name}; it has ${[...types.keys()].join(', ')}.`);
@@ -58,14 +63,14 @@ export function databaseOf(cluster) {
   }
 
   /** A time has many spellings. DuckDB turns a text into the form in which the values of its type travel. */
-  async function comparable(value, type) {
+  async function comparable(value, type, options) {
     if (typeof value !== 'string' || !/^(TIME|DATE|UUID)/.test(type)) return value;
-    return (await askOne(`SELECT $1::${type} AS value`, [value]))[0].value;
+    return (await askOne(`SELECT $1::${type} AS value`, [value], options))[0].value;
   }
 
   /** Translates a request for groups from the names of columns to Muster's terms, and the groups back. `usual`: the default of `orderBy`. */
   async function grouping(sql, { values, by = [], of = {}, where = [], orderBy, ...options }, usual) {
-    const { names, typeOf, columns } = await describe(sql, values);
+    const { names, typeOf, columns } = await describe(sql, values, options);
     const named = [...by, ...Object.keys(of)];
     for (const name of named) typeOf(name);
     for (const [at, name] of names.entries()) {
@@ -82,7 +87,11 @@ export function databaseOf(cluster) {
     // Muster knows the elements of a key by their index.
     const place = (name) => (by.includes(name) ? by.indexOf(name) : name);
     options.where = await Promise.all(
-      where.map(async ([name, relation, value]) => [place(name), relation, await comparable(value, typeOf(name))]),
+      where.map(async ([name, relation, value]) => [
+        place(name),
+        relation,
+        await comparable(value, typeOf(name), options),
+      ]),
     );
     if ((orderBy ?? usual) !== undefined)
       options.orderBy = (orderBy ?? usual)
@@ -131,7 +140,7 @@ export function databaseOf(cluster) {
     /** Merges the rows of all shards. The SQL must sort them by `orderBy` and leave no ties, so that all replicas agree. */
     merged(sql, { values, orderBy, ...options }) {
       return withFreshTypes(async () => {
-        const { typeOf, columns } = await describe(sql, values);
+        const { typeOf, columns } = await describe(sql, values, options);
         const by = orderBy.map((order) => sorting(order, typeOf));
         for (const { field } of by) checkOrder(field, typeOf(field));
         return (await rows.merge({ sql, values, columns }, { by, ...options }).toArray()).map(withoutNumber);

@@ -45,7 +45,7 @@ function parameterOf(value) {
   if (typeof value === 'object')
     return JSON.stringify(value, (_, one) => (typeof one === 'bigint' ? String(one) : one));
   // The driver would cut a larger number to 32 bits.
-  return Number.isInteger(value) ? BigInt(value) : value;
+  return Number.isInteger(value) && value !== (value | 0) ? BigInt(value) : value;
 }
 
 /** Nothing is rounded: a decimal becomes its text, and so does a timestamp, whose microseconds a `Date` cannot hold. */

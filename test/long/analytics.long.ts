@@ -187,6 +187,29 @@ describe('The example analytics, on nodes of their own,', () => {
     for (const shard of shards) await service.call('dropShard', undefined, { shard: shard.id });
   });
 
+  it('refuses to order lists, in which SQL has null last', async () => {
+    const sql = 'SELECT DISTINCT [nullif(o_orderkey % 2, 0)] AS list FROM orders';
+    await expect(db.grouped(sql, { by: ['list'], limit: 1 })).rejects.toThrow(/list has the type BIGINT\[\]/);
+  });
+
+  it('passes a small number as the integer that functions of SQL take', async () => {
+    const sql = `SELECT DATE '1970-01-01' + $1 AS day, substr('abc', 1, $1) AS text`;
+    expect(await db.small(sql, { values: [2] })).toEqual([{ day: new Date('1970-01-03'), text: 'ab' }]);
+  });
+
+  it('asks for the types of a new query only where, and for as long as, its options say', async () => {
+    const shards = [{ id: 'without a file', nodes: ['n4'] }, ...map.shards];
+    const other = databaseOf(
+      await lab.cluster(
+        nodes.map(({ address }) => address),
+        { shards },
+      ),
+    );
+    const [sql, of] = ['SELECT count(*) AS n FROM orders', { n: 'sum' }];
+    await expect(other.grouped(sql, { of, signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'cancelled' });
+    expect(await other.grouped(sql, { of, over: map.shards.map(({ id }) => id) })).toEqual([{ n: 150_000n }]);
+  });
+
   it('refuses a column that it would drop', async () => {
     const of = { n: 'sum' };
     await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS tax FROM lineitem', { of })).rejects.toThrow(
