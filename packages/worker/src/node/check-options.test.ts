@@ -31,6 +31,12 @@ describe('the labels of a node', () => {
   });
 });
 
+describe('the peers of a node', () => {
+  it('may have a space after a comma', () => {
+    expect(() => checkOptions({ ...options, peers: 'ws://127.0.0.1:7101, ws://127.0.0.1:7102' })).not.toThrow();
+  });
+});
+
 describe('a node that listens on all addresses', () => {
   it('warns if no address is advertised', () => {
     expect(listenWarning(open)).toMatch(/^The node listens on all addresses .* Add --advertise HOST:PORT/);

@@ -69,7 +69,7 @@ function checkPeers(peers: NodeOptions['peers'], isSecure: boolean): void {
   if (peers === undefined || peers instanceof Promise) return;
   if (typeof peers === 'string' && /^(?:none|file:.+|dns:(?:\/\/[^/]+\/)?[^/:]+(?::\d+)?)$/.test(peers)) return;
   const scheme = isSecure ? 'wss' : 'ws';
-  for (const peer of typeof peers === 'string' ? peers.split(',') : peers) {
+  for (const peer of typeof peers === 'string' ? peers.split(',').map((one) => one.trim()) : peers) {
     const [, its, authority = ''] = /^(wss?):\/\/([^/]+)\/?$/.exec(peer) ?? [];
     if (its !== scheme || !isAuthority(authority, 1))
       throw bad('peers', `"${peer}" must be ${scheme}://HOST:PORT; or give dns:NAME:PORT, file:PATH or none.`);
