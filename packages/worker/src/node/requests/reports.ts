@@ -1,6 +1,6 @@
 /** The reports for operators and observers. They change nothing, and every list has a maximum length. */
 import type { FailureFacts, HoldFacts, JobFacts, NodeFacts, OperationAnswers, Peer, SessionFacts } from '@muster/rexi';
-import { firstVersion, formatsWritten, mostListed, ownBuild } from '@muster/rexi';
+import { firstVersion, formatsWritten, mostListed, ownBuild, workHandler } from '@muster/rexi';
 import type { Job } from '../jobs/job.ts';
 import { traceIdOf } from '../history/history.ts';
 import { aText, fieldsOf, oneOf, whole } from './question.ts';
@@ -52,7 +52,7 @@ export function nodeFacts({
     slots: Object.fromEntries(
       Object.entries(lanes.settings(names)).map(([lane, { concurrency }]) => [lane, concurrency]),
     ),
-    jobs: all.length,
+    jobs: all.filter(isShown).length,
     sessions: sessions.all.length,
     circuits: sessions.all.filter(({ avoids }) => avoids).length,
     rows: streams.rowsSent,
@@ -62,6 +62,11 @@ export function nodeFacts({
     objects: { ...objects.table.stats() },
     holds: executors.holds ?? noHolds,
   };
+}
+
+/** A queue's runner always waits for work, which is no job to an operator. */
+function isShown({ isOwn, entry }: Job): boolean {
+  return !(isOwn && entry.name.endsWith(`.${workHandler}`));
 }
 
 function versionsOf(peers: readonly Peer[]): Record<string, number> {
@@ -102,8 +107,9 @@ export function jobFacts({ agent, clock }: RequestedNode, value: unknown): Opera
     sort,
   } = fieldsOf(value, { limit, coordinator: aText, job: aText, sort: oneOf('age', 'open') });
   const fit = agent.jobs.all.filter(
-    ({ session, entry }) =>
-      (coordinator === undefined || session.incarnation === coordinator) && (name === undefined || entry.name === name),
+    (job) =>
+      (coordinator === undefined || job.session.incarnation === coordinator) &&
+      (name === undefined ? isShown(job) : job.entry.name === name),
   );
   const order = sort === 'open' ? streamsFirst : byAge;
   const some = fit.sort(order).slice(0, most);
