@@ -57,6 +57,28 @@ describe('No failure is', () => {
     await failureOf(cluster.call('slow', {}, { signal: stop.signal, onProgress: () => stop.abort() }));
     expect([await failures(), (await done()) - before]).toEqual([[], 3]);
   });
+
+  it("the dashboard's question for runs or pipelines, if the actors of these names are the user's", async () => {
+    const own = await lab.node('own', { jobs: jobs.replace('failures.mjs', 'namesakes.mjs') });
+    const [service, looker] = [await lab.cluster([own.address]), operate({ nodes: [own.address], secret: lab.secret })];
+    const page = dashboard({ observer: looker, cluster: service });
+    const ask = async (view: string): Promise<unknown> =>
+      (await page.fetch(new Request(`http://localhost/api/${view}`))).json();
+    await service.actor('catalog', 'shoes').call('size');
+    const shown = [await ask('runs'), await ask('pipelines')];
+    const { answers } = await looker.errors();
+    await Promise.all([page.close(), looker.close()]);
+    expect(answers).toMatchObject([{ value: [] }]);
+    expect(shown).toMatchObject([{ list: [] }, { list: [], missing: [] }]);
+  });
+});
+
+it('An idle queue shows as no job, unless somebody asks for the wait of its runner', async () => {
+  const listed = async (job?: string): Promise<unknown[]> =>
+    (await observer.jobs({ job })).answers.flatMap(({ value }) => value.jobs);
+  await until('the runner waits', async () => (await listed('work.work-off')).length > 0);
+  await until('no job is listed', async () => (await listed()).length === 0);
+  expect((await observer.nodes()).answers[0]?.value.jobs).toBe(0);
 });
 
 describe('A failure', () => {

@@ -1,3 +1,4 @@
+import type { ClusterError } from '@muster/base';
 import { systemClock } from '@muster/base';
 import type { CatalogStatus } from '@muster/batch';
 import { CatalogLink, readStatus } from '@muster/batch/operator';
@@ -25,10 +26,9 @@ export async function pipelinesOf(
         const status = await answerSoon(readStatus(link, { timeout: 0 }));
         return Object.entries(status.partitions).map(([partition, facts]) => lookOf(name, partition, facts, format));
       } catch (error) {
-        missing.push({
-          node: name,
-          why: ((error as Error).cause as Error | undefined)?.message ?? (error as Error).message,
-        });
+        const { message, cause } = error as Error & { readonly cause?: Partial<ClusterError> };
+        // Without the handler, it is a user's actor of that name.
+        if (cause?.code !== 'unknown_job') missing.push({ node: name, why: cause?.message ?? message });
         return [];
       }
     }),

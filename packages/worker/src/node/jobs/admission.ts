@@ -158,10 +158,13 @@ export class Admission {
   }
 }
 
-/** Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint. It asks a user's actor only for orders. */
+/** How Muster asks for runs and pipelines. A user's actor may have one of their names. */
+const firstQuestions: ReadonlySet<string> = new Set(['runs.runs', 'catalog.ask']);
+
+/** Muster itself finds out by asking whether a node has runs, a catalog or a checkpoint. Other actors get only its orders. */
 function isProbe(unknownJob: string, entries: Iterable<JobEntry>): boolean {
   const [kind, handler] = unknownJob.split('.');
-  if (unknownJob.includes('?') || handler?.startsWith('$') === true) return true;
+  if (firstQuestions.has(unknownJob) || unknownJob.includes('?') || handler?.startsWith('$') === true) return true;
   if (handler === undefined) return false;
   return ![...entries].some((entry) => entry.actor !== undefined && entry.name.startsWith(`${kind}.`) && !isOwn(entry));
 }
