@@ -49,6 +49,7 @@ describe('A tree as XML', () => {
     '<p>un<b><i>do</i></b>ne</p>',
     '<p>a<b> x </b>c<b><i>d</i> <i>e</i></b><b> </b>f</p>',
     '<outline text="News"/>',
+    '<logger name="" level="warn"/>',
     '<größe xmlns:x="urn:x" x:für="ü" __proto__="a"/>',
   ])('is written as it was read: %s', (xml) => {
     expect(toXml(fromXml(xml))).toBe(xml);

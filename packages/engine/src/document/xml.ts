@@ -56,11 +56,13 @@ function* written({ type, name, fields, children }: Level, depth: number, isInTe
   const parts = hasParts ? given : hasText ? [text] : [];
   // White space would become a part of the text.
   const line = (level: number): string => (hasText || isInText ? '' : `\n${'  '.repeat(Math.min(level, mostIndents))}`);
-  let head =
-    tag + (isTag || type === '' ? '' : attribute('_type', type)) + (name === '' ? '' : attribute('name', name));
+  const hasEmptyName = name === '' && own(fields, 'name') === '';
+  let head = tag + (isTag || type === '' ? '' : attribute('_type', type));
+  if (name !== '' || hasEmptyName) head += attribute('name', name);
   let inner = '';
   for (const [field, value] of Object.entries(fields)) {
     if ((hasText && field === 'text') || ((hasParts || wasAttribute) && field === textParts)) continue;
+    if (hasEmptyName && field === 'name') continue;
     const key = hasText && field === textAttribute ? 'text' : field;
     if (isText(value) && nameForm.test(key) && key !== 'name' && (isTag || key !== '_type'))
       head += attribute(key, value);
@@ -185,7 +187,10 @@ export function fromXml(xml: string | Uint8Array): NewNode {
 const [elementNode, textNode, dataNode] = [1, 3, 4];
 
 function nodeOf({ nodeName, attributes }: Element, plain: (text: string) => string): Read {
-  const { name = '', ...fields } = Object.fromEntries(attributes.map((each) => [plain(each.name), plain(each.value)]));
+  const all = Object.fromEntries(attributes.map((each) => [plain(each.name), plain(each.value)]));
+  const { name = '', ...others } = all;
+  // An empty name is no name, so only a field can keep it.
+  const fields = name === '' ? all : others;
   if (nodeName !== plainTag) return { type: plain(nodeName), name, fields, children: [] };
   const { _type: type = '', ...rest } = fields;
   return { type, name, fields: rest, children: [] };
