@@ -149,9 +149,14 @@ describe('A plan', () => {
     expect(planOf(known(given, done), { backTo: 'b' }).undo).toEqual(undo);
   });
 
-  it('finishes going back to a checkpoint that waits for one that was undone with it', () => {
-    const halfway = { ...known(given, 'a'), begun: [{ name: 'c', resources: ['db'] }], isAhead: true };
-    expect(planOf(halfway, { backTo: 'c' }).restore).toEqual([{ resource: 'db', before: 'c' }]);
+  it.each(['backTo', 'from'])('finishes `%s` of a checkpoint that waits for one that was undone with it', (way) => {
+    const halfway = { ...known(given, 'a'), begun: [{ name: 'c', resources: ['db'] }], undone: ['b', 'c'] };
+    expect(planOf(halfway, { [way]: 'c' }).restore).toEqual([{ resource: 'db', before: 'c' }]);
+  });
+
+  it('does not start behind a changed checkpoint while going back is unfinished', () => {
+    const halfway = { ...known({ ...given, a: { args: 2 } }, 'a', given), undone: ['b', 'c'] };
+    expect(() => planOf(halfway, { from: 'c' })).toThrow('b is not completed');
   });
 
   it('goes back to a checkpoint that waits for a changed one', () => {

@@ -54,8 +54,8 @@ export interface Planning extends Known {
   readonly completed: readonly (Known['completed'][number] & { readonly undo?: Outside | undefined })[];
   /** In the order in which they are undone. */
   readonly begun?: readonly Outside[] | undefined;
-  /** An execution has begun to go back, and has not finished that. */
-  readonly isAhead?: boolean | undefined;
+  /** Checkpoints that an execution has undone before it was stopped on its way back. */
+  readonly undone?: readonly string[] | undefined;
 }
 
 /** The first completed checkpoint that has to be undone. Later ones may rely on what it did, so none of them is kept. */
@@ -81,9 +81,7 @@ export function planOf(known: Planning, options: PlanOptions = {}, changes: Chan
     throw new EngineError('changed', { detail: [...changes.changed].map((change) => change.join(' ')).join('; ') });
   // Going back runs nothing again, so an earlier change waits for the next execution.
   const counted = backTo === undefined ? first : breakOf(known, changes, 'keep');
-  // What a checkpoint waits for may have been completed later, and so be undone already.
-  const goesOnBack = backTo !== undefined && known.isAhead === true;
-  const problem = from === undefined || goesOnBack ? undefined : obstacle(known, from, counted);
+  const problem = from === undefined ? undefined : obstacle(known, from, counted);
   if (problem !== undefined) throw bad(`the run cannot start at "${from}": ${problem}`);
   const kept = Math.min(place, counted.at);
   const done = new Set(completed.slice(0, kept).map(({ name }) => name));
@@ -142,15 +140,17 @@ function placeOf({ checkpoints, completed }: Known, from: string, repeats: boole
   return place === -1 ? completed.length : place;
 }
 
-function obstacle({ checkpoints, completed }: Known, from: string, first: Break): string | undefined {
+function obstacle({ checkpoints, completed, undone = [] }: Planning, from: string, first: Break): string | undefined {
   const valid = new Set(completed.slice(0, first.at).map(({ name }) => name));
+  // A command that was stopped on its way back can be repeated, although it has undone what `from` waits for.
+  if (first.at === completed.length) for (const name of undone) valid.add(name);
   if (valid.has(from) || completed[first.at]?.name === from) return undefined;
   const missing = checkpoints.find(({ name }) => name === from)?.after.find((name) => !valid.has(name));
   return missing === undefined ? undefined : `${missing} is not completed${first.why === '' ? '' : ` (${first.why})`}`;
 }
 
 /** Tells for each checkpoint if the run can start there, and why. */
-export function startingPoints(known: Known): StartingPoint[] {
+export function startingPoints(known: Planning): StartingPoint[] {
   const first = breakOf(known, changesOf(known), 'again');
   const done = new Set(known.completed.map(({ name }) => name));
   return known.checkpoints.map(({ name }) => {

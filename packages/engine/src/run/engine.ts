@@ -331,8 +331,8 @@ export class Engine extends Run {
       facts,
       signal,
     });
-    const { begun, isAhead } = facts.leftovers ?? {};
-    const known = { checkpoints, completed: facts.completed, begun, isAhead, ...described };
+    const { begun, undone } = facts.leftovers ?? {};
+    const known = { checkpoints, completed: facts.completed, begun, undone, ...described };
     return { ...known, changes: changesOf(known) };
   }
 

@@ -14,7 +14,7 @@ interface Point {
   readonly tree: Tree;
 }
 
-type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'updates' | 'isAhead'>;
+type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'updates' | 'isAhead' | 'undone'>;
 
 export class History {
   #points: Point[] = [];
@@ -23,6 +23,7 @@ export class History {
   #back: Tree | undefined;
   /** What others have written since then. They were told that it is stored, so it must outlast going back. */
   #updates: Placed[] = [];
+  #undone: string[] = [];
 
   /** Resolves the stored trees. `head` is the document as it is. */
   static from(kept: Kept | undefined): { readonly history: History; readonly head: Tree } {
@@ -38,6 +39,7 @@ export class History {
     const head = treeFrom(last, kept.trees.at(-1));
     if (kept.isAhead) history.#back = kept.back === undefined ? history.lastTree : treeFrom(head, kept.back);
     history.#updates = [...(kept.updates ?? [])];
+    history.#undone = [...(kept.undone ?? [])];
     return { history, head };
   }
 
@@ -57,6 +59,11 @@ export class History {
   /** The document still has changes of checkpoints that were undone. */
   get isAhead(): boolean {
     return this.#back !== undefined;
+  }
+
+  /** Their names. */
+  get undone(): string[] {
+    return [...this.#undone];
   }
 
   /** Whether the document has to go back to something else than `lastTree`. */
@@ -83,8 +90,10 @@ export class History {
 
   undo(): void {
     const point = this.#points.pop();
-    if (point !== undefined) this.#names.delete(point.step.name);
     this.#back = point?.before;
+    if (point === undefined) return;
+    this.#names.delete(point.step.name);
+    this.#undone.push(point.step.name);
   }
 
   updated(operations: readonly Placed[]): void {
@@ -102,6 +111,7 @@ export class History {
   returned(): void {
     this.#back = undefined;
     this.#updates = [];
+    this.#undone = [];
   }
 
   /** Each tree costs what differs from its neighbour. */
@@ -114,6 +124,7 @@ export class History {
       back: this.#back && keptTree(head, this.#back),
       updates: this.#updates,
       isAhead: this.isAhead,
+      undone: this.undone,
     };
   }
 }

@@ -36,6 +36,7 @@ export interface KeptRun {
   readonly begun: readonly Begun[];
   readonly dirty: readonly string[];
   readonly isAhead: boolean;
+  readonly undone?: readonly string[];
   readonly batch: number;
   readonly lines: readonly LogLine[];
   readonly firstLine: number;

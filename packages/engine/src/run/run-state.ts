@@ -96,7 +96,8 @@ export class RunState {
   }
 
   get leftovers(): Leftovers {
-    return { begun: [...this.#begun.values()], resources: [...this.#dirty], isAhead: this.#history.isAhead };
+    const { isAhead, undone } = this.#history;
+    return { begun: [...this.#begun.values()], resources: [...this.#dirty], isAhead, undone };
   }
 
   get firstTokens(): Tokens {

@@ -59,6 +59,20 @@ describe('A run', () => {
     expect(await listRuns(cluster)).toMatchObject([{ status: 'paused', pauseBefore: 'say' }]);
   });
 
+  it('can repeat a `from` that has failed on its way back, after it has undone what that waits for', async () => {
+    const { cluster, open } = world();
+    const first = (restore: string) =>
+      open()
+        .resource('db', { snapshot: 'keep', restore })
+        .register('last', { job: 'keep', resources: ['db'] });
+    const both = (restore: string) => first(restore).register('keep', { insertBefore: 'last' });
+    await first('say').execute().done;
+    await both('say').execute().done;
+    await expect(both('fail').execute({ from: 'last' }).done).rejects.toMatchObject({ code: 'failed' });
+    cluster.restart(true);
+    expect((await both('say').execute({ from: 'last' }).done).status).toBe('completed');
+  });
+
   it('that is unknown cannot go back or accept a change, and stays unknown', async () => {
     const { cluster, open } = world();
     const engine = open().register('keep');
