@@ -277,3 +277,21 @@ it('A run goes on elsewhere when the node of a checkpoint is lost', async () => 
   expect((await engine.document.find('/[@mark]')).map(({ name }) => name).toSorted()).toEqual(names);
   expect(await engine.errors()).not.toEqual([]);
 });
+
+it('A checkpoint that a drain has killed is undone before it runs on another node', async () => {
+  const nodes = await lab.nodes(['e', 'f'], { jobs, set: { drain: 300 } });
+  const both = await lab.cluster(nodes.map(({ address }) => address));
+  const [file, go] = [join(lab.dir, 'drained'), join(lab.dir, 'drained-go')];
+  const engine = new Engine(both, { run: 'drained' });
+  engine.register('lingers', { args: { file, text: 'sent', until: go }, compensate: 'takeBack' });
+  const handle = engine.execute();
+  const where = (): string | undefined => handle.view.steps[0]?.node;
+  await until('it runs', () => existsSync(file) && Boolean(where()), 30_000);
+  const first = nodes.find(({ id }) => id === where());
+  first?.signal('SIGTERM');
+  await first?.ended;
+  writeFileSync(go, '');
+  expect(await handle.done).toEqual({ status: 'completed', failed: [] });
+  expect(readFileSync(file, 'utf8')).toBe('sent\nnot sent\nsent\n');
+  expect(await engine.errors()).toMatchObject([{ node: first?.id, fields: { code: 'maintenance' } }]);
+});

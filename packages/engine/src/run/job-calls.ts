@@ -42,7 +42,10 @@ export type Ended =
     };
 
 /** The engine itself decides on further attempts, since it may have to clean up before. */
-const retry = { down: 0, executor_lost: 0, lease_lost: 0 };
+const retry = { down: 0, executor_lost: 0, lease_lost: 0, maintenance: 0 };
+
+/** How often a job is sent again, because nodes have begun to drain before it started. */
+const mostRefusals = 8;
 
 /** Advice for errors that are not the job's own, by code. */
 const advice: Readonly<Record<string, string>> = {
@@ -51,6 +54,7 @@ const advice: Readonly<Record<string, string>> = {
   unknown_job: 'Export the job from the jobs module, and reload the nodes.',
   executor_lost: 'If it happens again, find out why the process of the job ends: `muster errors` lists it.',
   down: 'The node is lost. The checkpoint runs elsewhere if it may.',
+  maintenance: 'The checkpoint runs elsewhere if it may. Pause the run before you stop nodes, or raise their `drain`.',
 };
 
 /** How a node describes the end of a process that its own code has brought about. */
@@ -96,7 +100,7 @@ export class JobCalls {
     const forms = formsOf(order.secrets);
     try {
       const options = { signal: stop.signal, onProgress, explain, retry, timeout: Infinity };
-      const outcome = (await this.#cluster.call(job, { ...order, takesLeft: !order.isDryRun }, options)) as Outcome;
+      const outcome = await this.#call(job, { ...order, takesLeft: !order.isDryRun }, options);
       await lines.last(outcome.lines);
       const { error } = outcome;
       if (error === undefined) return { is: 'done', outcome, node: lines.node };
@@ -120,6 +124,18 @@ export class JobCalls {
       return { is: 'failed', isLost: end === undefined && (known?.retryable ?? false), mayRun, message, node };
     } finally {
       forget();
+    }
+  }
+
+  /** A job that a draining node has not begun has left nothing to clean up. One that it has killed has the detail `drain`. */
+  async #call(job: string, order: RunOrder, options: CallOptions): Promise<Outcome> {
+    for (let refusals = 0; ; refusals += 1) {
+      try {
+        return (await this.#cluster.call(job, order, options)) as Outcome;
+      } catch (error) {
+        const isRefused = error instanceof ClusterError && error.code === 'maintenance' && error.detail !== 'drain';
+        if (!isRefused || refusals === mostRefusals) throw error;
+      }
     }
   }
 
@@ -228,8 +244,9 @@ class LineReader {
   async rest(timeout: number = 60_000): Promise<void> {
     try {
       if (this.node !== '') while (await this.#read(true, { timeout }));
-    } catch {
-      const message = `Lines of this attempt may be missing, since the node ${this.node} does not answer`;
+    } catch (error) {
+      const why = error instanceof ClusterError && error.code === 'maintenance' ? 'is draining' : 'does not answer';
+      const message = `Lines of this attempt may be missing, since the node ${this.node} ${why}`;
       this.#pass([{ number: this.count + 1, time: wallClock(), level: 'warn', message }]);
     }
     await this.#passing;

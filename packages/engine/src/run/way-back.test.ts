@@ -1,3 +1,4 @@
+import { ClusterError } from '@muster/base';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -71,6 +72,30 @@ describe('A run', () => {
     await expect(both('fail').execute({ from: 'last' }).done).rejects.toMatchObject({ code: 'failed' });
     cluster.restart(true);
     expect((await both('say').execute({ from: 'last' }).done).status).toBe('completed');
+  });
+
+  it('undoes nothing for a checkpoint that a draining node has refused', async () => {
+    const { said, cluster } = world();
+    const refusals = [new ClusterError('maintenance', 'The node is draining.')];
+    const call: typeof cluster.call = (job, args, options) => {
+      const refusal = options?.onProgress && refusals.pop();
+      return refusal ? Promise.reject(refusal) : cluster.call(job, args, options);
+    };
+    const engine = new Engine({ ...cluster, call }, { run: 'test' }).register('keep', { compensate: 'say' });
+    expect((await engine.execute().done).status).toBe('completed');
+    expect([refusals, said, await engine.errors()]).toEqual([[], [], []]);
+  });
+
+  it('says that a drain is why lines may be missing', async () => {
+    const { cluster } = world();
+    const call: typeof cluster.call = async (job, args, options) => {
+      const value = await cluster.call(job, args, options);
+      if (!['run', 'lines'].includes((args as { do: string }).do)) return value;
+      throw new ClusterError('maintenance', 'The node is draining.', { detail: 'drain' });
+    };
+    const engine = new Engine({ ...cluster, call }, { run: 'test' }).register('keep');
+    await engine.execute().done;
+    expect((await engine.log())[0]?.message).toContain('since the node here is draining');
   });
 
   it('that is unknown cannot go back or accept a change, and stays unknown', async () => {
