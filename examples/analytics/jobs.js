@@ -78,20 +78,19 @@ export const rows = job({
   },
 });
 
-const measures = { sum, min, max };
-
 /** Yields the rows of a query as groups. The columns in `by` are the key, and those in `of` are measured. */
 export async function* grouped({ by, of, ...query }, ctx) {
-  const { decimals, rows } = await select(query, ctx);
-  const measureOf = (name, kind) => {
-    if (!Object.hasOwn(measures, kind))
-      throw new Error(`Combine ${name} with 'sum', 'min' or 'max', not with ${kind}.`);
-    return measures[kind]((row) => row[name], decimals.includes(name) ? { compare: 'number' } : {});
-  };
-  yield* partials(ctx, rows, {
-    by: (row) => by.map((name) => row[name]),
-    of: Object.fromEntries(Object.entries(of).map(([name, kind]) => [name, measureOf(name, kind)])),
-  });
+  const { typeOf, rows } = await select(query, ctx);
+  const measures = {};
+  for (const [name, kind] of Object.entries(of)) {
+    // As bytes, texts have the order of SQL.
+    const value =
+      typeOf(name) === 'VARCHAR' ? (row) => (row[name] === null ? null : Buffer.from(row[name])) : (row) => row[name];
+    measures[name] = { sum, min, max }[kind](value, typeOf(name) === 'DECIMAL' ? { compare: 'number' } : {});
+    // A sum of no values is 0 in Muster. This measure is null then, as the sum is in SQL.
+    if (kind === 'sum') measures[`#${name}`] = max((row) => (row[name] === null ? null : true));
+  }
+  yield* partials(ctx, rows, { by: (row) => by.map((name) => row[name]), of: measures });
 }
 
 /** Receives a file in pieces. It gets its name with the last one, so no query sees half a file. */

@@ -1,6 +1,8 @@
 import type { Cluster } from '@muster/coordinator';
+import { Life } from '@muster/rexi/testing';
 import { rebalance, ring } from 'muster';
 import { execFile, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -9,17 +11,15 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { installMuster } from '../harness/installed.ts';
 import { Lab, withoutSpares } from '../harness/lab.ts';
+import type { Connection, Database, Rows } from '../harness/random-sql.ts';
+import { compareOne, makeTables } from '../harness/random-sql.ts';
 import { root } from '../harness/root.ts';
 import { until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-type Rows = readonly Record<string, unknown>[];
-type Database = Record<'grouped' | 'merged' | 'small', (sql: string, options?: object) => Promise<Rows>> & {
-  streamed(sql: string, options: object): AsyncIterable<Rows>;
-};
-
 interface Example {
   readonly databaseOf: (cluster: Cluster) => Database;
+  readonly openDuckDb: () => Promise<{ connect(): Promise<Connection> }>;
   readonly load: (cluster: Cluster, folder: string, nodes: readonly string[]) => Promise<void>;
   readonly generate: (scale: number, map: object) => Promise<string>;
   readonly officialAnswers: (scale: number) => Promise<Record<string, Rows>>;
@@ -65,6 +65,7 @@ describe('The example analytics, on nodes of their own,', () => {
   let cluster: Cluster;
   let db: Database;
   let databaseOf: Example['databaseOf'];
+  let openDuckDb: Example['openDuckDb'];
   /** What is wrong in the answers to the ten queries, which are all asked at once. */
   let wrongAnswers: () => Promise<string[]>;
 
@@ -72,7 +73,7 @@ describe('The example analytics, on nodes of their own,', () => {
     const from = (file: string): Promise<object> => import(pathToFileURL(join(project, file)).href) as Promise<object>;
     const example = Object.assign(
       {},
-      ...(await Promise.all(['database.js', 'load.js', 'tpch.js'].map(from))),
+      ...(await Promise.all(['database.js', 'duckdb.js', 'load.js', 'tpch.js'].map(from))),
     ) as Example;
     const queries = (await from('queries.js')) as Record<string, (db: Database) => Promise<Rows>>;
     const official = await example.officialAnswers(0.1);
@@ -82,7 +83,7 @@ describe('The example analytics, on nodes of their own,', () => {
       { shards: map },
     );
     await example.load(cluster, await example.generate(0.1, map), names);
-    ({ databaseOf } = example);
+    ({ databaseOf, openDuckDb } = example);
     db = databaseOf(cluster);
     const check = async (name: string): Promise<string[]> => {
       const difference = example.differenceOf((await queries[name]?.(db)) ?? [], official[name]);
@@ -90,6 +91,37 @@ describe('The example analytics, on nodes of their own,', () => {
     };
     wrongAnswers = async () => (await Promise.all(ten.map(check))).flat();
   }, 600_000);
+
+  it('answers random requests as one database does, or refuses them', async () => {
+    const seed = Number(process.env['MUSTER_SEED'] ?? randomInt(1, 2 ** 31));
+    console.log(`MUSTER_SEED=${seed} repeats the random requests.`);
+    const life = new Life(seed);
+    const shards = names.slice(0, 3).map((name) => ({ id: `random-${name}`, nodes: [name] }));
+    const service = await lab.cluster(
+      nodes.map(({ address }) => address),
+      { shards },
+    );
+    const one = await (await openDuckDb()).connect();
+    const fileOf = (id: string): string => join(lab.dir, `${id}.duckdb`);
+    await makeTables(
+      life,
+      one,
+      shards.map(({ id }) => fileOf(id)),
+    );
+    for (const { id } of shards)
+      await service.call('receive', { name: id, pieces: [readFileSync(fileOf(id))], last: true }, { shard: id });
+    const other = databaseOf(service);
+    // A busy machine makes fewer requests, unless it repeats a seed.
+    const end = process.env['MUSTER_SEED'] === undefined ? performance.now() + 12_000 : Infinity;
+    const outcomes: string[] = [];
+    try {
+      while (outcomes.length < 30 || (outcomes.length < 300 && performance.now() < end))
+        outcomes.push(await compareOne(life, other, one));
+    } finally {
+      for (const { id } of shards) await service.call('dropShard', undefined, { shard: id });
+    }
+    expect(outcomes.filter((outcome) => outcome === 'equal').length).toBeGreaterThan(outcomes.length / 5);
+  });
 
   it('has an order on the shard of its key', async () => {
     const args = { sql: 'SELECT o_orderkey FROM orders WHERE o_orderkey = 7' };
@@ -136,10 +168,10 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(stdout).toBe('1970-01-01 00:00:00+00\n');
   });
 
-  it('groups by intervals, but refuses to order them, since they travel as texts', async () => {
+  it('returns intervals, but refuses to compare them, since they travel as texts', async () => {
     const sql = 'SELECT DISTINCT to_days((99 + o_orderkey % 2)::INTEGER) AS wait FROM orders ORDER BY wait';
-    expect(await db.grouped(sql, { by: ['wait'] })).toHaveLength(2);
-    for (const options of [{ of: { wait: 'max' } }, { by: ['wait'], limit: 1 }, { by: ['wait'], orderBy: ['wait'] }])
+    expect(await db.small('SELECT to_days(99) AS wait')).toEqual([{ wait: '99 days' }]);
+    for (const options of [{ of: { wait: 'max' } }, { by: ['wait'] }])
       await expect(db.grouped(sql, options)).rejects.toThrow(/wait has the type INTERVAL/);
     await expect(db.merged(sql, { orderBy: ['wait'] })).rejects.toThrow(/wait has the type INTERVAL/);
   });
@@ -152,8 +184,8 @@ describe('The example analytics, on nodes of their own,', () => {
   });
 
   it.each(['1998-08-01', '1998-08-01T00:00:00.000Z'])('compares a timestamp with %s as a time', async (time) => {
-    const sql = `SELECT DISTINCT date_trunc('month', o_orderdate)::TIMESTAMP AS month FROM orders`;
-    expect(await db.grouped(sql, { by: ['month'], where: [['month', '=', time]] })).toEqual([
+    const sql = `SELECT max(date_trunc('month', o_orderdate))::TIMESTAMP AS month FROM orders`;
+    expect(await db.grouped(sql, { of: { month: 'max' }, where: [['month', '=', time]] })).toEqual([
       { month: '1998-08-01 00:00:00' },
     ]);
   });
@@ -210,6 +242,19 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(await other.grouped(sql, { of, over: map.shards.map(({ id }) => id) })).toEqual([{ n: 150_000n }]);
   });
 
+  it.each([
+    [{ groupLevel: 0 }, /no option groupLevel/],
+    [{ partial: true }, /no option partial/],
+    [{ over: 'nodes' }, /over must be a list/],
+    [{ orderBy: [{ field: 'flag', compare: 'locale' }] }, /no option compare/],
+    [{ where: [['flag', '=', 'A']] }, /put a condition on flag into the SQL/],
+    [{ of: { flag: 'max' } }, /the column flag twice/],
+    [{ by: [], of: { flag: 'sum' } }, /with min or max, not with sum/],
+  ])('refuses to group with %j', async (options, message) => {
+    const sql = 'SELECT DISTINCT l_returnflag AS flag FROM lineitem';
+    await expect(db.grouped(sql, { by: ['flag'], ...options })).rejects.toThrow(message);
+  });
+
   it('refuses a column that it would drop', async () => {
     const of = { n: 'sum' };
     await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS tax FROM lineitem', { of })).rejects.toThrow(
@@ -218,6 +263,7 @@ describe('The example analytics, on nodes of their own,', () => {
     await expect(db.grouped('SELECT count(*) AS n, sum(l_tax) AS n FROM lineitem', { of })).rejects.toThrow(
       /two columns n/,
     );
+    await expect(db.small('SELECT 5 AS "#"')).rejects.toThrow(/cannot have the name #/);
   });
 
   it.each([
