@@ -3,7 +3,7 @@ import { dirname, join, relative } from 'node:path';
 import type { UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule, Vitest } from 'vitest/node';
 import { root } from './root.ts';
-import { skips, whyNotHere } from './skips.ts';
+import { skips, whyNotHere, wineCrashed } from './skips.ts';
 
 const timesFile = 'node_modules/.cache/test-times.txt';
 
@@ -40,9 +40,10 @@ const indented = (lines: readonly string[]): string => lines.map((line) => `  ${
 function unlistedSkips(module: TestModule): string[] {
   const file = relative(root, module.moduleId);
   const [first, ...others] = [...module.children.allTests('skipped')].filter(
-    ({ fullName }) =>
-      !skips.some((skip) => skip.file === file && fullName.includes(skip.test)) &&
-      whyNotHere(file, fullName) === undefined,
+    (test) =>
+      !skips.some((skip) => skip.file === file && test.fullName.includes(skip.test)) &&
+      (test.result() as { note?: string }).note !== wineCrashed &&
+      whyNotHere(file, test.fullName) === undefined,
   );
   if (first === undefined) return [];
   return [`${file}: ${first.fullName}${others.length === 0 ? '' : `, and ${others.length} more`}`];

@@ -6,9 +6,11 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, cpSync, existsSync, mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { npm as npmCommand } from '../../scripts/tools.mjs';
+import { processesWith } from './machine.ts';
 import { root } from './root.ts';
 import { skipsFor } from './skips.ts';
 
@@ -28,6 +30,9 @@ export interface System {
   close(): Promise<void>;
 }
 
+/** Wine's server has died under a program, which says nothing about that program. The next one gets a new server. */
+export class WineCrash extends Error {}
+
 type Variables = Readonly<Record<string, string | undefined>>;
 
 const fixtures = join(root, 'test/fixtures/systems');
@@ -40,17 +45,28 @@ const common = {
 let outputs = 0;
 
 /** The output goes through a file in `dir`: under Wine, Node cannot write to a pipe of Linux. */
-function runner(dir: string, [command = '', ...first]: readonly string[], variables: Variables = {}): Run {
+function runner(
+  dir: string,
+  [command = '', ...first]: readonly string[],
+  variables: Variables = {},
+  signal?: AbortSignal,
+): Run {
   return async (cwd, ...words) => {
     const path = join(dir, `output-${(outputs += 1)}`);
     const file = openSync(path, 'a');
     // Otherwise npm start would build again what other tests are using. A clone that npm prepares has to be built.
     const env = { ...process.env, ...variables, MUSTER_BUILT: cwd === root ? '1' : undefined };
-    const child = spawn(command, [...first, ...words], { cwd, env, stdio: ['ignore', file, file], timeout: 600_000 });
+    const child = spawn(command, [...first, ...words], {
+      cwd,
+      env,
+      signal,
+      stdio: ['ignore', file, file],
+      timeout: 600_000,
+    });
     closeSync(file);
-    const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
+    const [code, by] = (await once(child, 'exit')) as [number | null, string | null];
     const output = readFileSync(path, 'utf8');
-    if (code !== 0) throw new Error(`${[command, ...words].join(' ')} ended with ${code ?? signal}:\n${output}`);
+    if (code !== 0) throw new Error(`${[command, ...words].join(' ')} ended with ${code ?? by}:\n${output}`);
     return output;
   };
 }
@@ -135,11 +151,8 @@ async function startWine(dir: string): Promise<System> {
     // Those of the npm that has started the tests name paths of Linux.
     ...Object.fromEntries(Object.keys(process.env).flatMap((name) => (/^npm_|^INIT_CWD$/.test(name) ? [[name]] : []))),
   } as Variables;
-  const wine = (...words: string[]): Run => runner(dir, ['wine', ...words], variables);
-  const server = runner(dir, ['wineserver'], variables);
-  const close = async (): Promise<void> => void (await server(dir, '-k').catch(() => undefined));
-  // Otherwise it ends between two programs, and takes seconds to come back. If this process is killed, it ends after a while.
-  await server(dir, '-p120');
+  const wine = (...words: string[]): Run => underWine(dir, words, variables);
+  const close = async (): Promise<void> => void (await tellServer(dir, '-k', variables));
   try {
     await wine('winecfg')(dir, '-v', 'win10');
     symlinkSync(root, join(prefix, 'dosdevices/m:'));
@@ -157,6 +170,41 @@ async function startWine(dir: string): Promise<System> {
     npm: wine('cmd', '/c', 'npm'),
     pathOf: (path) => `Z:${path}`,
     close,
+  };
+}
+
+const tellServer = (dir: string, option: string, variables: Variables): Promise<boolean> =>
+  runner(
+    dir,
+    ['wineserver'],
+    variables,
+  )(dir, option).then(
+    () => true,
+    () => false,
+  );
+
+/** The server of Wine 8 crashes now and then, and its programs then wait for ever. @throws WineCrash */
+function underWine(dir: string, first: readonly string[], variables: Variables): Run {
+  const hasServer = (): Promise<boolean> => tellServer(dir, '-k0', variables);
+  return async (cwd, ...words) => {
+    // Otherwise it ends between two programs, and takes seconds to come back. If this process is killed, it ends after a while.
+    await tellServer(dir, '-p120', variables);
+    const over = new AbortController();
+    const watch = async (): Promise<void> => {
+      while (!over.signal.aborted && (await hasServer())) await sleep(1_000);
+      over.abort();
+    };
+    try {
+      void watch();
+      return await runner(dir, ['wine', ...first], variables, over.signal)(cwd, ...words);
+    } catch (cause) {
+      if (await hasServer()) throw cause;
+      for (const { pid } of processesWith(`WINEPREFIX=${variables['WINEPREFIX']}\0`))
+        spawnSync('kill', ['-KILL', String(pid)]);
+      throw new WineCrash(`Wine's server has died during ${words.join(' ')}.`, { cause });
+    } finally {
+      over.abort();
+    }
   };
 }
 

@@ -13,13 +13,15 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { TestContext } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 // @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
 import { assemble } from '../../scripts/assemble.mjs';
 import { Lab } from '../harness/lab.ts';
 import { copyPrograms, root, shownIn } from '../harness/pages.ts';
+import { wineCrashed } from '../harness/skips.ts';
 import type { Platform, System } from '../harness/systems.ts';
-import { lacksSystem, openSystem, ownNpm } from '../harness/systems.ts';
+import { lacksSystem, openSystem, ownNpm, WineCrash } from '../harness/systems.ts';
 
 /** Linux imitates both. The real ones test themselves. */
 const isImitated = process.platform === 'linux';
@@ -64,10 +66,23 @@ for (const platform of platforms)
   describe.skipIf(lacksSystem(platform))(`On ${platform}${isImitated ? ', imitated' : ''}`, () => {
     let [dir, project] = ['', ''];
     let system: System;
+    let test: TestContext | undefined;
+    let crashes = 0;
 
+    /** One crash of Wine is its own bug. With more, Muster may have begun to cause them. */
+    const skipsAtCrash =
+      (run: System['node']): System['node'] =>
+      (...words) =>
+        run(...words).catch((error: unknown) => {
+          if (error instanceof WineCrash && (crashes += 1) === 1) test?.skip(wineCrashed);
+          throw error;
+        });
+
+    beforeEach((context) => void (test = context));
     beforeAll(async () => {
       dir = realpathSync.native(mkdtempSync(join(tmpdir(), 'muster-')));
-      system = await openSystem(platform, dir);
+      const opened = await openSystem(platform, dir);
+      system = { ...opened, node: skipsAtCrash(opened.node), npm: skipsAtCrash(opened.npm) };
       project = await install(system, platform, dir);
       for (const page of ['durable-state', 'run-from-a-terminal']) copyPrograms(`docs/guides/${page}.md`, project);
       cpSync(fixtures, project, { recursive: true });
