@@ -15,10 +15,13 @@ function debugged() {
       if (typeof order === 'object') queueMicrotask(() => executor.heard({ id: order.id ?? 0, result: {} }));
     });
     const pause = (): void => executor.heard({ method: 'Debugger.paused', params: { callFrameId: 'top' } });
-    return { ...executor, orders, pause, resume: () => executor.heard({ method: 'Debugger.resumed' }) };
+    const parse = (scriptId: string, hash = 'same'): void =>
+      executor.heard({ method: 'Debugger.scriptParsed', params: { scriptId, url: 'file:///jobs.ts', hash } });
+    return { ...executor, orders, pause, parse, resume: () => executor.heard({ method: 'Debugger.resumed' }) };
   };
   const frames = (): unknown[] => seen.flatMap(({ params }) => params?.['callFrameId'] ?? []);
-  return { target, seen, add, frames };
+  const scripts = (): unknown[] => seen.flatMap(({ params }) => params?.['scriptId'] ?? []);
+  return { target, seen, add, frames, scripts };
 }
 
 describe('The one target of a debugger', () => {
@@ -33,6 +36,35 @@ describe('The one target of a debugger', () => {
     await vi.waitFor(() =>
       expect(orders).toMatchObject([{ params: { url: 'file:///jobs.js', lineNumber: 3 } }, 'begin']),
     );
+  });
+
+  it('shows a script that several executors have loaded once, and takes its id for each of them', async () => {
+    const { target, seen, add, scripts } = debugged();
+    const [one, two, three] = [add(), add(), add()];
+    one.parse('7');
+    two.parse('8');
+    three.parse('9');
+    expect(scripts()).toEqual(['1:7']);
+    two.heard({ method: 'Debugger.paused', params: { location: { scriptId: '8' } } });
+    expect(seen.at(-1)).toMatchObject({ params: { location: { scriptId: '1:7' } } });
+    await target.request({ method: 'Debugger.stepOver', params: { skipList: [{ scriptId: '1:7' }] } });
+    expect(two.orders).toContainEqual(expect.objectContaining({ params: { skipList: [{ scriptId: '8' }] } }));
+    one.gone();
+    two.gone();
+    add();
+    await target.request({ method: 'Debugger.getScriptSource', params: { scriptId: '1:7' } });
+    expect(three.orders).toContainEqual(expect.objectContaining({ params: { scriptId: '9' } }));
+  });
+
+  it('shows a script again after each change of its file, and to a debugger that has forgotten it', async () => {
+    const { target, seen, add, scripts } = debugged();
+    const executor = add();
+    for (const [at, hash] of ['old', 'new', 'old'].entries()) executor.parse(`${at}`, hash);
+    await target.request({ method: 'Debugger.disable' });
+    executor.parse('2', 'old');
+    target.attach((message) => void seen.push(message));
+    executor.parse('2', 'old');
+    expect(scripts()).toEqual(['1:0', '1:1', '1:2', '1:2', '1:2']);
   });
 
   it('answers a setting when the first executor has come', async () => {

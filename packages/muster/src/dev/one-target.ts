@@ -1,6 +1,7 @@
 /**
  * Shows many executors to a debugger as one process that never ends. Each executor gets all settings, such as breakpoints, before it loads the
- * jobs. Ids of scripts, objects and frames get the number of their executor. If several are paused, the debugger sees one after the other.
+ * jobs. Ids of scripts, objects and frames get the number of their executor; equal scripts share the id of the first. If several executors are
+ * paused, the debugger sees one after the other.
  */
 import type { Clock, Timer } from '@muster/base';
 
@@ -26,8 +27,15 @@ interface Executor {
   readonly number: number;
   readonly send: (order: Order) => void;
   readonly asked: Map<number, (answer: Message) => void>;
-  /** URLs by the ids that the debugger knows. */
-  readonly scripts: Map<unknown, unknown>;
+  /** By the executor's own ids. */
+  readonly scripts: Map<string, Script>;
+}
+
+interface Script {
+  /** The id that the debugger knows. */
+  readonly id: string;
+  readonly url: unknown;
+  readonly hash: unknown;
 }
 
 interface Setting {
@@ -51,6 +59,8 @@ export class OneTarget {
   readonly #executors: Map<number, Executor> = new Map();
   /** Their events `Debugger.paused`, oldest first. */
   readonly #paused: Map<Executor, Message> = new Map();
+  /** What the debugger has heard last of each URL. */
+  readonly #announced: Map<unknown, Script> = new Map();
   #settings: Setting[] = [];
   #client: ((message: Message) => void) | undefined;
   #shown: Executor | undefined;
@@ -67,6 +77,7 @@ export class OneTarget {
     this.#client = client;
     this.#settings = [];
     this.#paused.clear();
+    this.#announced.clear();
     this.#endStep();
     this.#shown = undefined;
     this.#hasContext = false;
@@ -91,20 +102,21 @@ export class OneTarget {
 
   async #answer(method: string, given: Fields): Promise<Message> {
     if (isHidden.test(method) || method === 'Runtime.runIfWaitingForDebugger') return {};
-    let number: number | undefined;
-    const params = withIds(given, (id) => {
-      number = Number.parseInt(id, 10);
-      return id.slice(id.indexOf(':') + 1);
-    }) as Fields;
+    if (method === 'Debugger.disable') this.#announced.clear();
+    const ids = new Map<string, string>();
+    withIds(given, (id, name) => (ids.set(name, id), id));
     const all = [...this.#executors.values()];
-    if (number === undefined && isSetting.test(method)) return this.#set({ method, params });
+    if (ids.size === 0 && isSetting.test(method)) return this.#set({ method, params: given });
     if (method === 'Debugger.pause') {
       await Promise.all(all.map((executor) => this.#ask(executor, { method })));
       return {};
     }
-    const executor = number === undefined ? (this.#shown ?? all.at(-1)) : this.#executors.get(number);
+    const executor = this.#ownerOf(ids);
     if (executor === undefined) return ended;
     if (method === 'Debugger.setBreakpoint') return this.#setInAll(executor, given);
+    const params = withIds(given, (id, name) => {
+      return (name === 'scriptId' ? scriptIn(executor, id)?.[0] : undefined) ?? id.slice(id.indexOf(':') + 1);
+    }) as Fields;
     if (isStep.test(method)) {
       this.#endStep();
       this.#step = { of: executor, timer: this.#clock.after(stepMs, () => (this.#endStep(), this.#showNext())) };
@@ -112,10 +124,19 @@ export class OneTarget {
     return this.#ask(executor, { method, params });
   }
 
+  /** The executor for a request with these ids, by their fields. If several fit, it is the one that the debugger sees paused. */
+  #ownerOf(ids: ReadonlyMap<string, string>): Executor | undefined {
+    const numbered = (id: string): Executor | undefined => this.#executors.get(Number.parseInt(id, 10));
+    for (const [name, id] of ids) if (name !== 'scriptId') return numbered(id);
+    const script = ids.get('scriptId');
+    const all = [...this.#executors.values(), ...(this.#shown ? [this.#shown] : [])];
+    return script === undefined ? all.at(-1) : (all.findLast((one) => scriptIn(one, script)) ?? numbered(script));
+  }
+
   /** A breakpoint in the script of one executor is meant for its file. */
-  async #setInAll({ scripts }: Executor, { location, ...rest }: Fields): Promise<Message> {
+  async #setInAll(executor: Executor, { location, ...rest }: Fields): Promise<Message> {
     const { scriptId, ...place } = location as Fields;
-    const params = { ...rest, ...place, url: scripts.get(scriptId) };
+    const params = { ...rest, ...place, url: scriptIn(executor, scriptId)?.[1].url };
     const answer = await this.#set({ method: 'Debugger.setBreakpointByUrl', params });
     const [found] = (answer.result?.['locations'] ?? []) as Fields[];
     return { ...answer, result: { ...answer.result, actualLocation: { ...place, ...found, scriptId } } };
@@ -149,8 +170,11 @@ export class OneTarget {
   }
 
   #heard(executor: Executor, said: Message): void {
-    const message = withIds(said, (id) => `${executor.number}:${id}`) as Message;
-    const { id, method = '', params = {} } = message;
+    if (said.method === 'Debugger.scriptParsed' && !this.#isNew(executor, said.params ?? {})) return;
+    const message = withIds(said, (id, name) => {
+      return (name === 'scriptId' ? executor.scripts.get(id)?.id : undefined) ?? `${executor.number}:${id}`;
+    }) as Message;
+    const { id, method = '' } = message;
     if (id !== undefined) {
       executor.asked.get(id)?.(message);
       executor.asked.delete(id);
@@ -161,10 +185,16 @@ export class OneTarget {
     else if (method === 'Runtime.executionContextCreated') {
       if (!this.#hasContext) this.#client?.(message);
       this.#hasContext = true;
-    } else if (!isHidden.test(method)) {
-      if (method === 'Debugger.scriptParsed') executor.scripts.set(params['scriptId'], params['url']);
-      this.#client?.(message);
-    }
+    } else if (!isHidden.test(method)) this.#client?.(message);
+  }
+
+  /** Notes a script. If VS Code hears of its URL again, it drops the source map of the earlier script, where a job may be paused. */
+  #isNew({ number, scripts }: Executor, { scriptId, url, hash }: Fields): boolean {
+    const last = this.#announced.get(url);
+    const script = last !== undefined && last.hash === hash ? last : { id: `${number}:${String(scriptId)}`, url, hash };
+    scripts.set(String(scriptId), script);
+    if (url !== '') this.#announced.set(url, script);
+    return script !== last;
   }
 
   #resumed(executor: Executor): void {
@@ -197,12 +227,17 @@ export class OneTarget {
   }
 }
 
+/** The executor's own id of a script that the debugger knows, and that script. */
+function scriptIn({ scripts }: Executor, known: unknown): [string, Script] | undefined {
+  return [...scripts].findLast(([, { id }]) => id === known);
+}
+
 /** A copy with other ids. Plain values of the program stay as they are. */
-function withIds(value: unknown, change: (id: string) => string): unknown {
+function withIds(value: unknown, change: (id: string, field: string) => string): unknown {
   if (Array.isArray(value)) return value.map((item) => withIds(item, change));
   if (typeof value !== 'object' || value === null) return value;
   const changed = ([name, part]: [string, unknown]): unknown => {
-    if (typeof part === 'string') return idField.test(name) ? change(part) : part;
+    if (typeof part === 'string') return idField.test(name) ? change(part, name) : part;
     return name === 'value' && 'type' in value && !('name' in value) ? part : withIds(part, change);
   };
   return Object.fromEntries(Object.entries(value).map((entry) => [entry[0], changed(entry)]));
