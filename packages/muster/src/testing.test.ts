@@ -73,6 +73,25 @@ describe('The context of a unit test', () => {
     await expect(cluster.call('rows')).rejects.toThrow(/streamed, not called/);
   });
 
+  it('gives the rows of another job also in batches, and only once', async () => {
+    async function* letters(): AsyncGenerator<string> {
+      yield* ['a', 'b'];
+    }
+    const rows = testContext({ jobs: { letters } }).cluster.stream('letters', {});
+    const all: unknown[] = [];
+    for await (const batch of rows.batches()) all.push(...batch);
+    expect(all).toEqual(['a', 'b']);
+    await expect(rows.toArray()).rejects.toThrow('only once');
+  });
+
+  it('names the job that it refuses', async () => {
+    await expect(testContext().cluster.call('none', {})).rejects.toMatchObject({ code: 'unknown_job', job: 'none' });
+  });
+
+  it('has the default for an option that is undefined', () => {
+    expect(testContext({ attempt: undefined } as object).attempt).toBe(1);
+  });
+
   it('shares its node and its directory with the jobs that it asks for', async () => {
     const jobs = { where: async (_: unknown, { node, dataDir }: JobContext) => [node, dataDir] };
     expect(await testContext({ jobs, node: 'a', dataDir: 'files' }).cluster.call('where')).toEqual(['a', 'files']);

@@ -4,7 +4,7 @@ import type { Transaction } from '@muster/engine';
 import { Document } from '@muster/engine';
 import type { CheckpointContext } from '@muster/engine/jobs';
 import type { Caller } from '@muster/rexi';
-import { JobError, rowsName, ValueCodec, verbsOf } from '@muster/rexi';
+import { JobError, RowReader, rowsName, ValueCodec, verbsOf } from '@muster/rexi';
 import { MemoryConnector, refHook, Store } from '@muster/store';
 import { Locals, loadJobs } from '@muster/worker';
 import type { ActorContext, JobContext, MessageContext } from '@muster/worker/jobs';
@@ -61,8 +61,9 @@ export function testContext<Part = never, Row = never>(
 ): TestContext<Part, Row> {
   const connector = new MemoryConnector();
   const store = new Store({ name: 'test', connector });
-  const node = { store, locals: new Locals(systemClock), dataDir: checked(options).dataDir };
-  return contextOf(options, node) as TestContext<Part, Row>;
+  const given = checked(options);
+  const node = { store, locals: new Locals(systemClock), dataDir: given.dataDir };
+  return contextOf(given, node) as TestContext<Part, Row>;
 }
 
 /** What a job shares with those that it asks for. */
@@ -80,7 +81,7 @@ function checked(options: TestContextOptions): TestContextOptions {
   const names = [...Object.keys({ ...absent, ...usual }), 'signal', 'dataDir', 'document', 'part', 'startAfter'];
   const rules = { ...Object.fromEntries(names.map((name) => [name, any])), jobs: anObject, apply: aFunction };
   checkOptions(options, rules, { of: 'testContext' });
-  return options;
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
 function contextOf(options: TestContextOptions, node: Node): TestContext<unknown, unknown> {
@@ -128,17 +129,18 @@ function contextOf(options: TestContextOptions, node: Node): TestContext<unknown
 function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(value: T) => T): JobContext['cluster'] {
   /** Returns the function that starts the job. */
   const prepare = async (name: string, args: unknown, isStream: boolean): Promise<() => unknown> => {
+    const about = { job: name };
     const table = jobs && loadJobs(jobs);
     const job = (isStream ? table?.get(rowsName(name)) : undefined) ?? table?.get(name);
     if (job === undefined)
-      throw new ClusterError('unknown_job', `There is no job "${name}"; pass it in testContext({ jobs }).`);
+      throw new ClusterError('unknown_job', `There is no job "${name}"; pass it in testContext({ jobs }).`, about);
     if (job.stream !== isStream) {
       const is = job.stream ? 'a generator: it is streamed, not called' : 'a function: it is called, not streamed';
-      throw new ClusterError('bad_options', `The job "${name}" is ${is}.`);
+      throw new ClusterError('bad_options', `The job "${name}" is ${is}.`, about);
     }
     const result = (await job.schema?.['~standard'].validate(sent(args))) ?? { value: sent(args) };
     if (result.issues === undefined) return () => job.run(result.value, child());
-    throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`);
+    throw new ClusterError('invalid_args', `Invalid arguments for "${name}": ${result.issues[0]?.message}`, about);
   };
   async function call(name: string, args: unknown): Promise<unknown> {
     const start = await prepare(name, args, false);
@@ -162,12 +164,11 @@ function clusterOf(jobs: object | undefined, child: () => JobContext, sent: <T>(
   }
   const stream = (name: string, args: unknown, { limit = Infinity } = {}): AsyncIterable<unknown> => {
     const all = rows(name, args, limit);
-    const toArray = async (): Promise<unknown[]> => {
-      const list = [];
-      for await (const row of all) list.push(row);
-      return list;
-    };
-    return Object.assign(all, { toArray });
+    return new RowReader({
+      job: name,
+      pull: () => all.next().then(({ done, value }) => (done === true ? undefined : [value])),
+      end: () => void all.return(undefined).catch(() => undefined),
+    });
   };
   const refusing = (verb: string) => (): never => {
     throw new ClusterError(
