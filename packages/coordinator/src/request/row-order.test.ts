@@ -33,6 +33,12 @@ describe('An ordered merge', () => {
     ['with null at the other end', rows(1, null), by, /null came after 1 \(nulls: 'first' or 'last'/],
     ['with numbers and strings', rows(1, '2'), by, /"n" is "2", after keys of the type number/],
     ['with a field that is no number', rows(Number.NaN), by, /"n" is NaN/],
+    [
+      'with lists, which its compare does not take',
+      rows(['1']),
+      { ...by, compare: 'number' },
+      /with compare: 'number'/,
+    ],
     ['with a field that cannot be ordered', rows({ a: Number.NaN }), by, /"n" is an object/],
     ['with objects and no field', rows(1), {}, /`by` names no field/],
     [

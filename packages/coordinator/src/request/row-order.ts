@@ -130,7 +130,9 @@ export class RowOrder<T> implements KeyOrder<unknown> {
     const known = (this.#kinds[at] ??= kind);
     if (kind !== undefined && kind === known) return undefined;
     const what = field === undefined ? 'a row' : `"${field}"`;
-    return `${what} is ${shown(value)}${kind === undefined ? ', which cannot be ordered' : `, after keys of the type ${known}`}`;
+    if (kind !== undefined) return `${what} is ${shown(value)}, after keys of the type ${known}`;
+    const how = compare === undefined ? '' : ` with compare: '${compare}'`;
+    return `${what} is ${shown(value)}, which cannot be ordered${how}`;
   }
 }
 
