@@ -54,6 +54,9 @@ function sorting(types, order) {
   return { field, direction, nulls, compare: columnOf(types, field).compare };
 }
 
+/** With the comments after it. A subquery cannot have one. */
+const lastSemicolon = /;\s*(--[^\n'"]*(\n\s*|$))*$/;
+
 function withoutNumber(numbered) {
   const { '#': _, ...row } = numbered;
   return row;
@@ -181,7 +184,7 @@ export function databaseOf(cluster) {
         const order = by.map(
           ({ field, direction, nulls }) => `${names.indexOf(field) + 1} ${direction} NULLS ${nulls}`,
         );
-        const sorted = `FROM (${sql.replace(/;\s*$/, '')}\n) ORDER BY ${order}, ${names.map((_, at) => at + 1)}`;
+        const sorted = `FROM (${sql.replace(lastSemicolon, '')}\n) ORDER BY ${order}, ${names.map((_, at) => at + 1)}`;
         return (await rows.merge({ sql: sorted, values, columns }, { by, ...options }).toArray()).map(withoutNumber);
       });
     },

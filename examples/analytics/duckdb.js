@@ -116,5 +116,7 @@ export async function tableOf(result) {
       }
     }
   }
-  return { typeOf: (name) => DuckDBTypeId[types[columns.indexOf(name)].typeId], rows: rows() };
+  const typeOf = (name) => DuckDBTypeId[types[columns.indexOf(name)].typeId];
+  // The texts in a chunk's lists are in the memory of the result, which a garbage collection frees. So the rows keep it.
+  return { typeOf, rows: Object.assign(rows(), { result }) };
 }

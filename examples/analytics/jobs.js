@@ -67,6 +67,7 @@ async function select(query, ctx) {
 
 /** Yields up to `most` rows of a query, numbered in `#`. If a node dies, the other replica goes on after the last number, or `anew`. */
 export const rows = job({
+  idempotent: true,
   resumable: true,
   async *run({ anew, most = Infinity, ...query }, ctx) {
     const last = anew ? 0 : (ctx.startAfter?.['#'] ?? 0);
@@ -79,19 +80,22 @@ export const rows = job({
 });
 
 /** Yields the rows of a query as groups. The columns in `by` are the key, and those in `of` are measured. */
-export async function* grouped({ by, of, ...query }, ctx) {
-  const { typeOf, rows } = await select(query, ctx);
-  const measures = {};
-  for (const [name, kind] of Object.entries(of)) {
-    // As bytes, texts have the order of SQL.
-    const value =
-      typeOf(name) === 'VARCHAR' ? (row) => (row[name] === null ? null : Buffer.from(row[name])) : (row) => row[name];
-    measures[name] = { sum, min, max }[kind](value, typeOf(name) === 'DECIMAL' ? { compare: 'number' } : {});
-    // A sum of no values is 0 in Muster. This measure is null then, as the sum is in SQL.
-    if (kind === 'sum') measures[`#${name}`] = max((row) => (row[name] === null ? null : true));
-  }
-  yield* partials(ctx, rows, { by: (row) => by.map((name) => row[name]), of: measures });
-}
+export const grouped = job({
+  idempotent: true,
+  async *run({ by, of, ...query }, ctx) {
+    const { typeOf, rows } = await select(query, ctx);
+    const measures = {};
+    for (const [name, kind] of Object.entries(of)) {
+      // As bytes, texts have the order of SQL.
+      const value =
+        typeOf(name) === 'VARCHAR' ? (row) => (row[name] === null ? null : Buffer.from(row[name])) : (row) => row[name];
+      measures[name] = { sum, min, max }[kind](value, typeOf(name) === 'DECIMAL' ? { compare: 'number' } : {});
+      // A sum of no values is 0 in Muster. This measure is null then, as the sum is in SQL.
+      if (kind === 'sum') measures[`#${name}`] = max((row) => (row[name] === null ? null : true));
+    }
+    yield* partials(ctx, rows, { by: (row) => by.map((name) => row[name]), of: measures });
+  },
+});
 
 /** Receives a file in pieces. It gets its name with the last one, so no query sees half a file. */
 export async function receive({ name, pieces, first = false, last = false }, ctx) {

@@ -168,6 +168,32 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(stdout).toBe('1970-01-01 00:00:00+00\n');
   });
 
+  it('reads the texts in lists after a garbage collection', async () => {
+    const script = `import { setImmediate } from 'node:timers/promises';
+      import { connected, openDuckDb, tableOf } from './duckdb.js';
+      const duckDb = await openDuckDb();
+      const read = (text) => connected(duckDb, async (connection) =>
+        tableOf(await connection.run("SELECT i, repeat('" + text + "', 30) || i AS s, [s, s] AS texts FROM range(20000) AS t(i)")));
+      const { rows } = await read('a');
+      for (let round = 0; round < 3; round++) await setImmediate(gc()).then(() => read('b'));
+      console.log([...rows].filter(({ i, texts }) => texts[1] === 'a'.repeat(30) + i).length);`;
+    const words = ['--expose-gc', '--input-type=module', '-e', script];
+    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: project, env: lab.env });
+    expect(stdout).toBe('20000\n');
+  });
+
+  it('merges SQL that has comments after its semicolon', async () => {
+    const sql = 'SELECT o_orderkey AS id FROM orders; -- all\n-- of them';
+    expect(await db.merged(sql, { orderBy: ['id'], limit: 1 })).toEqual([{ id: 1n }]);
+  });
+
+  it('takes the option retry', async () => {
+    const retry = { overloaded: 1 };
+    const sql = 'SELECT count(*) AS n FROM orders';
+    expect(await db.grouped(sql, { of: { n: 'sum' }, retry })).toEqual([{ n: 150_000n }]);
+    expect(await db.small('SELECT 1 AS n', { retry })).toEqual([{ n: 1 }]);
+  });
+
   it('returns intervals, but refuses to compare them, since they travel as texts', async () => {
     const sql = 'SELECT DISTINCT to_days((99 + o_orderkey % 2)::INTEGER) AS wait FROM orders ORDER BY wait';
     expect(await db.small('SELECT to_days(99) AS wait')).toEqual([{ wait: '99 days' }]);
