@@ -27,8 +27,11 @@ describe('a lane whose jobs end their executors in a loop', () => {
     for (const code of await Promise.all(crashed)) expect(['executor_lost', 'unavailable']).toContain(code);
     await until('the lane is down', () => node.lines('lane-down').length > 0);
     const why = { code: 'unavailable', message: expect.stringMatching(/lane "bad" is down: 11 .*SIGSEGV/) as unknown };
-    expect(await failureOf(cluster.call('crash', { i: 99 }, { node: 'lanes' }))).toMatchObject(why);
-    expect(await waiting).toMatchObject(why);
+    expect(await failureOf(cluster.call('crash', { i: 99 }, { node: 'lanes' }))).toMatchObject({
+      ...why,
+      detail: 'lane',
+    });
+    expect(await waiting).toMatchObject({ ...why, detail: 'lane-kill' });
     expect(await Promise.all(sums)).toEqual(sums.map((_, i) => i + 1));
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     await until('the lane takes jobs again', () => node.lines('lane-up').length > 0);

@@ -39,8 +39,8 @@ export function verdictOf({ code, detail, isOwn, isQueued, thrown }: AttemptEnd)
   // The caller learns that the job gives rows, or where the log of an actor is, and asks again.
   if (thrownCode === valueExpected || (code === 'maintenance' && detail === 'elsewhere')) return 'own';
   if (isQueued === true && typeof later === 'number' && later >= 0 && later < Infinity) return 'stopped';
-  // An actor or executor that cannot start has crashed. The other two are refusals.
-  if (code === 'unavailable') return detail === 'lane' || detail === shardMoved ? 'stopped' : 'failed';
+  // An actor or executor that cannot start has crashed. The others are not the fault of this job.
+  if (code === 'unavailable') return ['lane', 'lane-kill', shardMoved].includes(detail ?? '') ? 'stopped' : 'failed';
   // A queue waits for a node that has the job.
   if (code === 'unknown_job') return isQueued === true ? 'stopped' : 'failed';
   // It has run, and its value has found no room.

@@ -110,6 +110,16 @@ describe('The attempt plan of a part', () => {
     expect(words(part.failed(0, drained))).toEqual(['fail maintenance']);
   });
 
+  it.each([
+    ['lane', { down: 0, executor_lost: 0 }, 'cast 1 at n1'],
+    ['lane-kill', { executor_lost: 0 }, 'cast 1 at n1'],
+    ['lane-kill', { down: 0, executor_lost: 0 }, 'fail unavailable'],
+  ])('repeats a job that a lane has killed unless its caller repeats no lost job: %s, %o', (detail, retry, next) => {
+    const part = new AttemptPlan({ nodes, race: false, retry });
+    part.begin(false);
+    expect(words(part.failed(0, new ClusterError('unavailable', 'The lane is down.', { detail })))).toEqual([next]);
+  });
+
   it('casts attempts at all replicas in a race', () => {
     const part = new AttemptPlan({ nodes, race: true });
     expect(words(part.begin(true))).toEqual(['cast 0 at n0', 'cast 1 at n1', 'cast 2 at n2']);

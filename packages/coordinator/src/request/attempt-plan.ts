@@ -329,6 +329,8 @@ export class AttemptPlan {
     if (code === 'deadline') return true; // The next attempt would have no time either.
     const retry = this.#options.retry?.[code];
     if (retry !== undefined) return retry === 0;
+    // A lane that goes down kills jobs that have begun, with the same code as it refuses others.
+    if (detail === 'lane-kill') return this.#options.retry?.down === 0 && this.#options.retry.executor_lost === 0;
     if (code === 'executor_lost' && besideAnother.test(detail)) return !this.#resumable;
     if (code === 'job_failed') return this.#options.sharded !== true;
     return !codes[code].retryable && !curable.has(code);

@@ -57,6 +57,9 @@ const advice: Readonly<Record<string, string>> = {
   maintenance: 'The checkpoint runs elsewhere if it may. Pause the run before you stop nodes, or raise their `drain`.',
 };
 
+/** Why a node that answers does not hand out lines, by code. */
+const refusals: Readonly<Record<string, string>> = { maintenance: 'is draining', unavailable: 'refuses jobs' };
+
 /** How a node describes the end of a process that its own code has brought about. */
 const ownEnd = /^it (?:exited with code|was ended by SIG(?:ABRT|SEGV|BUS|FPE|ILL|TRAP))/;
 
@@ -129,12 +132,12 @@ export class JobCalls {
 
   /** A job that a draining node has not begun has left nothing to clean up. One that it has killed has the detail `drain`. */
   async #call(job: string, order: RunOrder, options: CallOptions): Promise<Outcome> {
-    for (let refusals = 0; ; refusals += 1) {
+    for (let refused = 0; ; refused += 1) {
       try {
         return (await this.#cluster.call(job, order, options)) as Outcome;
       } catch (error) {
         const isRefused = error instanceof ClusterError && error.code === 'maintenance' && error.detail !== 'drain';
-        if (!isRefused || refusals === mostRefusals) throw error;
+        if (!isRefused || refused === mostRefusals) throw error;
       }
     }
   }
@@ -245,7 +248,7 @@ class LineReader {
     try {
       if (this.node !== '') while (await this.#read(true, { timeout }));
     } catch (error) {
-      const why = error instanceof ClusterError && error.code === 'maintenance' ? 'is draining' : 'does not answer';
+      const why = (error instanceof ClusterError && refusals[error.code]) || 'does not answer';
       const message = `Lines of this attempt may be missing, since the node ${this.node} ${why}`;
       this.#pass([{ number: this.count + 1, time: wallClock(), level: 'warn', message }]);
     }

@@ -113,10 +113,12 @@ export class Kills {
     killExecutor(job, 'breach');
   }
 
-  /** A lane is down: ends its jobs with this message. */
+  /** A lane is down: ends its jobs with this message. The detail says whether a job may have begun. */
   endLane(lane: string, message: string): void {
-    for (const job of this.#jobs.all)
-      if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail: 'lane', message });
+    for (const job of this.#jobs.all) {
+      const detail = job.executor === undefined ? 'lane' : 'lane-kill';
+      if (job.entry.lane === lane) this.end(job, { code: 'unavailable', detail, message });
+    }
   }
 
   /** Refuses new casts, and kills the remaining jobs after `ms`. */
