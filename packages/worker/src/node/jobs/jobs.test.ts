@@ -421,7 +421,9 @@ describe.each(Object.entries(states))('a job that is %s', (state, arrange) => {
     await does(b);
     await b.clock.pass(11_000);
     expect(b.stateOf(2)).toBe('gone');
-    expect(b.ends(2)).toEqual(state === 'dying' ? [] : ends);
+    const hasNoExecutor = state === 'queued' || state === 'placing';
+    const told = ends.map((end) => (hasNoExecutor ? end.replace(' drain', '') : end));
+    expect(b.ends(2)).toEqual(state === 'dying' ? [] : told);
     expect(b.executors.running.filter((ref) => ref.endsWith('-2'))).toEqual([]);
     await b.kill([1, 3], 0);
     await b.clock.pass(1_000);
@@ -519,6 +521,14 @@ describe('a draining node', () => {
     expect([b.said(1), idle]).toEqual([[], false]);
     await b.clock.pass(1);
     expect([b.said(1), idle]).toEqual([['exit maintenance drain'], true]);
+  });
+
+  it('rule 7: refuses a job that still waits for its lane when the time is over', async () => {
+    const b = bench();
+    await b.cast('narrow', [1, 2]);
+    b.jobs.kills.drain(30_000);
+    await b.clock.pass(30_000);
+    expect([b.said(1), b.said(2)]).toEqual([['exit maintenance drain'], ['exit maintenance']]);
   });
 });
 

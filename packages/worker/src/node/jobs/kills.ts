@@ -126,7 +126,11 @@ export class Kills {
     const reason: Reason = { code: 'maintenance', detail: 'drain', message: 'The time for draining the node is over.' };
     this.#jobs.admission.draining = true;
     this.#jobs.clock.after(ms, () => {
-      for (const job of this.#jobs.all) this.end(job, reason, 0);
+      for (const job of this.#jobs.all) {
+        // The detail tells its caller that a job may have begun.
+        const isWaiting = job.executor === undefined && job.entry.actor === undefined;
+        this.end(job, isWaiting ? { ...reason, detail: '' } : reason, 0);
+      }
       this.#jobs.finishing.hurry();
     });
   }
