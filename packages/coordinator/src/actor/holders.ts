@@ -172,7 +172,7 @@ export class Holders {
     const doubts = holders.length === 0 ? rosters.doubts(name.kind, heard) : [];
     if (doubts.length > 0) {
       await rosters.spread(answering(heard));
-      throw inDoubt(actor, doubts, rosters.isFixedFor(name.kind));
+      throw inDoubt(actor, doubts, rosters.isFixedFor(name.kind), rosters.isFixed);
     }
     if (holders.length === 0) expectOne(actor, given);
     const holder = holders[0] ?? given[0];

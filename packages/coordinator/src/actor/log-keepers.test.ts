@@ -1,4 +1,5 @@
 import { queue } from '@muster/queue';
+import { actor } from '@muster/worker/jobs';
 import { FragileLogs, NodeDisk } from '@muster/worker/testing';
 import { describe, expect, it } from 'vitest';
 import { account, all, DiskScene, keys, kindWith } from '../../test/disk-scene.ts';
@@ -110,6 +111,19 @@ describe('An array of nodes', () => {
     const alone = [await pause('a', true), await pause('b', true)];
     expect(alone).toContain(undefined);
     expect(alone.join()).toMatch(/is not among the nodes that this service has reached.* add it to the list/);
+  });
+
+  it('begins no run anew if it lacks a node that has runs, until that is given up', async () => {
+    const scene = new DiskScene();
+    const runs = actor({ ...account.options, handlers: { ...account.options.handlers, runs: () => [] } } as never);
+    await scene.start('ab', { runs });
+    await scene.deposit(await scene.array('ab'), 'runs');
+    await scene.stop('b');
+    expectSome(await scene.deposit(await scene.array('a'), 'runs'), 2, /^unavailable: .* add it to the list/);
+    const asked = (await scene.array('a')).actor('runs', 'new').call('runs');
+    await expect(scene.world.run(asked)).rejects.toMatchObject({ detail: 'keeper' });
+    await scene.operate('a', (keepers) => keepers.giveUp(['b']));
+    expect(new Set(await scene.deposit(await scene.array('a'), 'runs'))).toEqual(new Set([1, 3]));
   });
 
   it('tells which nodes each keep a log of one actor, and names none for actors that only share a kind', async () => {

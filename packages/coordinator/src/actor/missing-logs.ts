@@ -58,7 +58,8 @@ export function reasonOf({ node, why, cause }: Doubt): string {
   return cause === undefined ? `${node} ${explanations[why]}.` : `${node} says: ${cause.replace(/\.?$/, '.')}`;
 }
 
-export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolean): ClusterError {
+/** The detail `keeper` says that waiting is in vain: all nodes of an array have answered. */
+export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolean, isArray: boolean): ClusterError {
   const nodesOf = (some: readonly Doubt[]): string[] => [...new Set(some.map(({ node }) => node))];
   const reasons = doubts.map(reasonOf);
   // A node that answers has said itself what to do.
@@ -76,5 +77,6 @@ export function inDoubt(actor: string, doubts: readonly Doubt[], isFixed: boolea
     ...(unlisted.length > 0 ? [`If ${unlisted.join(', ')} still runs, add it to the list of nodes.`] : []),
     ...(steps.length > 0 ? [`Bring the logs back, or, to give up their actors, ${steps.join(', and ')}`] : []),
   ];
-  return new ClusterError('unavailable', text.join(' '), { detail: 'log' });
+  const isLasting = isArray && doubts.every(({ why }) => why !== 'silent');
+  return new ClusterError('unavailable', text.join(' '), { detail: isLasting ? 'keeper' : 'log' });
 }

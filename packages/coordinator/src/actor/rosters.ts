@@ -56,9 +56,13 @@ export class Rosters {
     return this.#options.nodes().some(({ jobs }) => jobs.has(`${kind}.${workHandler}`));
   }
 
-  /** An array that lacks the node of a queue must not lead to a second one, whose jobs would be accepted and never run. */
+  /**
+   * An array that lacks the node of a queue must not lead to a second one, whose jobs would be accepted and never run. Nor may a run of
+   * the engine begin anew, and repeat its completed checkpoints.
+   */
   isFixedFor(kind: string): boolean {
-    return this.isFixed && !this.isQueue(kind);
+    const isRun = kind === 'runs' && this.#options.nodes().some(({ jobs }) => jobs.has('runs.runs'));
+    return this.isFixed && !isRun && !this.isQueue(kind);
   }
 
   /** A message to an actor is about to leave. A service without actors asks nothing. */

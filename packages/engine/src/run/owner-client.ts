@@ -209,7 +209,7 @@ function codeOf(error: unknown): ClusterError['code'] | undefined {
   return error instanceof ClusterError ? error.code : undefined;
 }
 
-/** The owner or its node was lost, and will be there again. */
+/** The owner or its node was lost, and will be there again. Not so a node that the list leaves out. */
 export function isPassing(error: unknown): boolean {
-  return error instanceof ClusterError && error.retryable;
+  return error instanceof ClusterError && error.retryable && error.detail !== 'keeper';
 }

@@ -1,5 +1,5 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
-import { onAbort, pause, type Clock } from '@muster/base';
+import { ClusterError, onAbort, pause, type Clock } from '@muster/base';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import type { LogLine } from './lines.ts';
@@ -112,6 +112,7 @@ export class Ownership {
     const by = thisProcess();
     const { signal } = this.#end;
     let doubts = 0;
+    let hasTold = false;
     while (!signal.aborted) {
       // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
       const waits = isForced !== true || doubts < mostDoubts - 1;
@@ -141,6 +142,10 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
+        if (this.#fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
+          hasTold = true;
+          onWait?.(`Waiting for the log of the run. ${error.text}`);
+        }
         await pause(50, { clock, signal, holdsProcess: true });
       }
     }

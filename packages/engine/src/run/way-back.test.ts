@@ -86,6 +86,21 @@ describe('A run', () => {
     expect([refusals, said, await engine.errors()]).toEqual([[], [], []]);
   });
 
+  it('says once why it waits for its log, and fails if the nodes leave out one that may have it', async () => {
+    const { cluster } = world();
+    const details = ['log', 'log', 'keeper'];
+    async function* stream(): AsyncGenerator {
+      const detail = details.shift();
+      yield await Promise.reject(new ClusterError(detail ? 'unavailable' : 'closed', 'It may be on b.', { detail }));
+    }
+    const actor: typeof cluster.actor = (kind, key) => ({ ...cluster.actor(kind, key), stream });
+    const handle = new Engine({ ...cluster, actor }, { run: 'test' }).register('say').execute();
+    const lines: string[] = [];
+    handle.on('line', ({ message }) => void lines.push(message));
+    await expect(handle.done).rejects.toMatchObject({ code: 'unavailable', detail: 'keeper' });
+    expect(lines).toEqual(['Waiting for the log of the run. It may be on b.']);
+  });
+
   it('says that a drain is why lines may be missing', async () => {
     const { cluster } = world();
     const call: typeof cluster.call = async (job, args, options) => {
