@@ -42,7 +42,7 @@ export type Ended =
     };
 
 /** The engine itself decides on further attempts, since it may have to clean up before. */
-const retry = { down: 0, executor_lost: 0, lease_lost: 0, maintenance: 0 };
+const retry = { down: 0, executor_lost: 0, lease_lost: 0, maintenance: 0, protocol_error: 0 };
 
 /** How often a job is sent again, because nodes have begun to drain before it started. */
 const mostRefusals = 8;

@@ -101,6 +101,17 @@ describe('A run', () => {
     expect(lines).toEqual(['Waiting for the log of the run. It may be on b.']);
   });
 
+  it('lets no checkpoint go on to another node by itself after an error that may come in its middle', async () => {
+    const { cluster } = world();
+    const limits: unknown[] = [];
+    const call: typeof cluster.call = (job, args, options) => {
+      if (options?.onProgress) limits.push(options.retry);
+      return cluster.call(job, args, options);
+    };
+    await new Engine({ ...cluster, call }, { run: 'test' }).register('keep').execute().done;
+    expect(limits).toEqual([{ down: 0, executor_lost: 0, lease_lost: 0, maintenance: 0, protocol_error: 0 }]);
+  });
+
   it('says that a drain is why lines may be missing', async () => {
     const { cluster } = world();
     const call: typeof cluster.call = async (job, args, options) => {
