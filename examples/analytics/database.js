@@ -54,11 +54,17 @@ function sorting(types, order) {
   return { field, direction, nulls, compare: columnOf(types, field).compare };
 }
 
-/** With the comments after it. A subquery cannot have one. */
-const lastSemicolon = /;\s*(--[^\n'"]*(\n\s*|$))*$/;
+/** A comment, or else something quoted or one other character. */
+const tokens = /(--[^\n\r]*|\/\*[^]*?\*\/)|\be'(?:\\[^]|[^'\\])*'|'[^']*'|"[^"]*"|(\$\w*\$)[^]*?\2|[^\s;]/gi;
+
+/** Without the semicolons and comments at its end, since a subquery cannot have a semicolon. */
+function asSubquery(sql) {
+  const last = [...sql.matchAll(tokens)].findLast(([, comment]) => comment === undefined);
+  return `(${sql.slice(0, last.index + last[0].length)}\n)`;
+}
 
 function withoutNumber(numbered) {
-  const { '#': _, ...row } = numbered;
+  const { '#': _, '#round': __, ...row } = numbered;
   return row;
 }
 
@@ -184,7 +190,7 @@ export function databaseOf(cluster) {
         const order = by.map(
           ({ field, direction, nulls }) => `${names.indexOf(field) + 1} ${direction} NULLS ${nulls}`,
         );
-        const sorted = `FROM (${sql.replace(lastSemicolon, '')}\n) ORDER BY ${order}, ${names.map((_, at) => at + 1)}`;
+        const sorted = `FROM ${asSubquery(sql)} ORDER BY ${order}, ${names.map((_, at) => at + 1)}`;
         return (await rows.merge({ sql: sorted, values, columns }, { by, ...options }).toArray()).map(withoutNumber);
       });
     },

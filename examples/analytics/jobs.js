@@ -1,7 +1,7 @@
 // What runs on the nodes. Each has the file small.duckdb, and one file for each of its shards.
 import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { appendFile, rename, rm, stat } from 'node:fs/promises';
+import { appendFile, link, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { job } from 'muster/jobs';
 import { max, min, partials, sum } from 'muster/reduce';
@@ -18,9 +18,17 @@ async function attached(ctx, duckDb, name) {
   const { ino } = await stat(file);
   const run = (sql) => connected(duckDb, (connection) => connection.run(sql));
   const attach = async () => {
-    const alias = `"${randomUUID()}"`;
-    await run(`ATTACH ${quoted(file)} AS ${alias} (READ_ONLY)`);
-    return { alias, ino };
+    const id = randomUUID();
+    // Other queries may still read the file before this one, and DuckDB refuses a path twice. So it gets a second name for a moment.
+    const path = `${file}.${id}`;
+    await link(file, path);
+    try {
+      const kept = { alias: `"${id}"`, ino: (await stat(path)).ino };
+      await run(`ATTACH ${quoted(path)} AS ${kept.alias} (READ_ONLY)`);
+      return kept;
+    } finally {
+      await rm(path);
+    }
   };
   const options = { valid: (kept) => kept.ino === ino, close: (kept) => run(`DETACH ${kept.alias}`) };
   return (await ctx.local(file, attach, options)).alias;
@@ -71,10 +79,14 @@ export const rows = job({
   resumable: true,
   async *run({ anew, most = Infinity, ...query }, ctx) {
     const last = anew ? 0 : (ctx.startAfter?.['#'] ?? 0);
+    // Muster goes on for as long as rows come. It cannot know that these are the same again, so they count their rounds.
+    const round = anew ? { '#round': (ctx.startAfter?.['#round'] ?? 0) + 1 } : undefined;
+    if (round?.['#round'] > 5)
+      throw new Error('The query has failed midway five times; look at the logs of the nodes.');
     let number = 0;
     for (const row of (await select(query, ctx)).rows) {
       if (++number > most) return;
-      if (number > last) yield { ...row, '#': number };
+      if (number > last) yield { ...row, '#': number, ...round };
     }
   },
 });

@@ -182,8 +182,14 @@ describe('The example analytics, on nodes of their own,', () => {
     expect(stdout).toBe('20000\n');
   });
 
-  it('merges SQL that has comments after its semicolon', async () => {
-    const sql = 'SELECT o_orderkey AS id FROM orders; -- all\n-- of them';
+  it.each([
+    '; -- all\n-- of them',
+    ";\n-- the customer's orders",
+    '; /* all */',
+    ' /* old; -- new */ WHERE true',
+    " WHERE o_comment NOT IN ('a;--b', $$a;--b$$, E'a\\';--b');",
+  ])('merges SQL that ends in %j', async (end) => {
+    const sql = `SELECT o_orderkey AS id FROM orders${end}`;
     expect(await db.merged(sql, { orderBy: ['id'], limit: 1 })).toEqual([{ id: 1n }]);
   });
 
@@ -192,6 +198,12 @@ describe('The example analytics, on nodes of their own,', () => {
     const sql = 'SELECT count(*) AS n FROM orders';
     expect(await db.grouped(sql, { of: { n: 'sum' }, retry })).toEqual([{ n: 150_000n }]);
     expect(await db.small('SELECT 1 AS n', { retry })).toEqual([{ n: 1 }]);
+  });
+
+  it('does not retry a query of small tables for ever if it always fails midway', async () => {
+    const sql = `SELECT CASE WHEN i = 3 THEN 'infinity'::DATE END AS day FROM range(4) AS t(i)`;
+    const options = { retry: { job_failed: 1 }, signal: AbortSignal.timeout(60_000) };
+    await expect(db.small(sql, options)).rejects.toThrow('an infinite date');
   });
 
   it('returns intervals, but refuses to compare them, since they travel as texts', async () => {
@@ -243,6 +255,28 @@ describe('The example analytics, on nodes of their own,', () => {
     await replace('right', 'DECIMAL');
     expect(await least()).toEqual([{ size: '9.000' }]);
     for (const shard of shards) await service.call('dropShard', undefined, { shard: shard.id });
+  });
+
+  it('uses a new file while an earlier query still reads the old one', async () => {
+    const service = await lab.cluster([nodes[3]?.address ?? ''], { shards: [{ id: 'busy', nodes: ['n4'] }] });
+    const send = async (size: number): Promise<void> => {
+      const file = join(lab.dir, `busy-${size}.duckdb`);
+      const script = `import { openDuckDb } from './duckdb.js';
+        await (await (await openDuckDb()).connect()).run(process.argv[1]);`;
+      const sql = `ATTACH '${file}' AS f; CREATE TABLE f.t AS SELECT ${size} AS size; DETACH f`;
+      await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script, sql], { cwd: project });
+      await cluster.call('receive', { name: 'busy', pieces: [readFileSync(file)], last: true }, { node: 'n4' });
+    };
+    await send(1);
+    // Its rows are not read, so its job goes on.
+    const earlier = service.scatter('rows', { sql: 'FROM t, range(1000000)' })[Symbol.asyncIterator]();
+    expect((await earlier.next()).value).toMatchObject({ size: 1 });
+    await send(2);
+    // Several, so that one shares its process.
+    const later = Array.from({ length: 8 }, () => databaseOf(service).merged('FROM t', { orderBy: ['size'] }));
+    expect(await Promise.all(later)).toEqual(later.map(() => [{ size: 2 }]));
+    await earlier.return?.();
+    await service.call('dropShard', undefined, { shard: 'busy' });
   });
 
   it('refuses to order lists, in which SQL has null last', async () => {
