@@ -237,7 +237,7 @@ function extended(open: OpenDraft, operations: readonly Operation[], scope: Scop
 export class UnknownDraft extends Error {}
 
 /** The document with the scratch part of another one. */
-function withScratch(tree: Tree, other: Tree): Tree {
+export function withScratch(tree: Tree, other: Tree): Tree {
   let mixed = tree;
   const [old, scratch] = [recordIn(tree, volatileId), recordIn(other, volatileId)];
   if (old !== undefined) for (const { id } of [...subtreeIn(tree, old)]) mixed = removeRecord(mixed, id);

@@ -201,7 +201,9 @@ export class Conductor {
     const { run, isDryRun, checkpoints, owner, secrets, clock } = this.#options;
     const { args, attempt, signal, dropsValue } = call;
     const { reads, writes } = checkpoints.get(checkpoint) ?? {};
-    const scope = { ...(reads && { reads }), ...(writes && { writes }), ...(this.#hasCopy && { isDryRun }) };
+    const isUndoing = !checkpoints.has(checkpoint) && checkpoint.endsWith(':undo');
+    const copy = { ...(this.#hasCopy && { isDryRun }), ...(isUndoing && { isUndoing }) };
+    const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
     const where = { run, checkpoint, fence: owner.fence, attempt };
     this.#seen.set(checkpoint, this.#dry.length);
     const ended = await this.#jobs.run({

@@ -14,13 +14,15 @@ interface Point {
   readonly tree: Tree;
 }
 
-type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'updates' | 'isAhead' | 'undone'>;
+type Kept = Pick<KeptRun, 'completed' | 'trees' | 'befores' | 'back' | 'undoing' | 'updates' | 'isAhead' | 'undone'>;
 
 export class History {
   #points: Point[] = [];
   readonly #names: Set<string> = new Set();
   /** The document before the checkpoint that was undone last, until the document has gone back. */
   #back: Tree | undefined;
+  /** The same of the checkpoint that was undone before that one, if any. */
+  #undoing: Tree | undefined;
   /** What others have written since then. They were told that it is stored, so it must outlast going back. */
   #updates: Placed[] = [];
   #undone: string[] = [];
@@ -38,6 +40,7 @@ export class History {
     }
     const head = treeFrom(last, kept.trees.at(-1));
     if (kept.isAhead) history.#back = kept.back === undefined ? history.lastTree : treeFrom(head, kept.back);
+    history.#undoing = kept.undoing && treeFrom(head, kept.undoing);
     history.#updates = [...(kept.updates ?? [])];
     history.#undone = [...(kept.undone ?? [])];
     return { history, head };
@@ -90,6 +93,7 @@ export class History {
 
   undo(): void {
     const point = this.#points.pop();
+    this.#undoing = this.#back;
     this.#back = point?.before;
     if (point === undefined) return;
     this.#names.delete(point.step.name);
@@ -102,7 +106,16 @@ export class History {
 
   /** The document if only the first `kept` checkpoints stay. `undefined`: it stays as it is. */
   treeWith(kept: number, revision: number): Tree | undefined {
-    let tree = this.#points[kept]?.before ?? this.#back;
+    return this.#withUpdates(this.#points[kept]?.before ?? this.#back, revision);
+  }
+
+  /** The document with the changes of the checkpoint that is being undone, and without those of later ones. `undefined`: as it is. */
+  treeToUndo(revision: number): Tree | undefined {
+    return this.#withUpdates(this.#undoing, revision);
+  }
+
+  #withUpdates(before: Tree | undefined, revision: number): Tree | undefined {
+    let tree = before;
     if (tree === undefined) return undefined;
     for (const operation of this.#updates) if (fits(tree, operation)) tree = applied(tree, operation, revision);
     return tree;
@@ -110,6 +123,7 @@ export class History {
 
   returned(): void {
     this.#back = undefined;
+    this.#undoing = undefined;
     this.#updates = [];
     this.#undone = [];
   }
@@ -122,6 +136,7 @@ export class History {
       trees: trees.map((tree, at) => keptTree(trees[at - 1], tree)),
       befores: this.#points.map(({ before, tree }, at) => keptTree(trees[at - 1] ?? tree, before)),
       back: this.#back && keptTree(head, this.#back),
+      undoing: this.#undoing && keptTree(head, this.#undoing),
       updates: this.#updates,
       isAhead: this.isAhead,
       undone: this.undone,

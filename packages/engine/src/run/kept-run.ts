@@ -29,6 +29,8 @@ export interface KeptRun {
   /** Where the document is to go back to, as it differs from the one that is, and what others have written meanwhile. */
   readonly back?: KeptTree | undefined;
   readonly updates?: readonly Placed[];
+  /** What the compensation that is due reads, likewise. */
+  readonly undoing?: KeptTree | undefined;
   readonly completed: readonly CompletedStep[];
   readonly tokens: Tokens;
   readonly snapshots?: readonly Snapshot[];

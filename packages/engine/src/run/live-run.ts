@@ -89,6 +89,8 @@ export class LiveRun {
   #view: RunView | undefined;
   /** The document of a dry run. */
   #copy: DocumentOwner | undefined;
+  /** That of a compensation. */
+  #toUndo: DocumentOwner | undefined;
 
   constructor(name: string, kept?: KeptRun) {
     this.name = name;
@@ -97,6 +99,7 @@ export class LiveRun {
 
   apply(event: RunEvent): void {
     this.state.apply(event);
+    if (['owned', 'undone', 'returned', 'rewound'].includes(event.is)) this.#toUndo = undefined;
     this.wakeUp.all();
   }
 
@@ -139,6 +142,7 @@ export class LiveRun {
 
   /** The document that a transaction works on. @throws EngineError `unavailable` */
   documentOf(draft: Draft | undefined): DocumentOwner {
+    if (draft?.scope !== undefined && 'isUndoing' in draft.scope) return (this.#toUndo ??= this.state.toUndo());
     if (draft?.scope === undefined || !('isDryRun' in draft.scope)) return this.state.document;
     if (this.#copy !== undefined) return this.#copy;
     throw new EngineError('unavailable', { detail: 'the owner of the run has started again during the dry run' });

@@ -4,7 +4,7 @@
  */
 import { EngineError } from '../errors.ts';
 import type { Draft } from '../document/owner.ts';
-import { DocumentOwner } from '../document/owner.ts';
+import { DocumentOwner, withScratch } from '../document/owner.ts';
 import type { Tree } from '../document/tree.ts';
 import { hashOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
@@ -157,6 +157,13 @@ export class RunState {
     const back = this.#history.treeWith(kept, revision);
     if (back !== undefined) restore(copy, back, kept === 0);
     return copy;
+  }
+
+  /** The document for a compensation. It goes back only after the last one, so they get copies. */
+  toUndo(): DocumentOwner {
+    const { tree, revision } = this.document;
+    const back = this.#history.treeToUndo(revision);
+    return back === undefined ? this.document : new DocumentOwner(withScratch(back, tree), revision);
   }
 
   apply(event: RunEvent): void {

@@ -168,3 +168,49 @@ describe('A completed checkpoint', () => {
     expect([(await giving(1).plan()).undo, (await giving(2).plan()).undo]).toEqual([[], ['say']]);
   });
 });
+
+describe('A compensation', () => {
+  function releases() {
+    const seen: unknown[] = [];
+    const broken = new Set<unknown>();
+    const jobs = {
+      put: checkpoint(async (name, { document }) => document.set(await document.ensure('/live'), { name })),
+      takeBack: checkpoint(async (name, { document }) => {
+        if (broken.delete(name)) throw new Error('no');
+        seen.push([name, ...(await document.values('/live.name')), ...(await document.values('/live.note'))]);
+      }),
+    };
+    const cluster = clusterHere(jobs, dir);
+    const engine = new Engine(cluster, { run: 'test' });
+    for (const args of ['a', 'b', 'c']) engine.register(args, { job: 'put', args, compensate: 'takeBack' });
+    const note = (text: string) =>
+      engine.document.update(async (change) => change.set(await change.one('/live'), { note: text }));
+    return { seen, broken, cluster, engine, note };
+  }
+
+  it('reads the document without the changes of later checkpoints', async () => {
+    const { seen, engine, note } = releases();
+    await engine.execute().done;
+    await note('late');
+    await engine.execute({ backTo: 'a' }).done;
+    expect(seen).toEqual([
+      ['c', 'c', 'late'],
+      ['b', 'b'],
+      ['a', 'a'],
+    ]);
+  });
+
+  it.each([false, true])('that has failed reads the same, and updates since then (restart: %s)', async (restarts) => {
+    const { seen, broken, cluster, engine, note } = releases();
+    await engine.execute().done;
+    broken.add('b');
+    await expect(engine.execute({ backTo: 'a' }).done).rejects.toMatchObject({ code: 'failed' });
+    await note('mended');
+    if (restarts) cluster.restart(true);
+    await engine.execute({ backTo: 'a' }).done;
+    expect(seen.slice(1)).toEqual([
+      ['b', 'b', 'mended'],
+      ['a', 'a', 'mended'],
+    ]);
+  });
+});
