@@ -115,7 +115,7 @@ export class Engine extends Run {
    */
   register(name: string, options: CheckpointOptions = {}): this {
     this.#idle();
-    for (const resource of options.resources ?? [])
+    for (const resource of Array.isArray(options.resources) ? options.resources : [])
       if (!this.#resources.has(resource)) throw bad(`"${name}" names the resource "${resource}", which is not there`);
     this.#registrations.add(name, options);
     return this;

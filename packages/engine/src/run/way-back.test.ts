@@ -25,6 +25,11 @@ function world() {
 }
 
 describe('A resource', () => {
+  it('that is named without a list is refused for that', () => {
+    const engine = world().open().resource('db', { snapshot: 'keep', restore: 'say' });
+    expect(() => engine.register('keep', { resources: 'db' as never })).toThrow('a list of names');
+  });
+
   it.each([undefined, {}])(
     'is restored without an argument that it has got after a snapshot with %j',
     async (first) => {
