@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Cluster } from 'muster';
+import { Engine } from '@muster/engine';
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
@@ -98,4 +99,20 @@ it('A local cluster with dataDir keeps its actors for the next one, which needs 
   rmSync(join(dataDir, 'n2'), { recursive: true });
   expect(await addAll(2)).toEqual(new Set([2]));
   expect(readdirSync(dataDir)).toEqual(['n1', 'n2']);
+}, 120_000);
+
+it('A local cluster begins new runs after the logs of a node were moved to another', async () => {
+  const dataDir = join(lab.dir, 'local-runs');
+  const steps = new URL('../fixtures/jobs/engine.mjs', import.meta.url);
+  const file = join(lab.dir, 'announced');
+  const execute = async (nodes: number, runs: string): Promise<void> => {
+    await using cluster = await Cluster.local({ jobs: steps, dataDir, nodes, spares: 0 });
+    for (const run of runs)
+      await new Engine(cluster, { run }).register('announce', { args: { file, text: run } }).execute().done;
+  };
+  await execute(2, 'abcdef');
+  expect(await actors(['move', join(dataDir, 'n2/logs'), join(dataDir, 'n1/logs')])).toMatch(/^0 /);
+  rmSync(join(dataDir, 'n2'), { recursive: true });
+  await execute(1, 'abcdefg');
+  expect(readFileSync(file, 'utf8').replaceAll('\n', '')).toBe('abcdefg');
 }, 120_000);

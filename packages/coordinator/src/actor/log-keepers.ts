@@ -27,6 +27,11 @@ export class LogKeepers {
     this.#rosters.isFixed = false;
   }
 
+  /** From now on, runs begin although the roster names a node beside the array: no other exists. */
+  expectNoOthers(): void {
+    this.#rosters.isComplete = true;
+  }
+
   /** What the nodes that answer know. @throws ClusterError `unavailable` if none does */
   async list(): Promise<LogKeeper[]> {
     return this.#keepers(await this.#askAll());

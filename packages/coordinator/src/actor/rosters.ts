@@ -36,6 +36,8 @@ export class Rosters {
   #isUsed = false;
   /** Whether the nodes are an array that says by itself which nodes count. */
   isFixed: boolean;
+  /** Whether that array is known to have all nodes, as that of a local cluster is. */
+  isComplete = false;
   /** Whether this is the runner of a node, which knows all its peers. */
   beginsQueues = false;
 
@@ -62,7 +64,7 @@ export class Rosters {
    */
   isFixedFor(kind: string): boolean {
     const isRun = kind === 'runs' && this.#options.nodes().some(({ jobs }) => jobs.has('runs.runs'));
-    return this.isFixed && !isRun && !this.isQueue(kind);
+    return this.isFixed && (!isRun || this.isComplete) && !this.isQueue(kind);
   }
 
   /** A message to an actor is about to leave. A service without actors asks nothing. */

@@ -1,7 +1,7 @@
 /* oxlint-disable no-restricted-globals -- this shell prints what jobs print */
 import { ClusterError, isInteger, isObject, shown } from '@muster/base';
 import type { Cluster, Shard, ShardMap } from '@muster/coordinator';
-import { connectWhen } from '@muster/coordinator';
+import { connectWhen, LogKeepers } from '@muster/coordinator';
 import type { Constants } from '@muster/rexi';
 import { expectNode } from '@muster/rexi';
 import type { LaneOptions, NodeOptions } from '@muster/worker';
@@ -114,7 +114,10 @@ export async function localCluster<Jobs = Record<string, never>>(options: LocalO
       ...(constants && { constants }),
       seams: { closed: () => nodes.stop() },
     };
-    return await connectWhen<Jobs>(nodes.ready(output).then((addresses) => ({ ...others, nodes: addresses })));
+    const cluster = await connectWhen<Jobs>(nodes.ready(output).then((addresses) => ({ ...others, nodes: addresses })));
+    // A directory with the logs of further nodes was refused. The roster may still name one whose logs were moved.
+    new LogKeepers(cluster).expectNoOthers();
+    return cluster;
   } catch (error) {
     await nodes.stop();
     throw error;
