@@ -190,7 +190,7 @@ export function databaseOf(cluster) {
         const order = by.map(
           ({ field, direction, nulls }) => `${names.indexOf(field) + 1} ${direction} NULLS ${nulls}`,
         );
-        const sorted = `FROM ${asSubquery(sql)} ORDER BY ${order}, ${names.map((_, at) => at + 1)}`;
+        const sorted = `FROM ${asSubquery(sql)} ORDER BY ${[...order, ...names.map((_, at) => at + 1)].join()}`;
         return (await rows.merge({ sql: sorted, values, columns }, { by, ...options }).toArray()).map(withoutNumber);
       });
     },

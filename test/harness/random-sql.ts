@@ -189,7 +189,7 @@ function textOf(value: unknown): string | null {
   if (value instanceof Date) return value.toJSON()?.replace('T00:00:00.000Z', '') ?? 'invalid';
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
   if (Array.isArray(value)) return `[${value.map((item) => textOf(item) ?? 'NULL').join(', ')}]`;
-  return value === null ? null : String(value as string);
+  return value === null ? null : (value as { toString(): string }).toString();
 }
 
 async function answerOf(db: Database, { way, sql, options }: Request): Promise<Rows> {
