@@ -115,6 +115,8 @@ ${tableOf(further)}
 - **A ratio is not the quotient of the two medians beside it.** It is the median of the ratios of the single rounds, so that a slow moment of the machine
   hits both sides alike.
 - A job runs in a process of its own, so that it can be killed. Each call pays for that hop, and its cost depends on how fast the machine wakes a process.
+- That hop bounds a map of small items and a queue of default jobs: in the map, half of the node's time is writes to sockets. Shared jobs and
+  [batches](../guides/map.md#batches) share those writes.
 - Ending a process is mostly the kernel freeing its memory, as the bare processes show.
 - Jobs run at normal priority, as the rivals do; by default they have a lower one. Some benchmarks set how many jobs may run at a time.
 - Machines differ, so compare ratios, and measure on your own with \`npm run bench -- NAME\`.
