@@ -6,10 +6,11 @@ import { DuckDBInstance, DuckDBTimestampTZValue, DuckDBTypeId, timestampValue } 
 DuckDBTimestampTZValue.timezoneOffsetInMinutes = 0;
 
 /** A database in memory, to which files are attached. All extensions that we need are built in, so it fetches none. */
-export async function openDuckDb() {
+export async function openDuckDb(settings = {}) {
   const duckDb = await DuckDBInstance.create(':memory:', {
     autoinstall_known_extensions: 'false',
     autoload_known_extensions: 'false',
+    ...settings,
   });
   // All nodes must agree on when a day begins, and on what a `Date` in `values` means.
   await connected(duckDb, (connection) => connection.run(`SET GLOBAL TimeZone = 'UTC'`));

@@ -55,7 +55,8 @@ async function checkColumns(connection, { sql, values, columns }, result) {
 
 /** Runs SQL on the small tables, and on the job's shard if it has one. */
 async function select(query, ctx) {
-  const duckDb = await ctx.local('duckdb', openDuckDb);
+  // Shards run side by side, so further threads would compete. Allow more if a machine has more processors than shards.
+  const duckDb = await ctx.local('duckdb', () => openDuckDb({ threads: '1' }));
   const names = ctx.shard === undefined ? ['small'] : ['small', ctx.shard.id];
   const aliases = await Promise.all(names.map((name) => attached(ctx, duckDb, name)));
   return connected(duckDb, async (connection) => {
