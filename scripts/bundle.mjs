@@ -144,6 +144,8 @@ const bundle = await rolldown({
 await bundle.write({
   dir: 'dist',
   sourcemap: true,
+  // They are a fifth of what each process reads at its start, and editors take them from the types.
+  comments: { jsdoc: false },
   entryFileNames: '[name].js',
   chunkFileNames: ({ name }) => (isFlat && name === 'core' ? 'core.js' : 'shared/[name].js'),
   codeSplitting: { groups },
