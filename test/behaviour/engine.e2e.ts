@@ -5,13 +5,13 @@ import { fileURLToPath } from 'node:url';
 import type { Cluster } from '@muster/coordinator';
 import { Engine } from '@muster/engine';
 import { documentSuite } from '../../packages/engine/src/testing/document-suite.ts';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Child } from '../harness/child.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/engine.mjs', import.meta.url));
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let cluster: Cluster;
 beforeAll(async () => {
   const nodes = await lab.nodes(['a', 'b'], { jobs });
@@ -279,8 +279,13 @@ it('A run goes on elsewhere when the node of a checkpoint is lost', async () => 
 });
 
 it('A checkpoint that a drain has killed is undone before it runs on another node', async () => {
-  const nodes = await lab.nodes(['e', 'f'], { jobs, set: { drain: 300 } });
+  const start = (id: string) => lab.node(id, { jobs, set: { drain: 300 }, args: ['--label', `name=${id}`] });
+  const nodes = await Promise.all(['e', 'f'].map(start));
   const both = await lab.cluster(nodes.map(({ address }) => address));
+  // So short a drain would leave the log of the run on its node, and the run would wait for that.
+  const owner = await both.actor('runs', 'drained').call('where');
+  const [call, prefer] = [both.call.bind(both), [{ name: owner === 'e' ? 'f' : 'e' }]];
+  vi.spyOn(both, 'call').mockImplementation((job, args, options) => call(job, args, { ...options, prefer }));
   const [file, go] = [join(lab.dir, 'drained'), join(lab.dir, 'drained-go')];
   const engine = new Engine(both, { run: 'drained' });
   engine.register('lingers', { args: { file, text: 'sent', until: go }, compensate: 'takeBack' });
@@ -288,6 +293,7 @@ it('A checkpoint that a drain has killed is undone before it runs on another nod
   const where = (): string | undefined => handle.view.steps[0]?.node;
   await until('it runs', () => existsSync(file) && Boolean(where()), 30_000);
   const first = nodes.find(({ id }) => id === where());
+  expect(first?.id).not.toBe(owner);
   first?.signal('SIGTERM');
   await first?.ended;
   writeFileSync(go, '');
