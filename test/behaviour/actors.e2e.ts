@@ -10,7 +10,7 @@ import { Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const codec = new ValueCodec();
 const jobs = fileURLToPath(new URL('../fixtures/jobs/actors.mjs', import.meta.url));
 let cluster: Cluster;
@@ -231,14 +231,14 @@ describe('an actor', () => {
       unavailable('bang'),
       unavailable('it exited with code 4'),
     ]);
-    expect(await Promise.all([said('impatient', 'hangs'), said('impatient', 'spins')])).toEqual([
+    expect(await Promise.all([said('impatient', 'hangs'), said('impatient', 'blocks')])).toEqual([
       unavailable('start-timeout'),
       unavailable('start-timeout'),
     ]);
     expect(await cluster.call('plain')).toBe('a job beside actors');
   });
 
-  it.each(['hangs', 'spins'])('that %s in what it does by itself has crashed when its time is over', async (how) => {
+  it.each(['hangs', 'blocks'])('that %s in what it does by itself has crashed when its time is over', async (how) => {
     const actor = cluster.actor('busy', how);
     const pid = await actor.call('pid');
     const { down } = actor.monitor();
@@ -248,7 +248,7 @@ describe('an actor', () => {
     expect(await actor.call('pid')).not.toBe(pid);
   });
 
-  it.each(['throws', 'exits', 'hangs', 'spins'])('that %s when it ends is gone, and begins anew', async (how) => {
+  it.each(['throws', 'exits', 'hangs', 'blocks'])('that %s when it ends is gone, and begins anew', async (how) => {
     const actor = cluster.actor('misbehaving', `ends ${how}`);
     const pid = (await actor.call('pid')) as number;
     await until('its process has gone', () => !isAlive(pid));

@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { BatchClient, nodeUnits } from '@muster/batch';
 import { afterAll, expect, it } from 'vitest';
+import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
-import { root } from '../harness/root.ts';
 import { until } from '../harness/wait.ts';
 
 const jobs = fileURLToPath(new URL('../fixtures/jobs/batch.mjs', import.meta.url));
@@ -22,13 +21,7 @@ const open = (name: string) =>
     storage: { kind: 'file', directory: join(lab.dir, name) },
   });
 
-/** The exit code of `muster batches`, and what it has printed. */
-function command(...words: readonly string[]): Promise<string> {
-  const all = [join(root, 'packages/muster/dist/bin/muster.js'), 'batches', ...words];
-  return new Promise((resolve) => {
-    execFile(process.execPath, all, (error, out, err) => resolve(`${error?.code ?? 0} ${out}${err}`));
-  });
-}
+const command = (...words: readonly string[]): Promise<string> => codeAndText('batches', ...words);
 
 it('A job with a relative directory is refused, since its cells would be where nobody reads', async () => {
   await using _ = await open('relative');

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Cluster, NoticeSource } from '@muster/coordinator';
 import { Lab } from '../harness/lab.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let cluster: Cluster;
 beforeAll(async () => {
   const nodes = await lab.nodes(['a', 'b']);

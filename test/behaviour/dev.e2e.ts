@@ -11,7 +11,7 @@ import { processesWith } from '../harness/machine.ts';
 import { root } from '../harness/pages.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const started: Child[] = [];
 afterAll(async () => {
   // Those of failed tests.

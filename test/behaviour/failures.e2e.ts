@@ -1,11 +1,10 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { operate } from '@muster/coordinator';
 import { dashboard } from '@muster/dashboard';
 import { Engine } from '@muster/engine';
 import type { FailureFacts } from '@muster/rexi';
 import { afterAll, describe, expect, it } from 'vitest';
-import { main } from '../../packages/muster/dist/commands/main.js';
+import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
@@ -30,16 +29,7 @@ async function some(search: string, count: number): Promise<readonly FailureFact
 
 /** What `muster errors --search` prints. */
 async function printed(search: string): Promise<string> {
-  let output = '';
-  const terminal = {
-    out: (text: string) => void (output += text),
-    err: String,
-    isScreen: false,
-    pause,
-    end: new AbortController().signal,
-  };
-  await main(['errors', '--search', search, '--nodes', node.address, '--secret', lab.secretFile], terminal, String);
-  return output;
+  return (await muster('errors', '--search', search, '--nodes', node.address, '--secret', lab.secretFile)).output;
 }
 
 const done = async (): Promise<number> => (await observer.nodes()).answers[0]?.value.ended?.done ?? 0;

@@ -18,7 +18,7 @@ import type { Worker } from '../harness/worker.ts';
 const rowCount = 15_000;
 const size = 1_000;
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let node: Worker;
 let cluster: Cluster;
 let beat = '';

@@ -4,7 +4,7 @@ import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { failureOf, until } from '../harness/wait.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 afterAll(() => lab.close());
 
 it('Inline jobs run in the node itself where it allows that; what they do to it is named, and it lives on', async () => {

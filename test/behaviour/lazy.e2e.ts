@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Cluster } from '@muster/coordinator';
 import { Lab } from '../harness/lab.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const jobs = fileURLToPath(new URL('../fixtures/jobs/by-reference.mjs', import.meta.url));
 let cluster: Cluster;
 let rows: ObjectRef;

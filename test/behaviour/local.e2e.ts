@@ -52,6 +52,7 @@ describe('a cluster inside one command', () => {
         shards,
         lanes,
         executors: 4,
+        spares: 0,
         constants: { lease: 3_000 },
       });
       expect(cluster).toBeInstanceOf(Cluster);
@@ -132,7 +133,7 @@ describe('What jobs print', () => {
   const jobs = join(lab.dir, 'printing.mjs');
   const program = `
     import { Cluster } from 'muster';
-    const cluster = await Cluster.local({ jobs: ${JSON.stringify(jobs)}, nodes: 1, output: process.argv[1] !== 'quiet' });
+    const cluster = await Cluster.local({ jobs: ${JSON.stringify(jobs)}, nodes: 1, spares: 0, output: process.argv[1] !== 'quiet' });
     console.log(await cluster.call('work'));
     await cluster.close();`;
 

@@ -6,7 +6,7 @@ import { residentOf } from '../harness/machine.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 const mebi = 1 << 20;
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let addresses: string[];
 
 beforeAll(async () => {

@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nameServer } from '../../packages/coordinator/test/name-server.ts';
@@ -9,6 +8,8 @@ import type { Terminal } from '../../packages/muster/dist/commands/command.js';
 import { main } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { Child, now } from '../harness/child.ts';
+import type { Said } from '../harness/command.ts';
+import { muster } from '../harness/command.ts';
 import { beating, deathsAfter, lastBeat } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { root } from '../harness/pages.ts';
@@ -30,23 +31,6 @@ function start(args: readonly string[], input?: string): Child {
   const running = new Child(child);
   started.push(running);
   return running;
-}
-
-/** What a command has said, and how it has ended. */
-type Said = Pick<Child, 'output' | 'errors'> & { readonly ending?: { readonly code: number | null } | undefined };
-
-/** Runs the command to its end: all of it but the program around it, which `start` runs and which costs more than the rest. */
-async function muster(...args: string[]): Promise<Said> {
-  let [output, errors] = ['', ''];
-  const terminal: Terminal = {
-    out: (text) => void (output += text),
-    err: (text) => void (errors += text),
-    isScreen: false,
-    pause,
-    end: new AbortController().signal,
-  };
-  const code = await within(`muster ${args.join(' ')} has ended`, 60_000, main(args, terminal, String));
-  return { output, errors, ending: { code } };
 }
 
 const nodes = (): string => [a, b].map((node) => node?.address ?? '').join(',');

@@ -1,10 +1,9 @@
 import { fileURLToPath } from 'node:url';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { operate } from '@muster/coordinator';
 import { dashboard, type Role } from '@muster/dashboard';
 import { afterAll, describe, expect, it } from 'vitest';
-import { main } from '../../packages/muster/dist/commands/main.js';
 import { lacksBrowser, openPage, startBrowser } from '../harness/browser.ts';
+import { codeAndText } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { serviceWithPage } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
@@ -19,14 +18,8 @@ afterAll(async () => {
   await lab.close();
 });
 
-/** The exit code of `muster queue`, and what it has printed. */
-async function command(...words: readonly string[]): Promise<string> {
-  let said = '';
-  const print = (text: string): void => void (said += text);
-  const terminal = { out: print, err: print, isScreen: false, pause: sleep, end: new AbortController().signal };
-  const code = await main(['queue', '--nodes', node.address, '--secret', lab.secretFile, ...words], terminal, String);
-  return `${code} ${said}`;
-}
+const command = (...words: readonly string[]): Promise<string> =>
+  codeAndText('queue', '--nodes', node.address, '--secret', lab.secretFile, ...words);
 
 const json = async (...words: readonly string[]): Promise<unknown> =>
   JSON.parse((await command(...words, '--json')).replace(/^0 /, ''));

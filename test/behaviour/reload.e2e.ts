@@ -4,16 +4,15 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Child } from '../harness/child.ts';
+import { muster } from '../harness/command.ts';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive } from '../harness/machine.ts';
-import { root } from '../harness/pages.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import { command } from '../harness/worker.ts';
 
 const lab = new Lab();
 afterAll(() => lab.close());
 const jobs = join(lab.dir, 'reloaded.mjs');
-const muster = join(root, 'packages/muster/dist/bin/muster.js');
 
 /** The jobs module, as whoever deploys writes it. */
 function deploy(version: number, more = ''): void {
@@ -21,9 +20,9 @@ function deploy(version: number, more = ''): void {
   writeFileSync(jobs, `export const version = async () => ${version};\n${naps}\n${more}`);
 }
 
-async function run(program: string, ...args: string[]): Promise<Child> {
+async function run(...args: string[]): Promise<Child> {
   const child = new Child(
-    spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
+    spawn(process.execPath, [command, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env: lab.env }),
   );
   await within(`${args[0]} has ended`, 60_000, child.ended);
   return child;
@@ -38,7 +37,7 @@ describe('a node whose jobs module is loaded anew', () => {
     expect(await cluster.call('version')).toBe(1);
 
     deploy(2, 'export async function* added() { yield "new"; }');
-    const told = await run(command, 'reload', '--data-dir', node.dataDir);
+    const told = await run('reload', '--data-dir', node.dataDir);
     expect([told.output, told.ending?.code]).toEqual([expect.stringContaining(`process ${node.pid}`), 0]);
     await until('it has been reloaded', () => node.lines('jobs-reloaded').length > 0);
     await until('the coordinator knows', () => cluster.nodes()[0]?.jobs.includes('added') === true);
@@ -47,14 +46,14 @@ describe('a node whose jobs module is loaded anew', () => {
 
     writeFileSync(jobs, 'throw new Error("broken on purpose");');
     const there = ['--nodes', node.address, '--secret', lab.secretFile];
-    const refused = await run(muster, 'reload', 'r', ...there);
+    const refused = await muster('reload', 'r', ...there);
     expect([refused.errors, refused.ending?.code]).toEqual([expect.stringContaining('broken on purpose'), 1]);
     node.signal('SIGHUP');
     await until('it has said so, once for each', () => node.errors.split('the previous one stays in use').length === 3);
     expect(await cluster.call('version')).toBe(2);
 
     deploy(3);
-    const done = await run(muster, 'reload', '--all', ...there);
+    const done = await muster('reload', '--all', ...there);
     expect([done.output, done.ending?.code]).toEqual(['r now has 2 jobs: nap, version.\n', 0]);
     expect(await cluster.call('version')).toBe(3);
     expect((await failureOf(cluster.stream('added').toArray())).message).toMatch(/Unknown job "added"/);
@@ -88,19 +87,19 @@ describe('a node whose jobs module is loaded anew', () => {
     writeFileSync(jobs, 'throw new Error("broken on purpose");');
     rmSync(helper);
     const reload = ['reload', 's', '--nodes', node.address, '--secret', lab.secretFile];
-    const refused = await run(muster, ...reload);
+    const refused = await muster(...reload);
     expect([refused.errors, refused.ending?.code]).toEqual([expect.stringContaining('broken on purpose'), 1]);
     expect([await afterAllHaveDied(), await afterAllHaveDied()]).toEqual([1.5, 1.5]);
 
     writeFileSync(helper, 'export const more = 0.25;');
     deployed(3);
-    expect((await run(muster, ...reload)).ending?.code).toBe(0);
+    expect((await muster(...reload)).ending?.code).toBe(0);
     expect([await cluster.call('version'), await afterAllHaveDied()]).toEqual([3.25, 3.25]);
     await cluster.close();
   });
 
   it('is none where no node runs, which is said', async () => {
-    const refused = await run(command, 'reload', '--data-dir', lab.beats);
+    const refused = await run('reload', '--data-dir', lab.beats);
     expect([refused.errors, refused.ending?.code]).toEqual([expect.stringContaining('No node runs on'), 2]);
   });
 });

@@ -1,27 +1,17 @@
-import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
-import { fileURLToPath } from 'node:url';
 import type { TlsOptions } from '@muster/rexi';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Child } from '../harness/child.ts';
+import { muster } from '../harness/command.ts';
 import { beating, deathsAfter, quiet } from '../harness/evidence.ts';
 import { guardiansIn, Lab } from '../harness/lab.ts';
 import { failureOf, until, within } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const command = fileURLToPath(new URL('../../packages/muster/dist/bin/muster.js', import.meta.url));
 const lab = new Lab({ spares: 0 });
 const dir = join(lab.dir, 'certs');
 afterAll(() => lab.close());
-
-async function muster(...args: string[]): Promise<Child> {
-  const options = { stdio: ['ignore', 'pipe', 'pipe'] as ['ignore', 'pipe', 'pipe'], env: lab.env };
-  const child = new Child(spawn(process.execPath, [command, ...args], options));
-  await within(`muster ${args[0]} has ended`, 30_000, child.ended);
-  return child;
-}
 
 async function certs(...args: string[]): Promise<string> {
   const { ending, output, errors } = await muster('certs', ...args);
@@ -60,7 +50,7 @@ describe('A cluster over wss', () => {
   const addresses = (): string[] => nodes.map(({ address }) => address);
 
   it('is looked into by an observer with a certificate for that, who is nobody else', async () => {
-    const looking = (id: string, command: string): Promise<Child> =>
+    const looking = (id: string, command: string) =>
       muster(command, '--nodes', addresses().join(','), '--secret', lab.secretFile, ...options(id).args, '--json');
     const seen = await looking('o', 'nodes');
     expect([seen.ending?.code, seen.output.match(/"node": "[ab]"/g)?.length]).toEqual([0, 2]);

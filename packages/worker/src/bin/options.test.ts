@@ -42,3 +42,25 @@ describe('--describe', () => {
     expect(() => readOptions(['--describe'])).toThrow('--id is missing');
   });
 });
+
+describe('A wrong option', () => {
+  it.each([
+    ['a word that is no option', /'jobs\.mjs'.*see --help/, [...needed, 'jobs.mjs']],
+    ['nothing', /--id is missing/, []],
+    ['an option of nothing', /--data-dir "": it is empty/, [...needed, '--data-dir', '']],
+    ['a lane that is none', /--lane x=y: it must be NAME=N/, [...needed, '--lane', 'x=y']],
+    ['a lane without room', /--lane x=0: it must be NAME=N.*at least 1/, [...needed, '--lane', 'x=0']],
+    ['a label that is none', /--label zone: it must be NAME=VALUE/, [...needed, '--label', 'zone']],
+    ['a port that is none', /--health-port x: it must be a port/, [...needed, '--health-port', 'x']],
+    ['executors that are no number', /--executors many: .*whole number/, [...needed, '--executors', 'many']],
+    ['a size of an unknown unit', /--objects 1XB: .*KiB, MiB, GiB, kB, MB, GB/, [...needed, '--objects', '1XB']],
+    ['a constant that there is not', /--set lesae=5: .*constant "lesae"/, [...needed, '--set', 'lesae=5']],
+    ['a constant of no use', /--set lease=soon: .*whole number/, [...needed, '--set', 'lease=soon']],
+    ['a constant out of bounds', /--set frame=3: .*from 64 to 65536/, [...needed, '--set', 'frame=3']],
+    ['a part of the certificates', /--tls-key is missing/, [...needed, '--tls-ca', 'x', '--tls-cert', 'y']],
+  ])('is refused in one line: %s', (_what, says, words) => {
+    expect(() => readOptions(words)).toThrow(says);
+    const message: unknown = expect.not.stringContaining('\n');
+    expect(() => readOptions(words)).toThrow(expect.objectContaining({ code: 'bad_options', message }));
+  });
+});

@@ -1,0 +1,31 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Terminal } from '../../packages/muster/dist/commands/command.js';
+import { main } from '../../packages/muster/dist/commands/main.js';
+import { within } from './wait.ts';
+
+/** What a command has printed, and how it has ended. */
+export interface Said {
+  readonly output: string;
+  readonly errors: string;
+  readonly ending?: { readonly code: number | null } | undefined;
+}
+
+/** Runs `muster` to its end in this process. A process of its own costs more than most commands do. */
+export async function muster(...words: readonly string[]): Promise<Said> {
+  let [output, errors] = ['', ''];
+  const terminal: Terminal = {
+    out: (text) => void (output += text),
+    err: (text) => void (errors += text),
+    isScreen: false,
+    pause,
+    end: new AbortController().signal,
+  };
+  const code = await within(`muster ${words.join(' ')} has ended`, 60_000, main([...words], terminal, String));
+  return { output, errors, ending: { code } };
+}
+
+/** The exit code of a command, and all that it has printed. */
+export async function codeAndText(...words: readonly string[]): Promise<string> {
+  const { ending, output, errors } = await muster(...words);
+  return `${ending?.code} ${output}${errors}`;
+}
