@@ -21,7 +21,7 @@ import type { Order, RunView, StepView, Taken } from './live-run.ts';
 import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
 import { RunLog } from './run-log.ts';
-import type { ResourceOptions } from './records.ts';
+import type { ListedRun, ResourceOptions } from './records.ts';
 import { WayBack } from './way-back.ts';
 
 export interface ConductorOptions {
@@ -44,6 +44,12 @@ export interface ConductorOptions {
   readonly concurrency: number;
   readonly onStep: (step: StepView, percent: number) => void;
   readonly onLine: (line: LogLine) => void;
+}
+
+/** The run's entry in the list of runs, which the run records with each status. */
+export interface Listing {
+  entry(status: RunStatus): ListedRun;
+  send(entry: ListedRun): Promise<void>;
 }
 
 export interface RunResult {
@@ -112,24 +118,24 @@ export class Conductor {
   }
 
   /** Records that the execution has begun. */
-  async begin(): Promise<void> {
+  async begin(listed: ListedRun): Promise<void> {
     const { owner, isDryRun, plan, renewed, resources, onStep } = this.#options;
     for (const step of this.#steps.values()) this.#tell(step.name, () => onStep(step, this.#progress.percent));
-    if (!isDryRun) await owner.note([{ is: 'status', status: 'running', renewed, resources: [...resources] }]);
+    if (!isDryRun) await owner.note([{ is: 'status', status: 'running', renewed, resources: [...resources], listed }]);
     else if (this.#hasCopy) await owner.rehearse(plan.kept);
   }
 
   /**
-   * Cleans up what earlier executions have left, goes back as far as the plan says, and runs the rest. `ended` hears the status that
-   * was recorded. @throws EngineError `failed` if it cannot go back; `taken_over`
+   * Cleans up what earlier executions have left, goes back as far as the plan says, and runs the rest.
+   * @throws EngineError `failed` if it cannot go back; `taken_over`
    */
-  async run(ended: (status: RunStatus) => Promise<void>): Promise<RunResult> {
+  async run(listing: Listing): Promise<RunResult> {
     const { isDryRun, taken, plan } = this.#options;
     try {
       if (!isDryRun) await this.#wayBack.goBack(taken, plan.kept);
     } catch (error) {
       if (!(error instanceof EngineError && ['failed', 'cancelled'].includes(error.code))) throw error;
-      await this.#close(error.code === 'failed' ? 'failed' : 'cancelled', ended);
+      await this.#close(error.code === 'failed' ? 'failed' : 'cancelled', listing);
       if (error.code === 'failed') throw error;
       return { status: 'cancelled', failed: [] };
     }
@@ -138,18 +144,19 @@ export class Conductor {
     // A cancel counts more than a pause, and the first event may end the execution.
     this.#take(early.find(({ is }) => is === 'cancel') ?? early[0] ?? { is: 'begin' });
     const result = await this.#end;
-    await this.#close(result.status, ended);
+    await this.#close(result.status, listing);
     return result;
   }
 
-  async #close(status: RunStatus, ended: (status: RunStatus) => Promise<void>): Promise<void> {
+  async #close(status: RunStatus, listing: Listing): Promise<void> {
     const { owner, isDryRun, clock } = this.#options;
     shared.counter('muster_runs_ended_total').of(status).add();
     await this.#log.flush();
     await this.#report();
     if (isDryRun) return;
-    await owner.note([{ is: 'status', status, mayRun: this.#mayRunUntil > clock.now() }]);
-    await ended(status);
+    const listed = listing.entry(status);
+    await owner.note([{ is: 'status', status, mayRun: this.#mayRunUntil > clock.now(), listed }]);
+    await listing.send(listed);
   }
 
   /** Somebody asks for something: the user of the engine, or another process. */

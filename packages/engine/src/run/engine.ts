@@ -198,10 +198,11 @@ export class Engine extends Run {
         // The report of the last execution shows it as failed or waiting.
         await owner.report(undefined);
       }
-      await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed }]);
       // A resume with the earlier command would undo what was accepted with this one.
-      if (status !== taken.status || this.#command !== undefined)
-        await this.#list(status, this.#pauseAhead(step?.name));
+      const isNew = status !== taken.status || this.#command !== undefined;
+      const listed = isNew ? this.#entry(status, await this.#pauseAhead(taken, step?.name)) : taken.listed;
+      await owner.note([{ is: 'status', status, mayRun: taken.mayRun === true, renewed, listed }]);
+      if (listed !== undefined) await this.#list(listed);
     } finally {
       await owner.close();
     }
@@ -221,8 +222,9 @@ export class Engine extends Run {
   }
 
   /** The pause that the last execution has not reached, unless it is before the checkpoint that is `done` now. */
-  async #pauseAhead(done?: string): Promise<string | undefined> {
-    const { pauseBefore } = (await listRuns(this.#cluster)).find(({ name }) => name === this.run) ?? {};
+  async #pauseAhead({ listed }: Taken, done?: string): Promise<string | undefined> {
+    const { pauseBefore } =
+      listed ?? (await this.#soon(listRuns(this.#cluster)))?.find(({ name }) => name === this.run) ?? {};
     return pauseBefore === done ? undefined : pauseBefore;
   }
 
@@ -287,20 +289,22 @@ export class Engine extends Run {
         const answer: unknown = await Promise.race([confirm(plan), cancelled]);
         if (answer !== true) orders.cancel.abort();
       }
+      // Going back comes no nearer to an earlier pause.
+      const isBack = options.backTo !== undefined && !isDryRun;
+      const ahead = isBack ? await this.#pauseAhead(taken) : options.pauseBefore;
       signal.throwIfAborted();
       orders.conductor = conductor;
       for (const order of orders.early) conductor.order(order);
-      await conductor.begin();
-      // Going back comes no nearer to an earlier pause.
-      const isBack = options.backTo !== undefined && !isDryRun;
-      const ahead = isBack ? this.#pauseAhead() : options.pauseBefore;
-      const listed = (isDryRun ? Promise.resolve() : this.#list('running', ahead)).then(accept);
-      const ended = async (status: RunStatus): Promise<void> => {
-        await listed;
-        const isThere = status === 'paused' && handle.view.steps.every(({ state }) => state !== 'waiting');
-        await this.#list(status, isThere && !isBack ? undefined : ahead);
-      };
-      const result = await conductor.run(ended);
+      const running = this.#entry('running', ahead);
+      await conductor.begin(running);
+      const listed = (isDryRun ? Promise.resolve() : this.#list(running)).then(accept);
+      const result = await conductor.run({
+        entry: (status) => {
+          const isThere = status === 'paused' && handle.view.steps.every(({ state }) => state !== 'waiting');
+          return this.#entry(status, isThere && !isBack ? undefined : ahead);
+        },
+        send: (entry) => listed.then(() => this.#list(entry)),
+      });
       await listed;
       return result;
     } finally {
@@ -308,16 +312,20 @@ export class Engine extends Run {
     }
   }
 
-  /** The list of runs may be on a node that is away, and no run waits long for that. */
-  async #list(status: RunStatus, ahead: string | undefined | Promise<string | undefined>): Promise<void> {
+  #entry(status: RunStatus, pauseBefore: string | undefined): ListedRun {
     const command = this.#command && { command: this.#command };
     const run: ListedRun = { name: this.run, status, by: thisProcess(), time: wallClock(), ...command };
-    const list = this.#cluster.actor(runsKind, listKey);
-    const patience = pause(listMs, { clock: this.clock });
-    const listed = Promise.resolve(ahead).then((pauseBefore) =>
-      list.call('list', pauseBefore === undefined ? run : { ...run, pauseBefore }, { timeout: Infinity }),
-    );
-    await Promise.race([listed.catch(() => undefined), patience]);
+    return pauseBefore === undefined ? run : { ...run, pauseBefore };
+  }
+
+  async #list(entry: ListedRun): Promise<void> {
+    await this.#soon(this.#cluster.actor(runsKind, listKey).call('list', entry, { timeout: Infinity }));
+  }
+
+  /** The list of runs may be on a node that is away, and no run waits long for that. */
+  async #soon<T>(answer: Promise<T>): Promise<T | undefined> {
+    const patience = pause(listMs, { clock: this.clock }).then(() => undefined);
+    return Promise.race([answer.catch(() => undefined), patience]);
   }
 
   /** @throws EngineError `bad_options` with what is wrong with a checkpoint; then nothing runs */

@@ -21,6 +21,7 @@ export interface KeptRun {
   readonly status: RunStatus;
   readonly hasStatus?: boolean;
   readonly mayRun?: boolean;
+  readonly listed?: ListedRun | undefined;
   readonly isRemoved?: boolean;
   /** The document after each completed checkpoint, and as it is. Each tree differs from the one before. */
   readonly trees: readonly KeptTree[];

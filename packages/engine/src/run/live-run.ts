@@ -6,7 +6,7 @@ import type { RunStatus, StepState } from '../plan/execution.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { Level } from './lines.ts';
 import type { KeptRun } from './kept-run.ts';
-import type { CompletedStep, Leftovers, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
+import type { CompletedStep, Leftovers, ListedRun, Resources, RunEvent, Snapshot, Tokens } from './records.ts';
 import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { RunState } from './run-state.ts';
@@ -42,6 +42,8 @@ export interface Overview {
   readonly by: string;
   readonly completed: readonly CompletedStep[];
   readonly view: RunView | undefined;
+  /** Its entry for `listRuns`, which may have missed it. Earlier releases do not record that. */
+  readonly listed?: ListedRun | undefined;
 }
 
 /** What a plan is made from. Owners of earlier releases tell none of the optional properties. */
@@ -55,6 +57,7 @@ export interface Facts {
   readonly mayRun?: boolean;
   /** Somebody has begun to remove the run. */
   readonly isRemoved?: boolean;
+  readonly listed?: ListedRun | undefined;
 }
 
 /** The first message to the process that has taken a run. */
@@ -109,10 +112,10 @@ export class LiveRun {
   }
 
   overview(): Overview {
-    const { by, completed } = this.state;
+    const { by, completed, listed } = this.state;
     const isHeld = this.#holder !== undefined;
     const status = this.state.status ?? (isHeld && this.#holder?.isDryRun !== true ? 'running' : 'unknown');
-    return { name: this.name, status, isHeld, by, completed, view: this.#view };
+    return { name: this.name, status, isHeld, by, completed, view: this.#view, ...(listed && { listed }) };
   }
 
   facts(node: string): Taken {
@@ -125,8 +128,9 @@ export class LiveRun {
       status = 'unknown',
       mayRun,
       isRemoved,
+      listed,
     } = this.state;
-    return { fence, completed, leftovers, tokens, first, node, status, mayRun, isRemoved };
+    return { fence, completed, leftovers, tokens, first, node, status, mayRun, isRemoved, listed };
   }
 
   snapshots(): { readonly snapshots: readonly Snapshot[]; readonly resources: Resources } {

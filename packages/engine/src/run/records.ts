@@ -90,6 +90,7 @@ export type RunEvent =
       /** New fingerprints of completed checkpoints. */
       readonly renewed?: readonly Completed[];
       readonly resources?: Resources;
+      readonly listed?: ListedRun | undefined;
     }
   /** Its snapshots are being deleted, so it can never go back again. */
   | { readonly is: 'removing' }

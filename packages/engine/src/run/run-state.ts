@@ -31,6 +31,7 @@ export class RunState {
   /** `undefined`: no execution has begun. */
   #status: RunStatus | undefined;
   #mayRun: boolean;
+  #listed: ListedRun | undefined;
   #isRemoved: boolean;
   /** The document before the last event, if that has changed it. */
   #previous: Tree | undefined;
@@ -57,6 +58,7 @@ export class RunState {
     this.#by = kept?.by ?? '';
     this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
     this.#mayRun = kept?.mayRun ?? false;
+    this.#listed = kept?.listed;
     this.#isRemoved = kept?.isRemoved ?? false;
     this.#tokens = kept?.tokens ?? {};
     for (const snapshot of kept?.snapshots ?? []) this.#snapshots.set(hashOf(snapshot), snapshot);
@@ -85,6 +87,10 @@ export class RunState {
   /** Whether an attempt may have outlived its execution. */
   get mayRun(): boolean {
     return this.#status === 'running' || this.#mayRun;
+  }
+
+  get listed(): ListedRun | undefined {
+    return this.#listed;
   }
 
   get isRemoved(): boolean {
@@ -206,6 +212,7 @@ export class RunState {
       case 'status':
         this.#status = event.status;
         this.#mayRun = event.mayRun === true;
+        this.#listed = event.listed;
         for (const [name, resource] of event.resources ?? []) this.#resources.set(name, resource);
         return this.#history.renew(event.renewed ?? []);
       case 'removing':
@@ -264,6 +271,7 @@ export class RunState {
       status: this.#status ?? 'paused',
       hasStatus: this.#status !== undefined,
       mayRun: this.#mayRun,
+      listed: this.#listed,
       isRemoved: this.#isRemoved,
       ...this.#history.keep(this.document.tree),
       tokens: this.#tokens,

@@ -27,7 +27,7 @@ export const listKey = '*';
 const lookMs = 100;
 const looks = 50;
 
-/** All runs of a cluster, the latest last. @throws EngineError, ClusterError */
+/** All runs of a cluster, the latest last. It misses executions while its node is away. @throws EngineError, ClusterError */
 export async function listRuns(cluster: WithActors): Promise<ListedRun[]> {
   return (await new OwnerClient(cluster, listKey).value('runs')) as ListedRun[];
 }
@@ -47,9 +47,11 @@ export async function removeRuns(
   const errors: unknown[] = [];
   for (const { name } of old) {
     try {
-      // It may have been executed while others were removed.
-      if ((await listRuns(cluster)).some((run) => run.name === name && run.time > wallClock() - olderThan)) continue;
-      await new Run(cluster, { run: name, secrets }).remove();
+      const run = new Run(cluster, { run: name, secrets });
+      // It may have been executed while others were removed, or while the list was away.
+      const last = (await run.overview()).listed ?? (await listRuns(cluster)).find((each) => each.name === name);
+      if (last !== undefined && last.time > wallClock() - olderThan) continue;
+      await run.remove();
       removed.push(name);
     } catch (error) {
       if (!(error instanceof EngineError && ['busy', 'unknown_run'].includes(error.code))) errors.push(error);

@@ -7,7 +7,7 @@ import { afterAll, describe, expect, it, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
-import { listRuns, Run } from './run.ts';
+import { listRuns, removeRuns, Run } from './run.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'muster-way-back-'));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -217,5 +217,30 @@ describe('A compensation', () => {
       ['b', 'b', 'mended'],
       ['a', 'a', 'mended'],
     ]);
+  });
+});
+
+describe('A run that was executed while the list of runs was away', () => {
+  async function missed() {
+    const { cluster } = world();
+    const refusing = { ...cluster.actor('runs', '*'), call: () => Promise.reject(new ClusterError('down', 'Away.')) };
+    const actor = (kind: string, key: string) => (key === '*' ? refusing : cluster.actor(kind, key));
+    await cluster
+      .actor('runs', '*')
+      .call('list', { name: 'test', status: 'paused', by: '', time: 0, command: ['old'] });
+    const engine = new Engine({ ...cluster, actor }, { run: 'test', command: ['new'] });
+    await engine.register('fail').register('say').execute({ pauseBefore: 'say' }).done;
+    return { cluster, engine };
+  }
+
+  it('is not removed for its earlier age', async () => {
+    expect(await removeRuns((await missed()).cluster, { olderThan: 3_600_000 })).toEqual([]);
+  });
+
+  it.each([false, true])('knows how it is resumed (from a snapshot: %s)', async (takesSnapshot) => {
+    const { cluster, engine } = await missed();
+    await engine.markDone('fail');
+    cluster.restart(takesSnapshot);
+    expect((await engine.overview()).listed).toMatchObject({ command: ['new'], pauseBefore: 'say' });
   });
 });

@@ -9,7 +9,7 @@ import type { Arguments } from '../commands/arguments.ts';
 import type { Terminal } from '../commands/command.ts';
 import type { Checkpoints } from './nodes.ts';
 import { withNodes } from './nodes.ts';
-import { commandOf, secretsOf, waitingOn } from './run.ts';
+import { commandOf, entryOf, secretsOf, waitingOn } from './run.ts';
 
 type Entry = Pick<ListedRun, 'name' | 'command'>;
 
@@ -40,10 +40,11 @@ export async function remove(args: Arguments, terminal: Terminal): Promise<numbe
     await withNodes(args, jobs, terminal, async (cluster) => {
       for (const entry of entries) {
         if (terminal.end.aborted) return void (code = 1);
-        // It may have been executed while others were removed.
-        if ((await listRuns(cluster)).some((run) => run.name === entry.name && run.time > before)) continue;
         try {
-          const run = new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(entry), false) });
+          // It may have been executed while others were removed, or while the list was away.
+          const last = await entryOf(cluster, entry.name);
+          if (last !== undefined && last.time > before) continue;
+          const run = new Run(cluster, { run: entry.name, secrets: secretsOf(commandOf(last), false) });
           await run.remove(waitingOn(terminal, entry.name));
           terminal.out(`${entry.name}: removed\n`);
         } catch (error) {

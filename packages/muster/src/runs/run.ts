@@ -1,6 +1,7 @@
 import { MusterError } from '@muster/base';
 import { badUsage, badValue } from '@muster/base/cli';
 import { printable } from '@muster/base/text';
+import type { Cluster } from '@muster/coordinator';
 import type {
   Engine,
   ExecuteOptions,
@@ -71,8 +72,7 @@ ${nodesUsage}`,
     const engines = await import('@muster/engine');
     return withNodes(args, { module: path, directory }, terminal, async (cluster) => {
       const run = args.text('run') ?? name;
-      const before = async (): Promise<Arguments> =>
-        commandOf((await engines.listRuns(cluster)).find((entry) => entry.name === run));
+      const before = async (): Promise<Arguments> => commandOf(await entryOf(cluster, run));
       const earlier = (amendment ?? backTo) === undefined ? undefined : await before();
       if (!args.is('plan') && !args.is('dry-run')) checkDirectory(args, earlier ?? (await before()), directory);
       const all = earlier === undefined ? args : withEarlier(args, earlier);
@@ -118,6 +118,13 @@ function checkRepeats(argv: readonly string[]): void {
 /** Tells of a wait for the run, which Ctrl-C ends. */
 export function waitingOn(terminal: Terminal, run: string): WaitOptions {
   return { signal: terminal.end, onWait: (message) => terminal.err(`muster: ${run}: ${message}\n`) };
+}
+
+/** What a run has recorded counts more than the list, which may have been away. */
+export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun | undefined> {
+  const { listRuns, Run } = await import('@muster/engine');
+  const { listed } = await new Run(cluster, { run }).overview();
+  return listed ?? (await listRuns(cluster)).find(({ name }) => name === run);
 }
 
 /** A program may have given its run any words. */

@@ -11,7 +11,7 @@ import { printJson } from '../commands/looking.ts';
 import { located } from '../commands/whereabouts.ts';
 import { nodesOptions, nodesUsage, placeOptions, withNodes, withPlaces, wordsOf } from './nodes.ts';
 import { remove } from './remove.ts';
-import { run as runCommand } from './run.ts';
+import { entryOf, run as runCommand } from './run.ts';
 import { Drawing, lineOf, statusOf, timeText, treeLines } from './tree.ts';
 
 /** What a verb gets beside its run. */
@@ -127,10 +127,12 @@ ${nodesUsage}`,
         if (args.text('nodes') !== undefined) tellOfOutages(cluster, terminal);
         return known(new Run(cluster, { run: name }), asked);
       });
-    const found = await withNodes(args, undefined, terminal, listRuns);
-    const entry = found.find((run) => run.name === name);
-    if (entry === undefined)
-      throw badUsage(`There is no run "${name}"; there are ${found.map((run) => run.name).join(', ') || 'none'}.`);
+    const entry = await withNodes(args, undefined, terminal, async (cluster) => {
+      const found = await entryOf(cluster, name);
+      if (found !== undefined) return found;
+      const names = (await listRuns(cluster)).map((run) => run.name);
+      throw badUsage(`There is no run "${name}"; there are ${names.join(', ') || 'none'}.`);
+    });
     if (entry.command === undefined)
       throw badUsage(`"${name}" was not started by muster run; execute it where it is defined.`);
     // Of two equal options the last one counts, and the run is where it was found now.
