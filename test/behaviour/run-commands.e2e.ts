@@ -112,14 +112,16 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.log({ level: 'warn' })).toMatchObject([{ fields: { left: 'a use of the document' } }]);
   });
 
-  it('has a warning in the log while it waits for an answer that nobody can give', async () => {
-    const engine = new Engine(cluster, { run: 'asks' }).register('asks');
-    const handle = engine.execute();
-    const lines: string[] = [];
-    handle.on('line', ({ message }) => lines.push(message));
-    await until('it is told', () => lines.some((line) => line.includes('standard input')), 20_000).finally(() =>
-      handle.cancel(),
-    );
+  it('fails if it asks a question that nobody can answer', async () => {
+    const engine = new Engine(cluster, { run: 'asks' }).register('asks', { timeout: 20_000 });
+    await engine.execute().done;
+    expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('has no terminal') }]);
+  });
+
+  it('reads the empty input to its end, also after another has done so', async () => {
+    const engine = new Engine(cluster, { run: 'reads' });
+    for (const name of ['a', 'b']) engine.register(name, { job: 'asksUntilEnd', timeout: 20_000 });
+    expect((await engine.execute().done).status).toBe('completed');
   });
 
   it('fails if work that it has not awaited fails at once', async () => {

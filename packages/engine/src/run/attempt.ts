@@ -102,8 +102,11 @@ export async function linesOf(order: LinesOrder, ctx: JobContext): Promise<reado
   return await readSpool(ctx.dataDir, order.attempt, order, order.isLast);
 }
 
+/** The context of a job whose process can be kept from further jobs. */
+export type Spoiling = JobContext & { spoilProcess?(why: string): void };
+
 /** The context of a job that can ask what it still has open. */
-type Asking = JobContext & Reporting & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
+type Asking = Spoiling & Reporting & { watchWork?(allowsPools: boolean): (() => Promise<string>) | undefined };
 
 /** Runs the function of a checkpoint once. `runsScripts`: its process ends with it, so an open connection is no pool for later jobs. */
 export async function perform(
@@ -185,6 +188,7 @@ export async function perform(
     await new Promise<never>(() => undefined);
   }
   await output?.end();
+  if (output?.hasRead === true) ctx.spoilProcess?.('a checkpoint has read standard input, which ends only once');
   notices.end();
   // Short work ends during this wait, but too late for the result.
   const left =

@@ -4,7 +4,7 @@ import { job } from '@muster/worker/jobs';
 import type { Code, LoadedFiles } from '../code/code-hash.ts';
 import { callerFile, rememberSource, textHash } from '../code/text-hash.ts';
 import type { CodePrint } from '../plan/changes.ts';
-import type { CheckpointContext, LinesOrder, RunOrder } from './attempt.ts';
+import type { CheckpointContext, LinesOrder, RunOrder, Spoiling } from './attempt.ts';
 import { linesOf, perform, textOf } from './attempt.ts';
 import type { Reporting } from './reports.ts';
 
@@ -42,9 +42,6 @@ interface Place {
   readonly name: string;
   readonly files: (() => Promise<LoadedFiles>) | undefined;
 }
-
-/** The context of a job whose process can be kept from further jobs. */
-type Spoiling = JobContext & { spoilProcess?(why: string): void };
 
 /** The hidden job that describes a checkpoint. Other jobs have none, so asking cannot run one by mistake. */
 export function describerOf(name: string): string {

@@ -5,6 +5,7 @@ import type * as net from 'node:net';
 import { Worker, type MessagePort } from 'node:worker_threads';
 import { systemEntropy } from '@muster/base';
 import { os } from '@muster/base/os';
+import { EngineError } from '../errors.ts';
 import { causesOf, shown } from './failure.ts';
 import { masked } from './mask.ts';
 import type { Spool } from './spool.ts';
@@ -287,15 +288,19 @@ export class Output {
     return this.#pipe?.empty() === true ? this.#pipe.input : undefined;
   }
 
+  /** Whether the input was read. Its end comes only once in a process, so the next reader would wait for ever. */
+  get hasRead(): boolean {
+    return process.stdin.readableFlowing !== null || process.stdin.readableEnded;
+  }
+
   /** The input is empty, and a question of `readline` does not end with it. */
   #watchInput(): void {
     const warn = (event: unknown): void => {
       if (event !== 'data') return;
       process.stdin.off('newListener', warn);
-      this.#spool.write(
-        'warn',
-        'The checkpoint reads standard input, which is empty, so a question waits for ever. Give the answer in `args` or as a secret, or pause the run before this checkpoint.',
-      );
+      this.#spool.write('warn', `The checkpoint reads standard input, which is empty. ${noAnswer}`);
+      const { Interface, promises } = process.getBuiltinModule('node:readline');
+      for (const { prototype } of [Interface, promises.Interface]) this.#restores.push(refuseQuestions(prototype));
     };
     process.stdin.on('newListener', warn);
     this.#restores.push(() => process.stdin.off('newListener', warn));
@@ -326,6 +331,24 @@ export class Output {
     this.#restores.push(() => (stream.write = write));
     return lines;
   }
+}
+
+const noAnswer = 'Give the answer in `args` or as a secret, or pause the run before this checkpoint.';
+
+/** Makes a question that would wait for ever an uncaught error, which ends the process. Returns what takes that back. */
+function refuseQuestions(prototype: object): () => void {
+  const question = Reflect.get(prototype, 'question') as (...said: unknown[]) => unknown;
+  const apply = (_: unknown, asker: NodeJS.EventEmitter, said: [unknown, { signal?: unknown }?]): unknown => {
+    const error = new EngineError('failed', { detail: 'it has asked a question, and has no terminal', todo: noAnswer });
+    if (Reflect.get(asker, 'input') === process.stdin && said[1]?.signal === undefined)
+      process.nextTick(() => {
+        // One listener is Node's own. A program with another knows that the input may end.
+        if (asker.listenerCount('close') === 1) throw error;
+      });
+    return question.apply(asker, said);
+  };
+  Reflect.set(prototype, 'question', new Proxy(question, { apply }));
+  return () => Reflect.set(prototype, 'question', question);
 }
 
 /** An error stays the same object. */
