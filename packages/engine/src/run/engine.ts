@@ -13,7 +13,7 @@ import {
 } from '@muster/base';
 import { EngineError } from '../errors.ts';
 import type { Changes } from '../plan/changes.ts';
-import { changesOf } from '../plan/changes.ts';
+import { changesOf, hashOf } from '../plan/changes.ts';
 import type { RunStatus } from '../plan/execution.ts';
 import type { Plan, Planning, PlanOptions, StartingPoint } from '../plan/plan.ts';
 import { planOf, startingPoints } from '../plan/plan.ts';
@@ -133,7 +133,10 @@ export class Engine extends Run {
     checkOptions(options, resourceRules, { of: `the resource "${name}"` });
     for (const job of ['snapshot', 'restore'] as const)
       if (!aText.holds(options[job])) throw bad(`the resource "${name}" needs \`${job}\`, the name of a checkpoint`);
-    this.#resources.set(name, copyOf({ ...options }));
+    const resource = copyOf({ ...options });
+    if (hashOf(this.#resources.get(name) ?? resource) !== hashOf(resource))
+      throw bad(`there is a resource "${name}" already, with other options; give each resource a name of its own`);
+    this.#resources.set(name, resource);
     return this;
   }
 

@@ -16,6 +16,7 @@ function world() {
   const said: unknown[] = [];
   const jobs = {
     keep: checkpoint(() => 'dev'),
+    large: checkpoint(() => 'x'.repeat(9_000_000)),
     say: checkpoint((args) => void said.push(args)),
     fail: checkpoint(() => Promise.reject(new Error('no'))),
     hang: checkpoint((_, ctx) => (said.push('hang'), once(ctx.signal, 'abort'))),
@@ -28,6 +29,21 @@ describe('A resource', () => {
   it('that is named without a list is refused for that', () => {
     const engine = world().open().resource('db', { snapshot: 'keep', restore: 'say' });
     expect(() => engine.register('keep', { resources: 'db' as never })).toThrow('a list of names');
+  });
+
+  it('may be added twice, but not with other options', () => {
+    const engine = world().open();
+    const add = (folder: string) => engine.resource('site', { snapshot: 'keep', restore: 'say', args: { folder } });
+    add('a');
+    add('a');
+    expect(() => add('b')).toThrow('a resource "site" already');
+  });
+
+  it('whose token is too large fails its checkpoint before that runs', async () => {
+    const { said, open } = world();
+    const engine = open().resource('db', { snapshot: 'large', restore: 'say' });
+    await engine.register('say', { resources: ['db'] }).execute().done;
+    expect([said, await engine.errors()]).toMatchObject([[], [{ message: expect.stringContaining('"db"') }]]);
   });
 
   it.each([undefined, {}])(

@@ -2,6 +2,8 @@
  * Undoes what checkpoints have done outside of the document, and takes the snapshots for that. The owner of the run hears of each thing
  * before it begins, so a process that dies here leaves work that the next one finishes.
  */
+import { valueLimits } from '@muster/rexi';
+import { storedFields } from '../document/values.ts';
 import { EngineError } from '../errors.ts';
 import { hashOf } from '../plan/changes.ts';
 import type { Checkpoint } from '../plan/registration.ts';
@@ -18,6 +20,21 @@ export interface WayBackOptions {
   readonly missing: ReadonlySet<string>;
   /** Runs a job, and resolves with its value if that is needed. @throws EngineError `failed`, `cancelled` */
   readonly call: (job: string, checkpoint: string, args: unknown, needsValue?: boolean) => Promise<unknown>;
+}
+
+/** Levels of a token: the event around it needs the others. */
+const tokenLevels = valueLimits.depth - 5;
+
+/** The message that completes a checkpoint has its tokens twice, and then it is too late. @throws EngineError `bad_options` */
+function checkTokens({ before }: { readonly before: Tokens }, resource: string): void {
+  const size = { bytes: 0, items: 0, levels: 0 };
+  storedFields(before, size, (other) => other);
+  const [bytes, items] = [valueLimits.bytes / 2, valueLimits.items / 2];
+  if (size.levels <= tokenLevels && size.bytes <= bytes && size.items <= items) return;
+  throw new EngineError('bad_options', {
+    detail: `the tokens of a checkpoint may have ${bytes} bytes, ${items} items and ${tokenLevels} levels, and with that of "${resource}" they have ${size.bytes}, ${size.items} and ${size.levels}`,
+    todo: 'Keep the snapshot elsewhere, and return its name.',
+  });
 }
 
 export class WayBack {
@@ -90,6 +107,7 @@ export class WayBack {
       const resource = this.#resource(each);
       const token = await call(resource.snapshot, `${each}:snapshot`, resource.args, true);
       step = { ...step, before: { ...step.before, [each]: token } };
+      checkTokens(step, each);
     }
     await owner.note([{ is: 'begun', step }]);
     this.#begun.set(name, step);
