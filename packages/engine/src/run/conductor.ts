@@ -13,7 +13,7 @@ import { Progress } from '../plan/progress.ts';
 import type { Checkpoint } from '../plan/registration.ts';
 import type { Outcome, RunOrder } from './attempt.ts';
 import { textOf } from './failure.ts';
-import type { Ended, EngineCluster } from './job-calls.ts';
+import type { Ended, EngineCluster, JobCall } from './job-calls.ts';
 import { JobCalls } from './job-calls.ts';
 import type { LogLine } from './lines.ts';
 import { repeated } from './lines.ts';
@@ -213,7 +213,8 @@ export class Conductor {
     const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
     const where = { run, checkpoint, fence: owner.fence, attempt };
     this.#seen.set(checkpoint, this.#dry.length);
-    const ended = await this.#jobs.run({
+    const isOutside = !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined;
+    const jobCall: JobCall = {
       job,
       order: {
         do: 'run',
@@ -223,7 +224,7 @@ export class Conductor {
         isDryRun,
         before: this.#dry,
         dropsValue,
-        awaitsKill: !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined,
+        awaitsKill: isOutside,
         ...(secrets && { secrets }),
       },
       signal,
@@ -234,9 +235,25 @@ export class Conductor {
           ...(percent !== undefined && { percent }),
           ...(text !== undefined && { text }),
         }),
-    });
+    };
+    const ended = await (isOutside ? this.#whileHeld(jobCall) : this.#jobs.run(jobCall));
     if (ended.is === 'failed' && ended.mayRun === true) this.#mayRunUntil = clock.now() + surelyDeadAfter(defaults);
     return ended;
+  }
+
+  /** Runs a job that must not go on while another process undoes it. */
+  async #whileHeld(call: JobCall): Promise<Ended> {
+    const contact = await this.#options.owner.contact(call.signal);
+    const stop = new AbortController();
+    const forgets = [call.signal, contact].map((signal) => onAbort(signal, () => stop.abort(signal.reason)));
+    const ended = await this.#jobs.run({ ...call, signal: stop.signal });
+    for (const forget of forgets) forget();
+    // Only an error of its own says whether it is final.
+    if (ended.is === 'done' || ended.isFinal !== undefined || !contact.aborted || call.signal.aborted) return ended;
+    const message = 'The attempt was killed, since the node that keeps the run is out of reach';
+    const todo = 'Check that node, and the way to it. The run goes on when it answers.';
+    this.#complain(call.order.attempt.checkpoint, { node: ended.node, message, todo, fields: { code: 'down' } });
+    return { ...ended, isLost: true, message };
   }
 
   #take(event: ExecutionEvent): void {

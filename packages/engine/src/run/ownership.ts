@@ -1,12 +1,13 @@
 /** Holds a run for this process: nobody else executes it until this process ends, or somebody takes it over by force. */
-import { ClusterError, onAbort, pause, type Clock } from '@muster/base';
+import { ClusterError, onAbort, pause, type Clock, type Timer } from '@muster/base';
 import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
+import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { doubt, returnMs, thisProcess } from './presence.ts';
+import { cutOffMs, doubt, returnMs, thisProcess } from './presence.ts';
 import { explained } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
@@ -43,6 +44,10 @@ export class Ownership {
   #holding: Promise<void> = Promise.resolve();
   #fence: number = 0;
   #batches: number = 0;
+  /** Aborted while this process is cut off from the owner. */
+  #contact: AbortController = new AbortController();
+  #cutOff: Timer | undefined;
+  readonly #back: WakeUp = new WakeUp();
 
   private constructor(options: OwnershipOptions) {
     this.#options = options;
@@ -68,6 +73,19 @@ export class Ownership {
 
   get fence(): number {
     return this.#fence;
+  }
+
+  /** Waits until the run is surely with this process. Resolves with a signal that is aborted when another one may get it. */
+  async contact(signal: AbortSignal): Promise<AbortSignal> {
+    while (this.#contact.signal.aborted && !signal.aborted) await this.#back.next(signal);
+    return this.#contact.signal;
+  }
+
+  #isBack(): void {
+    this.#cutOff?.cancel();
+    this.#cutOff = undefined;
+    if (this.#contact.signal.aborted) this.#contact = new AbortController();
+    this.#back.all();
   }
 
   /** @throws EngineError `taken_over` */
@@ -104,6 +122,7 @@ export class Ownership {
   async close(): Promise<void> {
     this.#end.abort();
     await this.#holding;
+    this.#cutOff?.cancel();
   }
 
   /** The owner of the run may move or start again, which changes nothing about who has the run. */
@@ -134,6 +153,7 @@ export class Ownership {
           else {
             const first = value as Taken;
             this.#fence = first.fence;
+            this.#isBack();
             taken(first);
           }
           isFirst = false;
@@ -142,6 +162,8 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
+        if (this.#fence !== 0 && error instanceof ClusterError && error.code === 'down')
+          this.#cutOff ??= clock.after(cutOffMs, () => this.#contact.abort());
         if (this.#fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
           hasTold = true;
           onWait?.(`Waiting for the log of the run. ${error.text}`);

@@ -2,14 +2,17 @@ import { ClusterError, systemClock } from '@muster/base';
 import { defaults } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { spawnSync } from 'node:child_process';
-import { hostname } from 'node:os';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { hostname, tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { clusterHere } from '../testing/cluster-here.ts';
 import { checkpoint } from './checkpoint.ts';
 import { Engine } from './engine.ts';
 import { LiveRun } from './live-run.ts';
 import { Ownership } from './ownership.ts';
-import { doubt, returnMs } from './presence.ts';
+import { cutOffMs, doubt, returnMs } from './presence.ts';
 import type { RunEvent } from './records.ts';
 import { runs, type Holding } from './runs.ts';
 
@@ -130,4 +133,44 @@ it('An execution says once that it waits, and where a run on an unreachable node
   const handle = new Engine(cluster, { run: 'r' }).execute().on('line', ({ message }) => said.push(message));
   await expect(handle.done).rejects.toThrow('from a machine that reaches all nodes');
   expect(said).toEqual([expect.stringContaining('Waiting up to 36 s')]);
+});
+
+it('A process that is cut off from its run kills what another one would undo, and repeats it when it is back', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const said: string[] = [];
+  const here = clusterHere(
+    {
+      undo: checkpoint(() => void said.push('undone')),
+      work: checkpoint(async (_, { attempt, signal }) => {
+        said.push('begun');
+        if (attempt === 1) await once(signal, 'abort').then(() => said.push('killed'));
+      }),
+    },
+    dir,
+  );
+  let link = new AbortController();
+  const actor = (kind: string, key: string) => ({
+    ...here.actor(kind, key),
+    async *stream(handler: string, args: unknown, { signal = link.signal } = {}) {
+      yield* here.actor(kind, key).stream(handler, args, { signal: AbortSignal.any([signal, link.signal]) });
+      throw new ClusterError('down', 'The session with the node was lost.');
+    },
+  });
+  const clock = virtualClock();
+  const engine = new Engine({ ...here, actor }, { run: 'r', clock });
+  const { done } = engine.register('work', { compensate: 'undo' }).execute();
+  const passUntil = (word: string) =>
+    vi.waitFor(async () => (await clock.pass(cutOffMs), expect(said).toContain(word)), {
+      interval: 5,
+      timeout: 10_000,
+    });
+  await passUntil('begun');
+  link.abort();
+  await passUntil('killed');
+  await clock.pass(returnMs);
+  expect(said).toEqual(['begun', 'killed']);
+  link = new AbortController();
+  await passUntil('undone');
+  expect([(await done).status, said]).toEqual(['completed', ['begun', 'killed', 'undone', 'begun']]);
 });

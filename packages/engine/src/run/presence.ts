@@ -12,6 +12,12 @@ const checkMs = 1_000;
 /** Milliseconds for which a new owner waits. A process that hangs does not come back, and its jobs live so long. */
 export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 
+/**
+ * Milliseconds for which jobs go on when the node of their owner is down. That owner may live, and give the run to another process, which
+ * waits only until the jobs of a dead one have ended.
+ */
+export const cutOffMs: number = 1_000;
+
 /** A row of `hold`: the owner waits for the process that had the run. */
 export const doubt = { is: 'value', value: 'doubt' } as const;
 
