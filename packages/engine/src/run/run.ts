@@ -180,7 +180,13 @@ export class Run {
     const isStored = (await this.facts()).fence !== 0 || (await this.document.children()).length > 1;
     const { run, clock, secrets, registered } = this;
     if (isStored) await remove({ cluster, run, clock, secrets, registered, signal, onWait });
-    const wasListed = await new OwnerClient(cluster, listKey, this.clock).value('unlist', this.run);
+    const wasListed = await new OwnerClient(cluster, listKey, clock).value('unlist', run).catch((error: unknown) => {
+      if (!(error instanceof EngineError && error.cause instanceof ClusterError)) throw error;
+      throw new EngineError('unavailable', {
+        detail: `"${run}" is gone, but the list of runs is on a node with an earlier version of Muster, and may still show it`,
+        todo: 'Upgrade that node, and remove the run again.',
+      });
+    });
     if (!isStored && wasListed !== true) throw new EngineError('unknown_run', { detail: this.run });
   }
 

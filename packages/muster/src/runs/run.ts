@@ -123,7 +123,9 @@ export function waitingOn(terminal: Terminal, run: string): WaitOptions {
 /** What a run has recorded counts more than the list, which may have been away. */
 export async function entryOf(cluster: Cluster, run: string): Promise<ListedRun | undefined> {
   const { listRuns, Run } = await import('@muster/engine');
-  const { listed } = await new Run(cluster, { run }).overview();
+  const { listed, status } = await new Run(cluster, { run }).overview();
+  // The list may have missed its removal too, and a resume would repeat all of it.
+  if (status === 'unknown') return undefined;
   return listed ?? (await listRuns(cluster)).find(({ name }) => name === run);
 }
 

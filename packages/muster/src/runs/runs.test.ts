@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { expect, it, vi } from 'vitest';
+import { entryOf } from './run.ts';
 import { endOfFollowing, tellOfOutages } from './runs.ts';
 
 it.each([
@@ -19,4 +20,14 @@ it('A command says once for each outage that all nodes are gone', () => {
   const after = (node: typeof a, state: string): number => (cluster.emit('node', Object.assign(node, { state })), told);
   expect([after(a, 'dialling'), after(b, 'dialling'), after(a, 'opening'), after(a, 'dialling')]).toEqual([0, 1, 1, 1]);
   expect([after(b, 'up'), after(b, 'dialling')]).toEqual([1, 2]);
+});
+
+it.each([
+  [{ status: 'unknown' }, undefined],
+  [{ status: 'paused', listed: { command: ['new'] } }, ['new']],
+  [{ status: 'paused' }, ['old']],
+])('A run that says %j is resumed with %j, although the list has an earlier command', async (overview, command) => {
+  const answers: Record<string, unknown> = { overview, runs: [{ name: 'r', command: ['old'] }] };
+  const actor = () => ({ call: async (handler: string) => ({ is: 'value', value: answers[handler] }) });
+  expect((await entryOf({ actor } as never, 'r'))?.command).toEqual(command);
 });

@@ -130,7 +130,7 @@ ${nodesUsage}`,
     const entry = await withNodes(args, undefined, terminal, async (cluster) => {
       const found = await entryOf(cluster, name);
       if (found !== undefined) return found;
-      const names = (await listRuns(cluster)).map((run) => run.name);
+      const names = (await listRuns(cluster)).map((run) => run.name).filter((each) => each !== name);
       throw badUsage(`There is no run "${name}"; there are ${names.join(', ') || 'none'}.`);
     });
     if (entry.command === undefined)
