@@ -165,13 +165,14 @@ export function assemble(compatible, to = root) {
   };
   rmSync(join(to, 'lib'), { recursive: true, force: true });
   const modules = places();
+  const peers = Object.keys(packageOf().peerDependencies).join('|');
   const declarations = new Map();
   for (const name of names) {
     for (const file of readdirSync(join(root, 'packages', name, 'dist'), { recursive: true, encoding: 'utf8' })) {
       if (!/\.(c?js|d\.ts)$/.test(file)) continue;
       const here = `./lib/${name}/${file.replaceAll(sep, '/')}`;
       const text = readFileSync(join(root, 'packages', name, 'dist', file), 'utf8');
-      const placed = optional(text, here)
+      const placed = optional(text, here, peers)
         .replace(/(["'])(@muster\/[a-z/]+|#[a-z]+|msgpackr(?:\/pack)?)\1/g, (whole, quote, id) => {
           const there = modules.get(id);
           if (there === undefined) throw new Error(`${here} imports ${id}, which no package exports.`);
@@ -202,8 +203,7 @@ export function copyPackage(to) {
 }
 
 /** Bundlers report a module that they cannot find as an error, unless its import is in a `try`. */
-function optional(text, here) {
-  const peers = Object.keys(packageOf().peerDependencies).join('|');
+function optional(text, here, peers) {
   const caught = text.replace(
     new RegExp(`\\(\\) => (import\\(["'](?:${peers})["']\\))`, 'g'),
     'async () => { try { return await $1; } catch (error) { throw error; } }',
