@@ -78,6 +78,20 @@ export function shownIn(page: string): Shown[] {
   });
 }
 
+/** Whether a program of a guide starts nodes, itself or in a module of its page that it names. That takes seconds. */
+export function isSlow({ page, file }: Shown): boolean {
+  const texts = new Map(blocksOf(page).map((block) => [block.file, block.code.join('\n')]));
+  const modules = Array.from(texts.get(file)?.matchAll(/from '\.\/(.+?)'/g) ?? [], ([, name = '']) => name);
+  return (
+    page.startsWith('docs/') && [file, ...modules].some((name) => /Cluster\.local|chaosLab/.test(texts.get(name) ?? ''))
+  );
+}
+
+/** The first program of each page that shows what it prints. */
+export function firstPrograms(): Shown[] {
+  return pages.flatMap((page) => shownIn(page).slice(0, 1));
+}
+
 /** Writes the programs of a page into a folder, as a reader does. */
 export function copyPrograms(page: string, folder: string): void {
   for (const { file, code } of blocksOf(page).filter((block) => isCode(block) && isNamed(block)))
@@ -115,11 +129,9 @@ export class Printed {
   /** What the project's compiler says of them; empty when all is well. Compiles them, too. */
   compile(): string {
     const tsc = join(root, 'node_modules/typescript-native/bin/tsc');
-    const { stdout } = spawnSync(process.execPath, [tsc, '-p', this.#dir, '--allowJs', '--pretty', 'false'], {
-      encoding: 'utf8',
-      cwd: this.#dir,
-    });
-    return stdout;
+    // Each further thread would work out the same types again.
+    const words = [tsc, '-p', this.#dir, '--allowJs', '--pretty', 'false', '--singleThreaded', '--skipDefaultLibCheck'];
+    return spawnSync(process.execPath, words, { encoding: 'utf8', cwd: this.#dir }).stdout;
   }
 
   /** A compiled file. */

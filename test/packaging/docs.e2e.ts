@@ -1,31 +1,39 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commands, usage } from '../../packages/muster/dist/commands/main.js';
 import { holdPort } from '../../packages/rexi/src/testing/held-port.ts';
 import { freePort, lacks, startBroker } from '../../packages/store/src/testing/servers.ts';
-import { Child } from '../harness/child.ts';
 import { missingTypes } from '../harness/declarations.ts';
 import { Lab } from '../harness/lab.ts';
 import type { Block } from '../harness/pages.ts';
-import { blocksOf, brokenLinks, isCode, isNamed, pages, Printed, readPage, root, shownIn } from '../harness/pages.ts';
-import { expectPrints } from '../harness/prints.ts';
-import { failureOf, until, within } from '../harness/wait.ts';
+import {
+  blocksOf,
+  brokenLinks,
+  firstPrograms,
+  isCode,
+  isNamed,
+  isSlow,
+  pages,
+  Printed,
+  readPage,
+  root,
+  shownIn,
+} from '../harness/pages.ts';
+import { expectPrints, readerIn } from '../harness/prints.ts';
+import { until, within } from '../harness/wait.ts';
 
 const lab = new Lab({ spares: 0 });
 const printed = new Printed(join(lab.dir, 'pages'));
 let said = '';
 // The compiler has half a minute to do on a small machine, also where that has other things to do.
 beforeAll(() => void (said = printed.compile()), 300_000);
-const programs: Child[] = [];
-afterAll(() => {
-  for (const program of programs) program.signal('SIGKILL');
-  return lab.close();
-});
+afterAll(() => lab.close());
+const { start, outputOf } = readerIn(lab, printed);
 
-/** Programs that need something from outside, which tests below give them; and modules that nothing in their page loads. */
-const runBelow = [
+/** Programs that need something from outside, which tests below or in test/long/guides.long.ts give them; and modules that nothing in their page loads. */
+const runApart = [
   'README.md: service.mjs',
   'docs/guides/actors.md: counters.mjs',
   'docs/guides/background-jobs.md: mail.mjs',
@@ -73,7 +81,7 @@ describe('The code in the pages', () => {
           other.page === page && other.file !== file && other.code.join('\n').includes(file.replace(/ts$/, 'js')),
       );
     const unrun = blocks.filter((block) => !shown.has(`${block.page}: ${block.file}`) && !isLoaded(block));
-    expect(unrun.map(({ page, file }) => `${page}: ${file}`).sort()).toEqual(runBelow.toSorted());
+    expect(unrun.map(({ page, file }) => `${page}: ${file}`).sort()).toEqual(runApart.toSorted());
   });
 
   it("compiles, with the tsconfig.json that they tell to use, against the packages' types", () => {
@@ -101,32 +109,22 @@ describe('The types of a package', () => {
 });
 
 describe('A program prints what its page says', () => {
-  // The first one of each page: test/long/pages.long.ts runs the others.
-  for (const shown of pages.flatMap((page) => shownIn(page).slice(0, 1)))
+  // guides.long.ts and pages.long.ts in test/long run the others.
+  for (const shown of firstPrograms().filter((one) => !isSlow(one)))
     it(`${shown.page}: ${shown.file}`, () => expectPrints(lab, printed, shown));
 });
 
 describe('The program in', () => {
   /** Two nodes with the jobs of the README, which most guides assume. */
   let addresses: string[];
-  beforeAll(async () => void (addresses = await nodes('a b', printed.path('README.md', 'jobs.mjs'))));
+  beforeAll(async () => {
+    const nodes = await lab.nodes(['a', 'b'], { jobs: printed.path('README.md', 'jobs.mjs') });
+    addresses = nodes.map(({ address }) => address);
+  });
 
   it('README.md prints the sum of two nodes that somebody has started', async () => {
     expect(await outputOf('README.md', 'service.mjs', ...addresses)).toEqual(['3']);
     expect(await outputOf('packages/muster/README.md', 'main.mjs', ...addresses)).toEqual(['3']);
-  });
-
-  it('the guide to monitoring exports the metrics of a cluster through OpenTelemetry', async () => {
-    const output = await outputOf('docs/guides/monitor-a-cluster.md', 'telemetry.mjs');
-    expect(output.join('\n')).toMatch(/name: 'muster.requests.ended'/);
-  });
-
-  it('the guide to jobs checks arguments', async () => {
-    const cluster = await lab.cluster(await nodes('images', printed.path('docs/guides/write-a-job.md', 'images.mjs')));
-    expect(await cluster.call('resize', { image: 'cat.png', width: 64 })).toMatchObject({ on: 'images' });
-    const { code, message } = await failureOf(cluster.call('resize', { image: 'cat.png', width: -1 }));
-    expect([code, message]).toEqual(['invalid_args', expect.stringContaining('width')]);
-    await cluster.close();
   });
 
   it('the guide to the dashboard shows it among the pages of a service', async () => {
@@ -183,41 +181,6 @@ describe('The program in', () => {
     }
   });
 
-  it('the guide to writing a connector has one that passes the suite', async () => {
-    const page = 'docs/guides/write-a-connector.md';
-    const report = start([printed.path(page, 'bucket.test.mjs')]);
-    const { code } = await within('the suite of the guide has ended', 110_000, report.ended);
-    const failures = report.output.split('\n').filter((line) => /not ok|^ *(error|code|actual|expected):/.test(line));
-    expect([code, failures]).toEqual([0, []]);
-    expect(report.output).toContain('bucketConnector is a connector');
-    expect(report.output).toContain('works in a storage engine');
-  });
-
-  it('the guide to services answers, says when it cannot, answers again, and ends by itself on SIGTERM', async () => {
-    const page = 'docs/guides/embed-in-a-service.md';
-    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.mjs') });
-    const port = await freePort();
-    const env = { NODES: node.address, SECRET: lab.secretFile, PORT: String(port) };
-    const service = start([printed.path(page, 'service.mjs')], env);
-    const ask = (): Promise<Response | undefined> =>
-      fetch(`http://127.0.0.1:${port}/cities?q=Ber`).catch(() => undefined);
-    const answer = await until('the service answers', ask);
-    expect((await answer.text()).trim().split('\n')).toEqual([
-      '{"name":"Bergamo"}',
-      '{"name":"Berlin"}',
-      '{"name":"Bern"}',
-    ]);
-    node.signal('SIGKILL');
-    await until('the service says that its node is lost', () => service.errors.includes('is dialling'));
-    // It waits for the node as long as it may, which is less than the 5 s after which a node counts as lost.
-    expect((await ask())?.status).toBe(504);
-    const again = { jobs: printed.path(page, 'jobs.mjs'), args: ['--listen', node.address] };
-    await lab.node('service', again);
-    await until('the service answers again', async () => (await ask())?.ok);
-    service.signal('SIGTERM');
-    expect((await within('the service has ended', 25_000, service.ended)).code).toBe(0);
-  });
-
   it('the guide to operators tells what runs, and what it cannot reach', async () => {
     const [address = ''] = addresses;
     using held = await holdPort();
@@ -232,30 +195,6 @@ describe('The program in', () => {
     const [address = ''] = addresses;
     writeFileSync(join(lab.dir, 'nodes.txt'), `${address} # a comment\n`);
     expect(await outputOf('docs/guides/nodes-that-join-and-leave.md', 'main.mjs')).toEqual(["[ 'a' ]"]);
-  });
-
-  it('the guide to nodes that dial has a service that such a node reaches', async () => {
-    const port = await freePort();
-    const jobs = printed.path('README.md', 'jobs.mjs');
-    await lab.node('edge-1', { jobs, args: ['--dial', `127.0.0.1:${port}`] });
-    expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.mjs', `127.0.0.1:${port}`)).toEqual([
-      "[ 'edge-1' ]",
-    ]);
-  });
-
-  it('the guide beyond one machine talks to a node over TLS', async () => {
-    const main = join(root, 'packages/muster/dist/bin/muster.js');
-    const holders = ['--node', 'tls', '--coordinator', 'coordinator'];
-    expect(spawnSync(process.execPath, [main, 'certs', join(lab.dir, 'certs'), ...holders]).status).toBe(0);
-    const [ca, cert, key] = ['ca.pem', 'tls.pem', 'tls.key'].map((name) => join(lab.dir, 'certs', name)) as [
-      string,
-      string,
-      string,
-    ];
-    const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
-    const { address } = await lab.node('tls', { jobs: printed.path('README.md', 'jobs.mjs'), args });
-    expect(address).toMatch(/^wss:/);
-    expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.mjs', address)).toEqual(['3']);
   });
 
   it("the worker's README starts a node, and drains it", async () => {
@@ -323,29 +262,4 @@ describe('The pages', () => {
 
 function optionsIn(text: string): string[] {
   return [...new Set(text.match(/(?<![\w-])--[a-z][a-z-]+/g))];
-}
-
-/** Starts nodes as the pages do, on free ports, with nothing kept warm; resolves with their addresses. */
-async function nodes(ids: string, jobs: string, dir = ''): Promise<string[]> {
-  const started = await Promise.all(
-    ids.split(' ').map((id) => lab.node(id, { jobs, dataDir: join(lab.dir, `${dir}data-${id}`) })),
-  );
-  return started.map(({ address }) => address);
-}
-
-/** In a directory with the cluster's secret, where the pages have it. */
-function start(args: readonly string[], env: NodeJS.ProcessEnv = {}): Child {
-  const stdio = ['ignore', 'pipe', 'pipe'] as const;
-  const all = { ...lab.env, ...env };
-  const child = new Child(spawn(process.execPath, args, { cwd: lab.dir, env: all, stdio: [...stdio] }));
-  programs.push(child);
-  return child;
-}
-
-/** Runs a program of a page to its end; its lines. @throws when it fails or complains. */
-async function outputOf(page: string, file: string, ...args: string[]): Promise<string[]> {
-  const program = start([printed.path(page, file), ...args]);
-  const { code } = await within(`${file} of ${page} has ended`, 60_000, program.ended);
-  expect([program.errors, code]).toEqual(['', 0]);
-  return program.output.trim().split('\n');
 }

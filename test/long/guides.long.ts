@@ -1,0 +1,95 @@
+// The programs of the guides that take seconds, most of them for nodes of their own. What they show has other tests in `npm test`.
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePort } from '../../packages/store/src/testing/servers.ts';
+import { Lab } from '../harness/lab.ts';
+import { firstPrograms, isSlow, Printed, root } from '../harness/pages.ts';
+import { expectPrints, readerIn } from '../harness/prints.ts';
+import { failureOf, until, within } from '../harness/wait.ts';
+
+const lab = new Lab({ spares: 0 });
+const printed = new Printed(join(lab.dir, 'pages'));
+beforeAll(() => void printed.compile(), 300_000);
+afterAll(() => lab.close());
+const { start, outputOf } = readerIn(lab, printed);
+
+describe('The first program of a guide prints what the guide says', () => {
+  for (const shown of firstPrograms().filter(isSlow))
+    it(`${shown.page}: ${shown.file}`, () => expectPrints(lab, printed, shown));
+});
+
+describe('The program in', () => {
+  it('the guide to monitoring exports the metrics of a cluster through OpenTelemetry', async () => {
+    const output = await outputOf('docs/guides/monitor-a-cluster.md', 'telemetry.mjs');
+    expect(output.join('\n')).toMatch(/name: 'muster.requests.ended'/);
+  });
+
+  it('the guide to jobs checks arguments', async () => {
+    const { address } = await lab.node('images', { jobs: printed.path('docs/guides/write-a-job.md', 'images.mjs') });
+    const cluster = await lab.cluster([address]);
+    expect(await cluster.call('resize', { image: 'cat.png', width: 64 })).toMatchObject({ on: 'images' });
+    const { code, message } = await failureOf(cluster.call('resize', { image: 'cat.png', width: -1 }));
+    expect([code, message]).toEqual(['invalid_args', expect.stringContaining('width')]);
+    await cluster.close();
+  });
+
+  it('the guide to services answers, says when it cannot, answers again, and ends by itself on SIGTERM', async () => {
+    const page = 'docs/guides/embed-in-a-service.md';
+    const node = await lab.node('service', { jobs: printed.path(page, 'jobs.mjs') });
+    const port = await freePort();
+    const env = { NODES: node.address, SECRET: lab.secretFile, PORT: String(port) };
+    const service = start([printed.path(page, 'service.mjs')], env);
+    const ask = (): Promise<Response | undefined> =>
+      fetch(`http://127.0.0.1:${port}/cities?q=Ber`).catch(() => undefined);
+    const answer = await until('the service answers', ask);
+    expect((await answer.text()).trim().split('\n')).toEqual([
+      '{"name":"Bergamo"}',
+      '{"name":"Berlin"}',
+      '{"name":"Bern"}',
+    ]);
+    node.signal('SIGKILL');
+    await until('the service says that its node is lost', () => service.errors.includes('is dialling'));
+    // It waits for the node as long as it may, which is less than the 5 s after which a node counts as lost.
+    expect((await ask())?.status).toBe(504);
+    const again = { jobs: printed.path(page, 'jobs.mjs'), args: ['--listen', node.address] };
+    await lab.node('service', again);
+    await until('the service answers again', async () => (await ask())?.ok);
+    service.signal('SIGTERM');
+    expect((await within('the service has ended', 25_000, service.ended)).code).toBe(0);
+  });
+
+  it('the guide to nodes that dial has a service that such a node reaches', async () => {
+    const port = await freePort();
+    const jobs = printed.path('README.md', 'jobs.mjs');
+    await lab.node('edge-1', { jobs, args: ['--dial', `127.0.0.1:${port}`] });
+    expect(await outputOf('docs/guides/nodes-that-dial.md', 'service.mjs', `127.0.0.1:${port}`)).toEqual([
+      "[ 'edge-1' ]",
+    ]);
+  });
+
+  it('the guide beyond one machine talks to a node over TLS', async () => {
+    const main = join(root, 'packages/muster/dist/bin/muster.js');
+    const holders = ['--node', 'tls', '--coordinator', 'coordinator'];
+    expect(spawnSync(process.execPath, [main, 'certs', join(lab.dir, 'certs'), ...holders]).status).toBe(0);
+    const [ca, cert, key] = ['ca.pem', 'tls.pem', 'tls.key'].map((name) => join(lab.dir, 'certs', name)) as [
+      string,
+      string,
+      string,
+    ];
+    const args = ['--tls-ca', ca, '--tls-cert', cert, '--tls-key', key];
+    const { address } = await lab.node('tls', { jobs: printed.path('README.md', 'jobs.mjs'), args });
+    expect(address).toMatch(/^wss:/);
+    expect(await outputOf('docs/guides/beyond-one-machine.md', 'main.mjs', address)).toEqual(['3']);
+  });
+
+  it('the guide to writing a connector has one that passes the suite', async () => {
+    const page = 'docs/guides/write-a-connector.md';
+    const report = start([printed.path(page, 'bucket.test.mjs')]);
+    const { code } = await within('the suite of the guide has ended', 110_000, report.ended);
+    const failures = report.output.split('\n').filter((line) => /not ok|^ *(error|code|actual|expected):/.test(line));
+    expect([code, failures]).toEqual([0, []]);
+    expect(report.output).toContain('bucketConnector is a connector');
+    expect(report.output).toContain('works in a storage engine');
+  });
+});
