@@ -1,38 +1,130 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+// What an editor sees of the package that users install: its names, and what it says about them.
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import ts from 'typescript';
-import { afterAll, expect, it } from 'vitest';
-import { installMuster } from '../harness/installed.ts';
+import type * as TypeScript from 'typescript';
+import { afterAll, describe, expect, it } from 'vitest';
+// @ts-expect-error -- plain JavaScript, which npm runs on a machine that has nothing else yet
+import { assemble } from '../../scripts/assemble.mjs';
+import { root } from '../harness/root.ts';
+
+// An import would first search all of the compiler for the names that it exports.
+const ts = createRequire(import.meta.url)('typescript') as typeof TypeScript;
 
 const project = mkdtempSync(join(tmpdir(), 'muster-exports-'));
 afterAll(() => rmSync(project, { recursive: true }));
-installMuster(project);
 
+// Without its dependencies and the types of Node, which are three times as much to read.
 const folder = join(project, 'node_modules/muster');
+assemble(undefined, folder);
+copyFileSync(join(root, 'package.json'), join(folder, 'package.json'));
 const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
   exports: Record<string, { types?: string }>;
 };
 const paths = Object.entries(exports).flatMap(([path, { types }]) =>
   types === undefined ? [] : [{ id: `muster${path.slice(1)}`, file: join(folder, types) }],
 );
-const program = ts.createProgram(
-  paths.map(({ file }) => file),
-  { module: ts.ModuleKind.NodeNext, noLib: true, types: [] },
-);
+
+/** A program with the names that users type most. `|` marks where the mouse is. */
+const marked = `
+import { Cluster, connect } from 'muster';
+import { actor, job, type JobContext } from 'muster/jobs';
+import { Store, openStore } from 'muster/store';
+import { Engine, Run } from 'muster/engine';
+import { checkpoint, defineRun } from 'muster/engine/jobs';
+
+const jobs = {
+  size: async (args: { file: string }, ctx: JobContext) => {
+    ctx.|log('sized'); ctx.|progress(1); ctx.|signal; ctx.|cluster; await ctx.|local('a', () => 1);
+    await ctx.store.|put(1);
+    return args.file.length;
+  },
+  lines: async function* (args: { file: string }) { yield { line: args.file }; },
+  resize: |job({ |limits: {}, run: async () => 1 }),
+};
+export const counter = |actor({ init: () => 1, handlers: {} });
+
+const cluster = await |connect<typeof jobs>({ |nodes: [], |secret: '', |shards: [] });
+await Cluster.|local<typeof jobs>({ |jobs: '' });
+await cluster.|call('size', {}, { |result: 'key' }); cluster.|stream('lines'); cluster.|scatter('lines'); cluster.|actor('counter', 'a');
+const { size, lines } = cluster.jobs;
+const file = 'a';
+await size({ file }, { |timeout: 1, |signal: AbortSignal.timeout(1), |retry: {}, |trace: {}, |onProgress: () => {} });
+await size.|hedged({ file }); await size.|quorum({ file }); await size.|broadcast({ file });
+await size.|all({ file }, { |parts: [] });
+lines.|stream({ file });
+lines.|scatter({ file }, { |over: 'nodes', |merge: { by: 'line' }, |partial: true, |prefer: ['local'], |messageTimeout: 1 });
+lines.|merge({ file }, { by: 'line' }); lines.|unordered({ file }); lines.|cover({ file });
+await lines.|reduce({ file }, { initial: 0, reduce: (n) => n });
+const store = await |openStore({ name: 'a', connector: { kind: 'memory', name: 'a' } });
+await store.|put(1); await store.|get('a'); |Store;
+const engine = new Engine(cluster, { run: 'a' }); |Engine; |Run;
+engine.|register('a'); engine.|resource('b', { snapshot: 'c', restore: 'd' }); await engine.|plan(); engine.|execute();
+await engine.document.|find('/a'); await engine.document.|update(() => 1); engine.document.|watch();
+|checkpoint(async () => 1); |defineRun(() => undefined);
+`;
+
+const file = join(project, 'program.mts');
+const parts = marked.split('|');
+writeFileSync(file, parts.join(''));
+const options: TypeScript.CompilerOptions = {
+  module: ts.ModuleKind.NodeNext,
+  target: ts.ScriptTarget.ES2022,
+  lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+  types: [],
+  strict: true,
+};
+const { readFile, fileExists, directoryExists, getDirectories, realpath } = ts.sys;
+const service = ts.createLanguageService({
+  readFile,
+  fileExists,
+  directoryExists,
+  getDirectories,
+  ...(realpath && { realpath }),
+  getDefaultLibFileName: ts.getDefaultLibFilePath,
+  getCompilationSettings: () => options,
+  getScriptFileNames: () => [file, ...paths.map((path) => path.file)],
+  getScriptVersion: () => '1',
+  getScriptSnapshot: (path) => {
+    const text = ts.sys.readFile(path);
+    return text === undefined ? undefined : ts.ScriptSnapshot.fromString(text);
+  },
+  getCurrentDirectory: () => project,
+});
+
+const program = service.getProgram()!;
 const checker = program.getTypeChecker();
 
 /** `name`, `type Name`, or `name (deprecated)`, as an editor sees it. */
-function lineOf(symbol: ts.Symbol): string {
+function lineOf(symbol: TypeScript.Symbol): string {
   const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
   const isDeprecated = [symbol, target].some(({ declarations = [] }) => declarations.some(ts.getJSDocDeprecatedTag));
   return `  ${target.flags & ts.SymbolFlags.Value ? '' : 'type '}${symbol.name}${isDeprecated ? ' (deprecated)' : ''}\n`;
 }
 
 it('Each public path has the names in exports.txt; after a change on purpose, run this test with -u', async () => {
-  const lists = paths.map(({ id, file }) => {
-    const names = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!);
+  const lists = paths.map(({ id, file: types }) => {
+    const names = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(types)!)!);
     return `${id}\n${names.map(lineOf).toSorted().join('')}`;
   });
   await expect(lists.join('\n')).toMatchFileSnapshot('exports.txt');
+});
+
+it('No path passes on all names of a dependency, which exports.txt would not list', () => {
+  const passing = program.getSourceFiles().filter(({ text }) => /^export (type )?\* from ['"][^.]/m.test(text));
+  expect(passing.map(({ fileName }) => fileName)).toEqual([]);
+});
+
+const places = parts.slice(1).map((text, at) => {
+  const position = parts.slice(0, at + 1).join('').length;
+  return [/^\w+/.exec(text)?.[0] ?? '', position] as const;
+});
+
+describe('An editor shows a sentence and an example', () => {
+  it.each(places)('for %s (at %d)', (_name, position) => {
+    const info = service.getQuickInfoAtPosition(file, position);
+    expect(ts.displayPartsToString(info?.documentation)).toMatch(/\w{3}/);
+    expect(info?.tags?.map(({ name }) => name)).toContain('example');
+  });
 });
