@@ -5,8 +5,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 /** Messages to one actor. It returns all of them each time. */
 const most = 500;
 const options = { timeout: 30_000 };
-/** Milliseconds from an answer to the next message: the nodes have other work, too. */
-const between = 5;
 
 /** What one actor was sent, by the number of the message. */
 interface Sent {
@@ -25,9 +23,10 @@ export class Counted {
   readonly #callers: readonly Promise<void>[];
   readonly #end: AbortController = new AbortController();
 
-  constructor(cluster: Cluster, callers: number) {
+  /** `between`: milliseconds from an answer to the next message. The nodes have other work, too. */
+  constructor(cluster: Cluster, callers: number, between: number) {
     this.#cluster = cluster;
-    this.#callers = Array.from({ length: callers }, (_, caller) => this.#call(caller));
+    this.#callers = Array.from({ length: callers }, (_, caller) => this.#call(caller, between));
   }
 
   /** Ends the callers. `wrong`: a line for each message that ran twice, out of order, or not although it was acknowledged. */
@@ -39,7 +38,7 @@ export class Counted {
     return { acknowledged: count('acknowledged'), failed: count('failed'), wrong: wrong.flat() };
   }
 
-  async #call(caller: number): Promise<void> {
+  async #call(caller: number, between: number): Promise<void> {
     const { signal } = this.#end;
     for (let life = 0; !signal.aborted; life += 1) {
       const sent: Sent = { key: `counted ${caller} ${life}`, acknowledged: new Set(), failed: new Set() };

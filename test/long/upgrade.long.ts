@@ -1,11 +1,12 @@
 import { format, resolveConfig } from 'prettier';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { ownBuild, released, releasedBuild, lacksRelease } from '../harness/released-build.ts';
 import { Rolling } from '../harness/rolling.ts';
 import { Service } from '../harness/service.ts';
+import { expectUpgradeAndBack } from '../harness/upgrade.ts';
 import { until } from '../harness/wait.ts';
 
 /** Milliseconds after which no job of a killed service runs at a node that lives. */
@@ -67,4 +68,12 @@ describe.each(released)('The release %s', (release) => {
       await Promise.all(workers.map((worker) => worker.gone('a node', 45_000)));
     }
   });
+});
+
+const [newest = ''] = released.slice(-1);
+
+it.skipIf(lacksRelease(newest))('Busy actors lose no message while a node is upgraded and goes back', async () => {
+  const lab = new Lab({ spares: 0 });
+  onTestFinished(() => lab.close(), 120_000);
+  await expectUpgradeAndBack(lab, newest, { rest: 200, between: 5 });
 });

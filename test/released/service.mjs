@@ -52,7 +52,9 @@ async function work() {
       const known = (answers[name] ??= {});
       known[answer] = (known[answer] ?? 0) + 1;
       state.answered += 1;
-      if (rest > 0 && state.goes && state.answered >= state.wanted) await pause(Number(rest));
+      const next = performance.now() + Number(rest);
+      while (state.goes && state.answered >= state.wanted && performance.now() < next) await pause(50);
+      if (!state.goes) return;
     }
 }
 
