@@ -23,7 +23,7 @@ import { serviceWithPage, views } from '../harness/service-page.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 let nodes: Worker[] = [];
 let cluster: Cluster;
 let observer: Operator;
@@ -265,15 +265,15 @@ describe('The requests of a service', () => {
     servers.push(page);
     const stop = new AbortController();
     const beat = lab.beat();
-    const call = cluster.call('spin', { beat }, { signal: stop.signal }).catch(() => undefined);
+    const call = cluster.call('hold', { beat }, { signal: stop.signal }).catch(() => undefined);
     const asked = async (name: string): Promise<unknown> =>
       (await page.fetch(new Request(`http://here.test/ops/api/${name}`))).json();
-    const spinning = { job: 'spin', parts: [{ copies: [{ node: expect.stringMatching(/^[ab]$/) as string }] }] };
+    const holding = { job: 'hold', parts: [{ copies: [{ node: expect.stringMatching(/^[ab]$/) as string }] }] };
     await until('the request has asked a node', async () => {
       const { list } = (await asked('requests')) as { list: { parts: { copies: unknown[] }[] }[] };
       return list[0]?.parts[0]?.copies.length === 1;
     });
-    expect(await asked('requests')).toMatchObject({ list: [spinning] });
+    expect(await asked('requests')).toMatchObject({ list: [holding] });
     expect(await asked('load')).toMatchObject({ running: 1, budget: 67_108_864 });
     stop.abort();
     await call;

@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
-import { chromium } from 'playwright-core';
 import { lacks } from '../../packages/store/src/testing/servers.ts';
 
 /** Debian's name; others call it so too. */
@@ -21,6 +20,8 @@ const silent = [
 /** Starts a browser, which knows no page yet. */
 export async function startBrowser(): Promise<Browser> {
   const executablePath = execFileSync('which', [command], { encoding: 'utf8' }).trim();
+  // Not before: it takes a second to load, in vain where there is no browser.
+  const { chromium } = await import('playwright-core');
   // Its sandbox does not work for root.
   return chromium.launch({ executablePath, args: silent, chromiumSandbox: process.getuid?.() !== 0 });
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Muster from 'muster';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { lacksRelease, released, releasedBuild } from '../harness/released-build.ts';
 
@@ -28,6 +28,8 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
   afterAll(() => lab.close());
   const jobs = join(lab.dir, 'jobs.mjs');
   writeFileSync(jobs, source);
+  let address: string;
+  beforeAll(async () => void ({ address } = await lab.node('a', { jobs })));
 
   /** Runs `work` while another job of the same session is open. That job must be unharmed. */
   async function besideAnotherJob(cluster: Muster.Cluster, work: () => Promise<void>): Promise<void> {
@@ -43,7 +45,7 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
   }
 
   it('travel in arguments, values, rows and errors', async () => {
-    const cluster = await lab.cluster([(await lab.node('a', { jobs })).address]);
+    const cluster = await lab.cluster([address]);
     await besideAnotherJob(cluster, async () => {
       expect(await cluster.call('echo', row)).toEqual(row);
       expect(await cluster.stream('rows').toArray()).toEqual([row]);
@@ -55,7 +57,7 @@ describe('Keys with a byte order mark, and "__proto__" in a Map', () => {
     `fail only their own job for a coordinator of ${release}`,
     async () => {
       const { connect } = (await import(pathToFileURL((await releasedBuild(release)).muster).href)) as typeof Muster;
-      const cluster = await connect(lab.options([(await lab.node('b', { jobs })).address]));
+      const cluster = await connect(lab.options([address]));
       await besideAnotherJob(cluster, async () => {
         const refusal = { code: 'not_serializable', message: expect.stringContaining('upgrade muster') };
         await expect(cluster.call('value')).rejects.toMatchObject(refusal);

@@ -26,12 +26,15 @@ async function outputOf(command: string, words: readonly string[], cwd = project
   return `${stdout}${stderr}`;
 }
 
-/** Puts what npm would pack into the project, with the workspace's copies of its dependencies, so that nothing is downloaded. */
-async function install(folder: string, name: string): Promise<void> {
-  const packed = await outputOf('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, folder]);
-  const to = join(modules, name);
-  mkdirSync(to, { recursive: true });
-  await outputOf('tar', ['-xzf', join(lab.dir, packed.trim()), '-C', to, '--strip-components=1']);
+/** Puts what npm would pack of each folder into the project, under its name. Nothing is downloaded. */
+async function install(folders: Readonly<Record<string, string>>): Promise<void> {
+  const words = ['pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir, ...Object.values(folders)];
+  const packed = (await outputOf('npm', words)).trim().split('\n');
+  for (const [at, name] of Object.keys(folders).entries()) {
+    const to = join(modules, name);
+    mkdirSync(to, { recursive: true });
+    await outputOf('tar', ['-xzf', join(lab.dir, packed[at] ?? ''), '-C', to, '--strip-components=1']);
+  }
 }
 
 /** Puts what the package depends on beside it. */
@@ -47,8 +50,10 @@ beforeAll(async () => {
   mkdirSync(project);
   const compatible = join(lab.dir, 'compatible');
   assemble(compatible);
-  await install(copyPackage(join(lab.dir, 'package')) as string, 'muster');
-  await install(join(compatible, 'store'), '@muster/store');
+  await install({
+    muster: copyPackage(join(lab.dir, 'package')) as string,
+    '@muster/store': join(compatible, 'store'),
+  });
   linkDependencies(modules, '@types', '@msgpackr-extract', 'node-gyp-build-optional-packages');
   writeFileSync(join(project, 'package.json'), '{ "name": "service" }');
 }, 120_000);
@@ -60,7 +65,7 @@ import { sendNdjson } from 'muster/http';
 import { openStore } from 'muster/store';
 import type * as jobs from './jobs';
 async function main() {
-  const cluster = await Cluster.local<typeof jobs>({ jobs: __dirname + '/jobs.js', nodes: 1 });
+  const cluster = await Cluster.local<typeof jobs>({ jobs: __dirname + '/jobs.js', nodes: 1, spares: 0 });
   const sum: number = await cluster.jobs.add({ a: 1, b: 2 });
   // @ts-expect-error -- compiles if the package has lost its types: then everything is \`any\`
   const never = (): unknown => cluster.jobs.add({ a: 'one', b: 2 });

@@ -39,17 +39,21 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     return lab.node('a', { jobs, command, dataDir: join(lab.dir, 'data') });
   }
 
-  /** A service of a build executes the run, and tells what document and resource have then. */
-  async function execute(packages: string, address: string, options: Engines.ExecuteOptions) {
+  /** A service of a build. `execute` executes the run with a new engine, and tells what document and resource have then. */
+  async function serviceOf(packages: string, address: string) {
     const load = (name: string): Promise<unknown> => import(pathToFileURL(join(packages, name, 'dist/index.js')).href);
     const { connect } = (await load('coordinator')) as typeof Coordinator;
     const { Engine } = (await load('engine')) as typeof Engines;
-    await using cluster = await connect(lab.options([address]));
-    const engine = new Engine(cluster, { run: 'schema' });
-    engine.resource('database', { snapshot: 'keep', restore: 'restore', args: { file } });
-    for (const name of 'abcd') engine.register(name, { job: 'migrate', args: { file, name }, resources: ['database'] });
-    await engine.execute(options).done;
-    return [(await engine.document.values('/steps/*.name')).join(''), readFileSync(file, 'utf8')];
+    const cluster = await connect(lab.options([address]));
+    const execute = async (options: Engines.ExecuteOptions): Promise<string[]> => {
+      const engine = new Engine(cluster, { run: 'schema' });
+      engine.resource('database', { snapshot: 'keep', restore: 'restore', args: { file } });
+      for (const name of 'abcd')
+        engine.register(name, { job: 'migrate', args: { file, name }, resources: ['database'] });
+      await engine.execute(options).done;
+      return [(await engine.document.values('/steps/*.name')).join(''), readFileSync(file, 'utf8')];
+    };
+    return { execute, [Symbol.asyncDispose]: () => cluster.close() };
   }
 
   it('continues with either service on either node, repeats nothing, and goes back', async () => {
@@ -58,18 +62,26 @@ describe.skipIf(lacksRelease(release))(`A run with a resource that ${release} ha
     writeFileSync(jobs, source);
     writeFileSync(file, '');
     const first = await startNode(old);
-    expect(await execute(old, first.address, { pauseBefore: 'c' })).toEqual(['ab', 'ab']);
-    expect(await execute(old, first.address, { from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+    {
+      await using service = await serviceOf(old, first.address);
+      expect(await service.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+      expect(await service.execute({ from: 'b', pauseBefore: 'c' })).toEqual(['ab', 'ab']);
+    }
     appendFileSync(file, '1');
-    expect(await execute(own, first.address, { pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
-    expect(await execute(own, first.address, { backTo: 'c' })).toEqual(['ab', 'ab1']);
+    {
+      await using service = await serviceOf(own, first.address);
+      expect(await service.execute({ pauseBefore: 'd' })).toEqual(['abc', 'ab1c']);
+      expect(await service.execute({ backTo: 'c' })).toEqual(['ab', 'ab1']);
+    }
     first.signal('SIGKILL');
     await first.ended;
 
     const { address } = await startNode(own);
-    expect(await execute(old, address, { pauseBefore: 'c' })).toEqual(['ab', 'ab1']);
-    expect(await execute(own, address, {})).toEqual(['abcd', 'ab1cd']);
-    await expect(execute(old, address, { backTo: 'd' })).rejects.toThrow('upgrade the process that executes it');
-    expect(await execute(own, address, { backTo: 'b' })).toEqual(['a', 'a']);
+    await using before = await serviceOf(old, address);
+    await using now = await serviceOf(own, address);
+    expect(await before.execute({ pauseBefore: 'c' })).toEqual(['ab', 'ab1']);
+    expect(await now.execute({})).toEqual(['abcd', 'ab1cd']);
+    await expect(before.execute({ backTo: 'd' })).rejects.toThrow('upgrade the process that executes it');
+    expect(await now.execute({ backTo: 'b' })).toEqual(['a', 'a']);
   }, 240_000);
 });

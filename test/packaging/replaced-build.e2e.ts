@@ -57,6 +57,7 @@ class Folder {
         cpSync(join(packages, name, part), join(this.#modules, name === 'muster' ? name : `@muster/${name}`, part), {
           recursive: true,
           dereference: true,
+          filter: (path) => !/\.(d\.ts|map)$/.test(path),
         });
   }
 }
@@ -113,7 +114,7 @@ function load(cluster: Cluster): () => Promise<unknown[]> {
 }
 
 describe.skipIf(isMissing)('While a node works', () => {
-  const lab = new Lab();
+  const lab = new Lab({ spares: 1 });
   let old: Build;
   beforeAll(async () => {
     old = await releasedBuild(release);
