@@ -9,6 +9,9 @@ const rests = 4;
 /** After `after` ms of waiting, a costly check is followed by a longer pause, of at most `most` ms. */
 const patient = { after: 1_000, rests: 20, most: 200 };
 
+/** The least interval in ms of an `until` that has become patient: a check may be work for other processes, which is not measured. */
+const patientLooks = 20;
+
 /** A timeout. On a busy machine, the condition might still have become true. */
 export class LateError extends Error {
   override readonly name = 'LateError';
@@ -39,7 +42,8 @@ export async function until<T>(what: string, look: () => T | Promise<T>, ms = 10
     const { seen, rest } = await lookOnce(look, since);
     if (seen !== undefined && seen !== null && seen !== false) return seen as Found<T>;
     if (performance.now() > deadline) throw new LateError(`Timed out after ${ms} ms waiting for this: ${what}.`);
-    await pause(Math.min(rest, deadline - performance.now() + 1));
+    const least = performance.now() - since > patient.after ? patientLooks : 0;
+    await pause(Math.min(Math.max(rest, least), deadline - performance.now() + 1));
   }
 }
 
