@@ -1,20 +1,18 @@
 import { readFileSync } from 'node:fs';
-import type { TestContext } from 'vitest';
 import { afterAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { hasEnded, withOneExecutor } from '../harness/one-executor.ts';
+import { hasEnded, OneExecutorNodes } from '../harness/one-executor.ts';
 import { until } from '../harness/wait.ts';
 
 const lab = new Lab();
+const nodes = new OneExecutorNodes(lab);
 afterAll(() => lab.close());
-
-const start = (test: TestContext) => withOneExecutor(lab, test);
 
 describe('A shared process with a cancelled job', () => {
   it.for([false, true])(
     'is not killed while it is only busy (with files and without rows: %s)',
     async (isQuiet, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       const read = async (_: unknown, reader: number): Promise<void> => {
         for await (const step of cluster.stream('computes', { isQuiet })) if (reader % 2 === 0 && step === 1) break;
       };
@@ -26,7 +24,7 @@ describe('A shared process with a cancelled job', () => {
   it.for(['promise', 'microtask', 'tick', 'timeout'])(
     'is killed if that job loops for ever, each time with a %s',
     async (kind, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       const neighbour = cluster.stream('readsFiles');
       const { value: pid } = await neighbour.next();
       const loops = cluster.stream('loopsWithoutEvents', { kind });
@@ -46,7 +44,7 @@ describe('A shared process with a cancelled job', () => {
     { jobs: 7, steps: 1, ms: 100 },
     { jobs: 4, steps: 100, ms: 2 },
   ])('is not killed while one event wakes $jobs jobs for $steps steps of $ms ms', async (work, test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const leaving = new AbortController();
     const stay = Array.from({ length: work.jobs - 1 }, () => cluster.call('computesWithOthers', work));
     const leaves = cluster.call('computesWithOthers', work, { signal: leaving.signal, onLog: () => leaving.abort() });
@@ -57,7 +55,7 @@ describe('A shared process with a cancelled job', () => {
   it.concurrent.for(['a kept client', 'timers after many rows', 'a slow reader'])(
     'lives while another job works through %s',
     async (kind, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       const neighbour = cluster.stream('worksQuietly', { kind });
       let pid: unknown = 0;
       while (pid === 0) ({ value: pid } = await neighbour.next());
@@ -70,7 +68,7 @@ describe('A shared process with a cancelled job', () => {
   );
 
   it('lives while a connection that the job has opened brings data, which may be for others', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const neighbour = cluster.stream('ignoresItsSignal');
     const pid = await cluster.call('pidShared');
     await neighbour.next();
@@ -82,7 +80,7 @@ describe('A shared process with a cancelled job', () => {
   });
 
   it('that never ends serves its other jobs beyond 5 s, while new ones go to another process', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const neighbour = cluster.stream('readsFiles');
     const { value: pid } = await neighbour.next();
     for await (const _ of cluster.stream('ignoresItsSignal')) break;

@@ -6,10 +6,9 @@ import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { connect, createServer } from 'node:net';
 import type { Writable } from 'node:stream';
-import type { TestContext } from 'vitest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
-import { hasEnded, withOneExecutor } from '../harness/one-executor.ts';
+import { hasEnded, OneExecutorNodes } from '../harness/one-executor.ts';
 import { throughout, until } from '../harness/wait.ts';
 
 function pour(into: Writable): void {
@@ -30,6 +29,7 @@ const servers = {
   ),
 };
 const lab = new Lab();
+const nodes = new OneExecutorNodes(lab);
 let ports: Record<string, number>;
 
 beforeAll(async () => {
@@ -43,8 +43,6 @@ afterAll(async () => {
   await lab.close();
   for (const server of Object.values(servers)) server.close();
 });
-
-const start = (test: TestContext) => withOneExecutor(lab, test);
 
 /** Reads a stream until `leave` is called, which resolves with what went wrong. */
 async function follow(cluster: Cluster) {
@@ -85,7 +83,7 @@ const standing = [
 
 describe.concurrent('Work that goes on after its job', () => {
   it('ends with the process of an exclusive job', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of [...inUse, 'a stream of HTTP/2']) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
@@ -96,7 +94,7 @@ describe.concurrent('Work that goes on after its job', () => {
     ['a loop of scheduler.wait beside a connection', 'a variable beside a load', 'a directory beside a load'],
     ['a timer that refreshes itself beside a connection', 'fs.watch beside a load', 'fs.watchFile beside a load'],
   ])('is not taken for a part of a pool or of a loaded value (%s, %s, %s)', async (all, test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of all) {
       const pid = await cluster.call('leaves', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
@@ -106,7 +104,7 @@ describe.concurrent('Work that goes on after its job', () => {
   it.for(['a loop of zlib', 'queries in the queue of a kept client', 'a blocking command behind one that is answered'])(
     'ends although Node does not list it (%s)',
     async (way, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       const pid = await cluster.call('leaves', { way, ports });
       await until('the process has ended', () => hasEnded(pid));
     },
@@ -115,7 +113,7 @@ describe.concurrent('Work that goes on after its job', () => {
   it.for(['a timer that blocks', 'a sleep that blocks'])(
     'ends if it never lets its process go on (%s)',
     async (way, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       const pid = await cluster.call('leaves', { way, ports });
       await until('the process has ended', () => hasEnded(pid));
       expect(await cluster.call('pid')).not.toBe(pid);
@@ -123,14 +121,14 @@ describe.concurrent('Work that goes on after its job', () => {
   );
 
   it('is not blamed for a later job that blocks', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const pid = await cluster.call('leaves', { way: 'a timer that works briefly', ports });
     await throughout('the process lives', 200, () => !hasEnded(pid));
     expect(await cluster.call('blocks', 4_000)).toBe(pid);
   });
 
   it('ends after a failure, although other jobs keep coming to that process', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of [
       'a loop of crypto',
       'queries in the queue of a kept client',
@@ -151,7 +149,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('ends if it is an unreferenced server that gets messages', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const udp = createSocket('udp4');
     test.onTestFinished(() => void udp.close());
     for (const kind of ['tcp', 'udp']) {
@@ -171,7 +169,7 @@ describe.concurrent('Work that goes on after its job', () => {
   it.for(['TCP', 'HTTP'])(
     'ends if an unreferenced connection to its server brings messages of %s',
     async (kind, test) => {
-      const { cluster } = await start(test);
+      const { cluster } = await nodes.borrow(test);
       let peer: Socket | undefined;
       test.onTestFinished(() => void peer?.destroy());
       const onProgress = (port: unknown): void => {
@@ -183,7 +181,7 @@ describe.concurrent('Work that goes on after its job', () => {
   );
 
   it('ends although other jobs keep coming to that process', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of [
       'queries between timers',
       'a download over a plain socket',
@@ -195,7 +193,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('ends with a shared process that has no other job', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of ['an interval', 'a late timer', 'a daemon', 'a stream of HTTP/2']) {
       const pid = await cluster.call('leavesShared', { way, ports });
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
@@ -203,7 +201,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('ends if a stream has started it after many rows', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     for (const way of ['a download', 'queries between timers', 'queries over a connection of ctx.local']) {
       const pid = (await cluster.stream('leavesAfterRows', { way, ports }).toArray()).at(-1);
       await until(`the process with ${way} has ended`, () => hasEnded(pid));
@@ -211,7 +209,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('does not move an actor whose snapshot fails', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const actors = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const add = (at: number) => actors[at]!.call('add') as Promise<{ count: number; pid: number }>;
     const [{ pid }] = await Promise.all([add(0), add(1)]);
@@ -223,7 +221,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('does not move an actor whose snapshot has begun to fail while a stream kept it there', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const [stays, moves, crashes] = ['stays', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const watching = stays!.stream('watch');
     const { value: pid } = await watching.next();
@@ -241,7 +239,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('is not kept alive by an actor that starts next', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const pid = await cluster.call('leaves', { way: 'queries between timers', ports });
     expect(await cluster.actor('counter', 'next').call('add')).not.toMatchObject({ pid });
     await until('the process has ended', () => hasEnded(pid));
@@ -251,7 +249,7 @@ describe.concurrent('Work that goes on after its job', () => {
     ['a connection', inUse],
     ['anything else', standing],
   ])('with %s makes a shared process take no new job, and end with its last one', async ([, ways], test) => {
-    const { cluster, node } = await start(test);
+    const { cluster, node } = await nodes.borrow(test);
     for (const way of ways) {
       const neighbour = await follow(cluster);
       expect(await cluster.call('leavesShared', { way, ports })).toBe(neighbour.pid);
@@ -263,7 +261,7 @@ describe.concurrent('Work that goes on after its job', () => {
   });
 
   it('moves the other actors of a shared process, with their state, when the actor that started it has ended', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const [one, other] = [cluster.actor('counter', 'one'), cluster.actor('counter', 'other')];
     const add = () => one.call('add') as Promise<{ count: number; pid: number }>;
     const { pid } = await add();
@@ -300,7 +298,7 @@ describe.concurrent('A process is used again', () => {
   ];
 
   it.for(['behaves', 'behavesShared'])('by jobs that keep only what they may keep (%s)', async (job, test) => {
-    const { cluster, node } = await start(test);
+    const { cluster, node } = await nodes.borrow(test);
     const processes = new Set<unknown>();
     // Longer than any grace.
     const end = performance.now() + 3_000;
@@ -314,13 +312,13 @@ describe.concurrent('A process is used again', () => {
   });
 
   it('but not with a variable that a job has set before it loaded a library', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const pid = await cluster.call('setsBeforeLoading');
     expect(await cluster.call('pid')).not.toBe(pid);
   });
 
   it('after a value of ctx.local was replaced or dropped, unless its program goes on', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.borrow(test);
     const use = (args: object) => cluster.call('usesVersion', args) as Promise<{ executor: number; program: number }>;
     const first = await use({ version: 1 });
     expect(await use({ version: 1 })).toEqual(first);
@@ -337,7 +335,7 @@ describe.concurrent('A process is used again', () => {
 
 describe.concurrent('A timer of an actor', () => {
   it('ends before the last snapshot is taken', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const look = () => cluster.actor('bank', 'one').call('look') as Promise<{ sum: number; pid: number }>;
     const { pid } = await look();
     await until('the idle actor has ended', () => hasEnded(pid));
@@ -347,7 +345,7 @@ describe.concurrent('A timer of an actor', () => {
   it.for(['waitForEnd', 'waitInBackground'])(
     'does not cost the last snapshot if the end aborts work (%s)',
     async (how, test) => {
-      const actor = (await start(test)).cluster.actor('patient', 'one');
+      const actor = (await nodes.useUp(test)).cluster.actor('patient', 'one');
       const { pid } = (await actor.call('add')) as { pid: number };
       await actor.call(how);
       await until('the idle actor has ended', () => hasEnded(pid));
@@ -356,7 +354,7 @@ describe.concurrent('A timer of an actor', () => {
   );
 
   it('keeps its actor in a process that others leave', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const [actor, moves, crashes] = ['waits', 'moves', 'crashes'].map((key) => cluster.actor('counter', key));
     const { pid } = (await actor!.call('add')) as { pid: number };
     await Promise.all([crashes!.call('startInterval'), actor!.call('addLater', 2_000), moves!.call('add')]);
@@ -367,20 +365,20 @@ describe.concurrent('A timer of an actor', () => {
   });
 
   it('keeps messages waiting even if it cancels itself', async (test) => {
-    const actor = (await start(test)).cluster.actor('debouncing', 'one');
+    const actor = (await nodes.useUp(test)).cluster.actor('debouncing', 'one');
     await actor.call('debounce');
     expect(await actor.call('isFlushing')).toBe(false);
   });
 
   it('waits until the log was replayed', async (test) => {
-    const { cluster } = await start(test);
+    const { cluster } = await nodes.useUp(test);
     const starts = () => cluster.actor('early', 'one').call('starts');
     expect(await until('it has recorded', starts)).toBe(1);
   });
 });
 
 it('Work that the end of an actor aborts costs its neighbours nothing, even if nobody catches its error', async (test) => {
-  const { cluster, node } = await start(test);
+  const { cluster, node } = await nodes.useUp(test);
   const [stays, ends] = ['stays', 'ends'].map((key) => cluster.actor('careless', key));
   const watching = stays!.stream('watch');
   const { value: pid } = await watching.next();
@@ -392,7 +390,7 @@ it('Work that the end of an actor aborts costs its neighbours nothing, even if n
 });
 
 it('An actor starts on a full node under a steady load of jobs', async (test) => {
-  const { cluster } = await start(test);
+  const { cluster } = await nodes.useUp(test);
   const up = new AbortController();
   const load = async (): Promise<void> => {
     while (!up.signal.aborted) await cluster.call('naps');
@@ -405,7 +403,7 @@ it('An actor starts on a full node under a steady load of jobs', async (test) =>
 });
 
 it('An actor keeps its state if its last snapshot takes longer to pack than it has to end', async (test) => {
-  const { cluster } = await start(test);
+  const { cluster } = await nodes.useUp(test);
   const add = () => cluster.actor('slowToPack', 'one').call('add') as Promise<{ count: number; pid: number }>;
   const { pid } = await add();
   await until('the idle actor has ended', () => hasEnded(pid));
