@@ -4,7 +4,7 @@ import type { Coordinator } from './coordinator.ts';
 import { strays } from './leftovers.ts';
 import type { Lab } from './lab.ts';
 import { changedAt, filesBelow, isAlive } from './machine.ts';
-import { until } from './wait.ts';
+import { failureOf, until } from './wait.ts';
 import type { Line, Worker } from './worker.ts';
 
 /** Jobs beat every few milliseconds; one that is silent for so long on a busy machine is dead. */
@@ -65,6 +65,25 @@ export async function beginBadJobs(
   await beating(beat, 4 * nodes);
   await begin(busy);
   await beating(beat, 5 * nodes);
+}
+
+/** Begins those jobs at one node, from this process. Each promise is for the code of a job's end, and when it came. */
+export async function callBadJobs(
+  cluster: Cluster,
+  node: string,
+  beat: string,
+  busy: 'spin' | 'hold' = 'spin',
+): Promise<Promise<{ code: string; at: number }>[]> {
+  // By default, a request waits some seconds for its node to return, and runs again.
+  const options = { node, retry: { down: 0 } };
+  const ends: Promise<{ code: string; at: number }>[] = [];
+  const one = (job: string): void => {
+    const end =
+      job === 'tick' ? cluster.stream(job, { beat }, options).toArray() : cluster.call(job, { beat }, options);
+    ends.push(failureOf(end).then(({ code = '' }) => ({ code, at: now() })));
+  };
+  await beginBadJobs(one, { beat, busy });
+  return ends;
 }
 
 /** For `beginBadJobs`: a coordinator begins a job at all of its nodes, under the job's name. */

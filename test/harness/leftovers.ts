@@ -23,7 +23,7 @@ export function leftovers(lab: Started): string[] {
   );
   const sockets = socketsOn(lab.ports).map((socket) => `socket ${socket}`);
   const files = filesBelow(lab.temporary).map((file) => `file ${file}`);
-  const scratch = lab.workers.flatMap(({ dataDir }) => scratchOf(dataDir)).map((dir) => `directory ${dir}`);
+  const scratch = lab.workers.flatMap(scratchOf).map((dir) => `directory ${dir}`);
   return [...processes, ...sockets, ...files, ...scratch];
 }
 
@@ -38,7 +38,7 @@ export function strays(lab: Started): string[] {
   const theirs = coordinators.flatMap((pid) => childrenOf(pid).map((child) => child.pid));
   const expected = new Set([...agents, ...executors, ...coordinators, ...theirs]);
   const processes = processesWith(lab.mark).filter(({ pid }) => !expected.has(pid));
-  const files = lab.workers.flatMap(({ dataDir }) => scratchOf(dataDir).flatMap(filesBelow));
+  const files = lab.workers.flatMap(scratchOf).flatMap(filesBelow);
   // Nodes keep their jobs modules as they were loaded, and the addon and compiled code of their executors.
   const scratch = files.filter((file) => !/\/imprint-|\/compiled\/|\/executor\.node$/.test(file));
   const ports = [...lab.workers.filter(({ ending }) => ending === undefined), ...lab.proxies].map(({ port }) => port);
@@ -56,7 +56,8 @@ export function strays(lab: Started): string[] {
   ];
 }
 
-function scratchOf(dataDir: string): string[] {
+/** The directories of a node's executors. */
+export function scratchOf({ dataDir }: Worker): string[] {
   try {
     return readdirSync(dataDir).flatMap((name) => (name.startsWith('executors-') ? [`${dataDir}/${name}`] : []));
   } catch {

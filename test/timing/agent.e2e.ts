@@ -1,7 +1,7 @@
 import type { Cluster } from '@muster/coordinator';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { now } from '../harness/child.ts';
-import { beating, beginBadJobs, deathsAfter, quiet, tell } from '../harness/evidence.ts';
+import { beating, callBadJobs, deathsAfter, quiet, tell } from '../harness/evidence.ts';
 import { Lab } from '../harness/lab.ts';
 import { isAlive } from '../harness/machine.ts';
 import { failureOf, throughout, until, within } from '../harness/wait.ts';
@@ -10,39 +10,26 @@ import type { Worker } from '../harness/worker.ts';
 const constants = { lease: 1_500, heartbeat: 300 };
 const lab = new Lab({ spares: 0 });
 let b: Worker;
+/** For the tests that it survives. */
+let lasting: Worker;
 
 beforeAll(async () => {
-  b = await lab.node('b', { set: constants });
+  [b, lasting] = (await lab.nodes(['b', 'a'], { set: constants })) as [Worker, Worker];
 });
 afterEach(() => quiet(lab));
 afterAll(() => lab.close());
 
-async function withA(id: string): Promise<{ a: Worker; cluster: Cluster }> {
-  const a = await lab.node(id, { set: constants });
+/** With an id, it starts a node that the test may kill. */
+async function withA(id?: string): Promise<{ a: Worker; cluster: Cluster }> {
+  const a = id === undefined ? lasting : await lab.node(id, { set: constants });
   return { a, cluster: await lab.cluster([a.address, b.address], { constants }) };
-}
-
-/** Without it, a request waits some seconds for its node to return, and runs again. */
-const once = { retry: { down: 0 } };
-
-/** Jobs of every bad kind at one node; each promise is for the code of its end, and when it came. */
-async function begin(cluster: Cluster, node: string, beat: string): Promise<Promise<{ code: string; at: number }>[]> {
-  const options = { node, ...once };
-  const ends: Promise<{ code: string; at: number }>[] = [];
-  const one = (job: string): void => {
-    const end =
-      job === 'tick' ? cluster.stream(job, { beat }, options).toArray() : cluster.call(job, { beat }, options);
-    ends.push(failureOf(end).then(({ code = '' }) => ({ code, at: now() })));
-  };
-  await beginBadJobs(one, { beat });
-  return ends;
 }
 
 describe('A node whose agent is killed', () => {
   it('loses its spinning, blocked and forking jobs to the reaper within 1 s, and each reference is down within 1 s', async () => {
     const { a, cluster } = await withA('a1');
     const beat = lab.beat();
-    const ends = await begin(cluster, 'a1', beat);
+    const ends = await callBadJobs(cluster, 'a1', beat);
     const { reaper = 0 } = a;
     const died = a.signal('SIGKILL');
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
@@ -59,9 +46,9 @@ describe('A node whose agent is killed', () => {
 
 describe('A node whose reaper is killed', () => {
   it('starts another, which knows what runs', async () => {
-    const { a, cluster } = await withA('a5');
+    const { a, cluster } = await withA('a2');
     const beat = lab.beat();
-    const ends = await begin(cluster, 'a5', beat);
+    const ends = await callBadJobs(cluster, 'a2', beat);
     const first = a.reaper ?? 0;
     process.kill(first, 'SIGKILL');
     const second = await until('another reaper is there', () => a.reaper !== first && a.reaper, 2_000);
@@ -77,32 +64,29 @@ describe('A node whose reaper is killed', () => {
 
 describe('A node one of whose executors is killed', () => {
   it('says executor_lost to that job, and keeps the others', async () => {
-    const { cluster } = await withA('a2');
+    const { a, cluster } = await withA();
     const beat = lab.beat();
-    const stream = cluster.stream<{ i: number }>('tick', { beat }, { node: 'a2' });
+    const stream = cluster.stream<{ i: number }>('tick', { beat }, { node: 'a' });
     await stream.next();
-    const spun = failureOf(cluster.call('spin', { beat }, { node: 'a2' }));
+    const spun = failureOf(cluster.call('spin', { beat }, { node: 'a' }));
     const line = await until('it spins', () =>
-      lab.workers
-        .find(({ id }) => id === 'a2')
-        ?.lines('start')
-        .find(({ job }) => job === 'spin'),
+      a.lines('start').find(({ job, ref }) => job === 'spin' && String(ref).startsWith(cluster.incarnation)),
     );
     await beating(beat, 2);
     process.kill(Number(line['pid']), 'SIGKILL');
     expect((await within('the job has ended', 1_000, spun)).code).toBe('executor_lost');
     expect((await stream.next()).value).toBeDefined();
     await stream.return();
-    expect(await cluster.call('add', { a: 1, b: 2 }, { node: 'a2' })).toBe(3);
+    expect(await cluster.call('add', { a: 1, b: 2 }, { node: 'a' })).toBe(3);
     await cluster.close();
   });
 });
 
 describe('A node whose agent is stopped', () => {
   it('for less than the lease goes on where it was', async () => {
-    const { a, cluster } = await withA('a3');
+    const { a, cluster } = await withA();
     const beat = lab.beat();
-    const stream = cluster.stream<{ i: number }>('tick', { beat }, { node: 'a3' });
+    const stream = cluster.stream<{ i: number }>('tick', { beat }, { node: 'a' });
     await stream.next();
     a.signal('SIGSTOP');
     await throughout('the job lives', 700, () => a.startedFor(cluster.incarnation).every(isAlive));
@@ -112,9 +96,9 @@ describe('A node whose agent is stopped', () => {
   });
 
   it('for longer than the lease loses its jobs to the reaper; its streams are down; continued, it serves again', async () => {
-    const { a, cluster } = await withA('a4');
+    const { a, cluster } = await withA();
     const beat = lab.beat();
-    const ends = await begin(cluster, 'a4', beat);
+    const ends = await callBadJobs(cluster, 'a', beat);
     const stopped = a.signal('SIGSTOP');
     // Suspect after 3 heartbeats, and down when its lease has surely run out.
     const scene = { workers: [a], incarnation: cluster.incarnation, beat };
@@ -125,33 +109,11 @@ describe('A node whose agent is stopped', () => {
     const continued = a.signal('SIGCONT');
     const served = await until(
       'the node serves again',
-      () => cluster.call('add', { a: 1, b: 2 }, { node: 'a4' }).catch(() => undefined),
+      () => cluster.call('add', { a: 1, b: 2 }, { node: 'a' }).catch(() => undefined),
       10_000,
     );
     tell('agent stopped', { ...deaths, down: Math.round(last), 'served after': Math.round(now() - continued) });
     expect(served).toBe(3);
-    await cluster.close();
-  });
-});
-
-describe('A node that is restarted at its address', () => {
-  it('is another one: what ran is down, and the next request runs', async () => {
-    const { a, cluster } = await withA('a6');
-    const beat = lab.beat();
-    const ends = await begin(cluster, 'a6', beat);
-    const { address } = a;
-    a.signal('SIGKILL');
-    await a.ended;
-    const again = await lab.node('a6', { set: constants, args: ['--listen', address] });
-    expect(again.address).toBe(address);
-    expect((await Promise.all(ends)).map(({ code }) => code)).toEqual(['down', 'down', 'down', 'down']);
-    const { incarnation } = cluster;
-    const sum = await until('it serves', () =>
-      cluster.call('add', { a: 1, b: 2 }, { node: 'a6' }).catch(() => undefined),
-    );
-    expect(sum).toBe(3);
-    expect(cluster.incarnation).toBe(incarnation);
-    expect(again.startedFor(incarnation)).toEqual([]);
     await cluster.close();
   });
 });

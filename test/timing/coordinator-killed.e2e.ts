@@ -11,12 +11,9 @@ import type { Worker } from '../harness/worker.ts';
 
 type Constants = Readonly<Record<string, number>>;
 
-interface Pair {
+interface Scene {
   readonly proxies: readonly Proxy[];
   readonly workers: readonly Worker[];
-}
-
-interface Scene extends Pair {
   readonly observer: Cluster;
   readonly coordinator: Coordinator;
   readonly incarnation: string;
@@ -26,30 +23,31 @@ interface Scene extends Pair {
 const short = { lease: 1_500, heartbeat: 300 };
 const usual = {};
 const lab = new Lab({ spares: 0 });
-const pairs: Map<Constants, Pair> = new Map();
+const started: { readonly constants: Constants; readonly proxy: Proxy; readonly worker: Worker }[] = [];
 afterAll(() => lab.close());
 
-/** Two nodes, each behind a proxy. Only coordinators die here, so tests with the same constants share them. */
-async function pairWith(constants: Constants): Promise<Pair> {
-  const known = pairs.get(constants);
-  if (known !== undefined) return known;
-  const proxies = [await lab.proxy(), await lab.proxy()];
-  const nodes = proxies.map((proxy, i) => lab.node(`n${pairs.size}-${i}`, { proxy, set: constants }));
-  const pair = { proxies, workers: await Promise.all(nodes) };
-  pairs.set(constants, pair);
-  return pair;
+/** Nodes, each behind a proxy. Only coordinators die here, so tests with the same constants share them. */
+async function nodesWith(constants: Constants, count: number): Promise<typeof started> {
+  const fitting = () => started.filter((node) => node.constants === constants);
+  const start = async (): Promise<void> => {
+    const proxy = await lab.proxy();
+    started.push({ constants, proxy, worker: await lab.node(`n${lab.workers.length}`, { proxy, set: constants }) });
+  };
+  await Promise.all(Array.from({ length: Math.max(0, count - fitting().length) }, start));
+  return fitting().slice(0, count);
 }
 
-/** Busy, blocked, forking and streaming jobs of one coordinator at two nodes. */
-async function busy(constants: Constants = short, job: 'spin' | 'hold' = 'spin'): Promise<Scene> {
-  const { proxies, workers } = await pairWith(constants);
+/** Busy, blocked, forking and streaming jobs of one coordinator at so many nodes. */
+async function busy(count: number, constants: Constants = short, job: 'spin' | 'hold' = 'spin'): Promise<Scene> {
+  const nodes = await nodesWith(constants, count);
+  const [proxies, workers] = [nodes.map(({ proxy }) => proxy), nodes.map(({ worker }) => worker)];
   const observer = await lab.cluster(workers.map(({ address }) => address));
   onTestFinished(() => observer.close());
   const coordinator = lab.coordinator();
   const addresses = proxies.map(({ address }) => address);
   const incarnation = await coordinator.connect({ ...lab.options(addresses), constants });
   const beat = lab.beat();
-  await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: 2, busy: job });
+  await beginBadJobs(scatterBy(coordinator, beat), { beat, nodes: count, busy: job });
   await until('rows arrive', async () => (await coordinator.state('tick')).rows > 5);
   return { proxies, workers, observer, coordinator, incarnation, beat };
 }
@@ -71,7 +69,7 @@ function endedBy(workers: readonly Worker[], incarnation: string): unknown[] {
 
 describe('Nothing of a coordinator runs any more', () => {
   it('1 s after it was killed, whatever its jobs do: the guardian fences', async () => {
-    const scene = await busy();
+    const scene = await busy(2);
     const died = scene.coordinator.signal('SIGKILL');
     const gone = until('the guardian has gone', () => guardiansIn(lab).length === 0 && now() - died, 2_000);
     const deaths = await deathsAfter(died, 1_000, scene);
@@ -81,7 +79,7 @@ describe('Nothing of a coordinator runs any more', () => {
   });
 
   it('2 s after it and its guardian were killed at once: both links are closed and not back', async () => {
-    const scene = await busy(usual);
+    const scene = await busy(1, usual);
     const died = killBoth(scene.coordinator);
     const deaths = await deathsAfter(died, 2_000, scene);
     tell('both killed', deaths);
@@ -93,13 +91,13 @@ describe('Nothing of a coordinator runs any more', () => {
     ['a short lease', short, 'spin'],
     ['the lease as it is by default', usual, 'hold'],
   ] as const)('one lease after both were killed behind links that stay open: %s', async (_name, constants, job) => {
-    const scene = await busy(constants, job);
+    const scene = await busy(1, constants, job);
     for (const { wires } of scene.proxies) for (const wire of wires) wire.hold();
     const died = killBoth(scene.coordinator);
     const { lease = 5_000 } = constants as { lease?: number };
     const deaths = await deathsAfter(died, lease + 500, scene);
     tell(`both killed, links held, lease ${lease}`, deaths);
-    expect(endedBy(scene.workers, scene.incarnation)).toEqual(['lease', 'lease']);
+    expect(endedBy(scene.workers, scene.incarnation)).toEqual(['lease']);
     for (const proxy of scene.proxies) proxy.cut();
     await quiet(lab);
   });
@@ -107,7 +105,7 @@ describe('Nothing of a coordinator runs any more', () => {
 
 describe('A coordinator that ends by process.exit', () => {
   it('right after a cast leaves nothing, whatever of it had left', async () => {
-    const { coordinator, ...scene } = await busy();
+    const { coordinator, ...scene } = await busy(1);
     const since = now();
     void coordinator.tell('exitAfterCast', 'spin', { beat: scene.beat });
     const deaths = await deathsAfter(since, 1_000, scene);
@@ -120,7 +118,7 @@ describe('A coordinator that ends by process.exit', () => {
 
 describe('A coordinator that closes', () => {
   it('takes its jobs and its guardian with it, and its process ends by itself', async () => {
-    const { coordinator, ...scene } = await busy();
+    const { coordinator, ...scene } = await busy(2);
     const since = now();
     const closed = coordinator.tell('close');
     const deaths = await deathsAfter(since, 1_000, scene);

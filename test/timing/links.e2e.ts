@@ -17,7 +17,6 @@ beforeAll(async () => {
   proxy = await lab.proxy();
   node = await lab.node('a', { proxy });
 });
-afterEach(() => quiet(lab));
 afterAll(() => lab.close());
 
 /** The connection of the coordinator that came last. */
@@ -26,6 +25,8 @@ function wire(): Wire {
 }
 
 describe('A kill that passes its cast', () => {
+  afterEach(() => quiet(lab));
+
   it('over the guardian while the cast is held: the job never starts', async () => {
     const coordinator = lab.coordinator();
     const incarnation = await coordinator.connect({ ...lab.options([proxy.address]) });
@@ -51,13 +52,30 @@ describe('A kill that passes its cast', () => {
   });
 });
 
-describe('A link that is silent in one direction, and every link after it', () => {
-  it.each(['up', 'down'] as const)(
-    '%s: the node is suspect, then its stream is down within the bound, and its job dead',
-    async (direction) => {
-      const constants = { lease: 1_500, heartbeat: 300 };
+// These mostly wait. Their nodes are up before any of them begins, so that no start delays a heartbeat.
+describe.concurrent('Links on which little passes:', () => {
+  const constants = { lease: 1_500, heartbeat: 300 };
+  let silent: Record<'up' | 'down', { readonly own: Proxy; readonly b: Worker }>;
+  let other: Worker;
+
+  beforeAll(async () => {
+    const start = async (id: string) => {
       const own = await lab.proxy();
-      const b = await lab.node(`b-${direction}`, { proxy: own, set: constants });
+      return { own, b: await lab.node(id, { proxy: own, set: constants }) };
+    };
+    const [up, down, third] = await Promise.all([start('b-up'), start('b-down'), lab.node('other')]);
+    [silent, other] = [{ up, down }, third];
+  });
+  afterAll(async () => {
+    other.signal('SIGTERM');
+    await other.gone('the other node');
+    await quiet(lab);
+  });
+
+  it.each(['up', 'down'] as const)(
+    'A link that is silent in the direction %s, and every link after it: the node is suspect, then its stream is down within the bound, and its job dead',
+    async (direction) => {
+      const { own, b } = silent[direction];
       const cluster = await lab.cluster([own.address], { constants });
       const states: string[] = [];
       cluster.on('node', ({ state }) => states.push(state));
@@ -80,11 +98,8 @@ describe('A link that is silent in one direction, and every link after it', () =
       own.cut();
     },
   );
-});
 
-describe('Behind a load balancer that closes connections on which nothing passes for 2.5 s', () => {
-  it('the connections of a service, its guardian, an observer and another node stay open', async () => {
-    const other = await lab.node('other');
+  it('Behind a load balancer that closes connections on which nothing passes for 2.5 s, the connections of a service, its guardian, an observer and another node stay open', async () => {
     const cluster = await lab.cluster([proxy.address, other.address]);
     const observer = operate({ nodes: [proxy.address], secret: lab.secret });
     await observer.nodes();
@@ -101,13 +116,12 @@ describe('Behind a load balancer that closes connections on which nothing passes
     await throughout('something passes on each of them', 6_000, () => wires.every(isBusy));
     await observer.close();
     await cluster.close();
-    other.signal('SIGTERM');
-    await other.gone('the other node');
   });
 });
 
 describe('On a link of 10 Mbit/s, control passes data: a kill arrives within 1 s and the node is never suspect', () => {
   const rate = 1_250_000;
+  afterEach(() => quiet(lab));
 
   /** A cluster whose node runs a job that only a kill can end, behind a link that is slow from then on. */
   async function holding(): Promise<{ cluster: Cluster; states: string[]; kill: () => Promise<number> }> {

@@ -66,8 +66,8 @@ describe('A job that', () => {
     expect((await cancelled('spin', 1)).code).toBe('cancelled');
   });
 
-  it('spins is killed when its time is over', async () => {
-    expect((await cancelled('spin', 1, { timeout: 2_000 })).code).toBe('deadline');
+  it('never gives its event loop back is killed when its time is over', async () => {
+    expect((await cancelled('hold', 1, { timeout: 2_000 })).code).toBe('deadline');
   });
 
   it('blocks in execFileSync is killed, and the child that it waits for as well', async () => {

@@ -17,10 +17,6 @@ beforeAll(async () => {
   proxy = await lab.proxy();
   node = await lab.node('a', { proxy });
 });
-afterEach(async () => {
-  proxy.greet = () => undefined;
-  await quiet(lab);
-});
 afterAll(() => lab.close());
 
 /** The connection of the coordinator that came last. */
@@ -35,11 +31,24 @@ function sessionsOf(cluster: Cluster): { opened: number; resumed: number } {
   return { opened: own('session-opened'), resumed: own('session-resumed') };
 }
 
-describe('A link that is half-open', () => {
-  it.each(['up', 'down'] as const)('%s is found by silence and replaced', async (way) => {
-    const own = await lab.proxy();
-    const b = await lab.node(`b-${way}`, { proxy: own, set: { heartbeat: 300 } });
-    const cluster = await lab.cluster([own.address], { constants: { heartbeat: 300 } });
+// These mostly wait. Their nodes are up before any of them begins, so that no start delays a heartbeat.
+describe.concurrent('A link that', () => {
+  const [quick, brief] = [{ heartbeat: 300 }, { lease: 1_000, heartbeat: 200 }];
+  let nodes: Record<'up' | 'down' | 'away', { readonly own: Proxy; readonly b: Worker }>;
+
+  beforeAll(async () => {
+    const start = async (id: string, set: Record<string, number>) => {
+      const own = await lab.proxy();
+      return { own, b: await lab.node(id, { proxy: own, set }) };
+    };
+    const [up, down, away] = await Promise.all([start('up', quick), start('down', quick), start('away', brief)]);
+    nodes = { up, down, away };
+  });
+  afterAll(() => quiet(lab));
+
+  it.each(['up', 'down'] as const)('is half-open (%s) is found by silence and replaced', async (way) => {
+    const { own, b } = nodes[way];
+    const cluster = await lab.cluster([own.address], { constants: quick });
     const states: string[] = [];
     cluster.on('node', ({ state }) => states.push(state));
     let longest = 0;
@@ -60,9 +69,35 @@ describe('A link that is half-open', () => {
     await cluster.close();
     own.cut();
   });
+
+  it('is away until the lease has ended: then there is a new session at once, under the same incarnation', async () => {
+    const { own, b } = nodes.away;
+    const cluster = await lab.cluster([own.address], { constants: brief });
+    const { incarnation } = cluster;
+    const ended = failureOf(cluster.stream('tick', { beat: lab.beat() }).toArray());
+    await until('it runs', () => runners([b], incarnation).length > 0);
+    let away = true;
+    own.greet = (each) => void (away && each.cut());
+    own.cut();
+    expect((await ended).code).toBe('down');
+    await until('its node has ended the session', () => b.lines('session-ended').length > 0);
+    away = false;
+    const since = now();
+    expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
+    tell('the next call after a lease', { ms: Math.round(now() - since) });
+    expect(now() - since).toBeLessThan(3_000);
+    expect(cluster.incarnation).toBe(incarnation);
+    await cluster.close();
+    own.cut();
+  });
 });
 
 describe('What falls into the gap', () => {
+  afterEach(async () => {
+    proxy.greet = () => undefined;
+    await quiet(lab);
+  });
+
   it('holds: a kill arrives before what was under way, and the node that is left has nothing of it', async () => {
     const cluster = await lab.cluster([proxy.address]);
     const abort = new AbortController();
@@ -83,28 +118,5 @@ describe('What falls into the gap', () => {
     expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
     expect(sessionsOf(cluster).opened).toBe(1);
     await cluster.close();
-  });
-
-  it('may be the end of the lease: then there is a new session at once, under the same incarnation', async () => {
-    const own = await lab.proxy();
-    const constants = { lease: 1_000, heartbeat: 200 };
-    const b = await lab.node('c', { proxy: own, set: constants });
-    const cluster = await lab.cluster([own.address], { constants });
-    const { incarnation } = cluster;
-    const ended = failureOf(cluster.stream('tick', { beat: lab.beat() }).toArray());
-    await until('it runs', () => runners([b], incarnation).length > 0);
-    let away = true;
-    own.greet = (each) => void (away && each.cut());
-    own.cut();
-    expect((await ended).code).toBe('down');
-    await until('its node has ended the session', () => b.lines('session-ended').length > 0);
-    away = false;
-    const since = now();
-    expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
-    tell('the next call after a lease', { ms: Math.round(now() - since) });
-    expect(now() - since).toBeLessThan(3_000);
-    expect(cluster.incarnation).toBe(incarnation);
-    await cluster.close();
-    own.cut();
   });
 });

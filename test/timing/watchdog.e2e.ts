@@ -6,12 +6,21 @@ import { jobsFile } from '../harness/executor-rig.ts';
 import { Lab } from '../harness/lab.ts';
 import { isAlive, isStopped } from '../harness/machine.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
+import type { Worker } from '../harness/worker.ts';
 
 const lab = new Lab({ spares: 0 });
-afterAll(() => lab.close());
 
 const jobs = jobsFile('misbehaving.mjs');
-let nodes = 0;
+
+/** Each node takes the place of the one before: it removes what that has left, and tells the guardian that it need not wait. */
+function restart(args: readonly string[] = []): Promise<Worker> {
+  const listen = lab.workers.slice(0, 1).flatMap(({ address }) => ['--listen', address]);
+  return lab.node('w', { jobs, args: [...listen, ...args] });
+}
+
+afterAll(async () => {
+  await restart().finally(() => lab.close());
+});
 
 /** The path of the addon that an executor has loaded. */
 function addonOf(pid: number): string | undefined {
@@ -23,13 +32,17 @@ function markOf(pid: number): string {
 }
 
 async function startNode(args: readonly string[] = []) {
-  const node = await lab.node(`w${(nodes += 1)}`, { jobs, args });
+  const node = await restart(args);
   const cluster = await lab.cluster([node.address]);
-  onTestFinished(() => cluster.close());
+  onTestFinished(async () => {
+    await cluster.close();
+    node.signal('SIGKILL'); // After a failure, it would keep the place of the next one.
+    await node.ended;
+  });
   return {
     /** The ids of an executor that spins, and of what it has started. */
     async spin(): Promise<Record<string, number> & { executor: number }> {
-      const file = join(lab.dir, `left-${nodes}-${performance.now()}`);
+      const file = join(lab.dir, `left-${performance.now()}`);
       void failureOf(cluster.call('leavesAllKinds', { file }));
       await until('the job spins', () => existsSync(file) && readFileSync(file, 'utf8') !== '');
       const left = JSON.parse(readFileSync(file, 'utf8')) as { executor: number };
@@ -43,10 +56,7 @@ async function startNode(args: readonly string[] = []) {
       process.kill(node.reaper ?? 0, 'SIGKILL');
       node.signal('SIGKILL');
       await until('all are dead', () => alive().length === 0, 1_000).catch(() => undefined);
-      const found = alive();
-      await node.ended;
-      await lab.node(node.id); // Removes what is left in the data directory.
-      return found;
+      return alive();
     },
   };
 }
