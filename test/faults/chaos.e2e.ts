@@ -12,15 +12,16 @@ declare module 'vitest' {
 expect.extend(chaosMatchers);
 
 const constants = { lease: 1_500, heartbeat: 300 };
+const usual = { jobs: jobsFile, args: ['--spares', '0'] };
 
 describe('A chaos lab', () => {
   it('finds nothing of a killed coordinator after its bound, and everything while it is alive for nobody', async () => {
     // On a busy machine, the kills alone may take two seconds.
     const lease = 5_000;
-    await using lab = await chaosLab({ nodes: 2, jobs: jobsFile, constants: { ...constants, lease } });
+    await using lab = await chaosLab({ ...usual, nodes: 2, constants: { ...constants, lease } });
     const beat = join(lab.dir, 'beats');
     mkdirSync(beat);
-    for (const job of ['hold', 'fork']) await lab.begin('scatter', job, { beat }, { over: 'nodes' });
+    for (const job of ['hold', 'fork']) await lab.begin('scatter', job, { beat, every: 50 }, { over: 'nodes' });
     await lab.untilRunning(4);
     expect(lab.orphans()).toEqual([]);
     // Held links: nobody can fence, and the lease is not over.
@@ -34,7 +35,7 @@ describe('A chaos lab', () => {
   });
 
   it('heals a partition that was shorter than the lease without a loss', async () => {
-    await using lab = await chaosLab({ nodes: ['a'], jobs: jobsFile, constants: { ...constants, lease: 10_000 } });
+    await using lab = await chaosLab({ ...usual, nodes: ['a'], constants: { ...constants, lease: 10_000 } });
     const beat = join(lab.dir, 'beats');
     mkdirSync(beat);
     const ticks = await lab.begin('scatter', 'tick', { beat }, { over: 'nodes' });
@@ -51,7 +52,7 @@ describe('A chaos lab', () => {
   });
 
   it('says what is left when it is closed', async () => {
-    const lab = await chaosLab({ nodes: 1, jobs: jobsFile, constants });
+    const lab = await chaosLab({ ...usual, nodes: 1, constants });
     await lab.killAll('n1', 'reaper of n1');
     expect((await failureOf(lab.close())).message).toMatch(/The lab has leftovers: file .*executors-/);
   });

@@ -16,7 +16,9 @@ afterAll(() => {
 });
 
 writeFileSync(join(lab.dir, 'few.ndjson'), '{"sku":"A","name":"lamp","price":4}\n');
-const oneRow = ['--data', 'few.ndjson', '--key', 'sku', '--nodes', '2'];
+const oneRow = ['--data', 'few.ndjson', '--key', 'sku'];
+/** Each node costs processes, and so does each shard, whose jobs run side by side. test/long/demo.long.ts has the usual size. */
+const small = (nodes: number): string[] => ['--nodes', String(nodes), '--shards', '2'];
 
 function run(program: string, ...args: string[]): Child {
   const child = runDemo(lab, program, ...args);
@@ -34,12 +36,12 @@ describe('The demo', () => {
   });
 
   it('kills a coordinator in three ways, has queued work done, and leaves nothing', { timeout: 180_000 }, async () => {
-    const demo = run('main.js', ...oneRow, '--lease', '4000', '--jobs', '4');
+    const demo = run('main.js', ...oneRow, ...small(1), '--lease', '4000', '--jobs', '2');
     const { code } = await within('the demo has ended', 170_000, demo.ended);
     expect([demo.errors, code]).toEqual(['', 0]);
-    expect(nodesOf(lab, demo)).toHaveLength(2);
+    expect(nodesOf(lab, demo)).toHaveLength(1);
     const [, kill = '', queue = '', end = ''] = demo.output.split(/\n(?=[67]  |Clean-up)/);
-    saysWhatItKilled(kill, ['n1', 'n2'], 4);
+    saysWhatItKilled(kill, ['n1'], 2);
     saysWhatItQueued(queue, 1);
     expect(end).toContain('none of it is left.');
     await leavesNothing(lab);
@@ -53,7 +55,7 @@ describe('The demo', () => {
       price: 10 * i,
     }));
     writeFileSync(join(lab.dir, 'own.ndjson'), rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
-    const demo = run('main.js', '--data', 'own.ndjson', '--key', 'sku', '--nodes', '2', '--no-kill', '--keep');
+    const demo = run('main.js', '--data', 'own.ndjson', '--key', 'sku', ...small(2), '--no-kill', '--keep');
     await until('it stays up', () => /Ctrl-C here ends them/.test(demo.output), 50_000);
     expect(nodesOf(lab, demo)).toHaveLength(2);
     expect(demo.output).toMatch(/The rows of own\.ndjson nearest to price 0\n/);
@@ -120,33 +122,26 @@ describe('The demo', () => {
     await leavesNothing(lab);
   });
 
-  it('gets rows of 256 shapes back unchanged from a table, and names its cell that is no number', async () => {
+  it('of a table with 256 shapes gets its rows back unchanged, names its cell that is no number, and goes on in a --dashboard until Ctrl-C', async () => {
     const optional = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
     const lines = Array.from({ length: 256 }, (_, n) =>
       [`row ${n}`, n === 7 ? 'ask' : `(${n})`, ...optional.map((name, bit) => ((n >> bit) & 1 ? name : ''))].join(),
     );
     writeFileSync(join(lab.dir, 'shapes.csv'), [`NAME,price,${optional.join()}`, ...lines].join('\n'));
-    const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', '--nodes', '2', '--no-kill');
-    const { code } = await within('the demo has ended', 110_000, demo.ended);
-    expect([demo.errors, code]).toEqual([expect.stringMatching(/^.*"ask" in line 9 is no number.*\n$/), 0]);
-    expect(nodesOf(lab, demo)).toHaveLength(2);
-    expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
-    await leavesNothing(lab);
-  });
-
-  it('with --dashboard shows its nodes in a browser, and goes on asking until Ctrl-C', async () => {
-    const demo = run('main.js', ...oneRow, '--no-kill', '--dashboard');
+    const demo = run('main.js', '--data', 'shapes.csv', '--key', 'name', ...small(1), '--no-kill', '--dashboard');
     const [, url = ''] = await until('it has an address', () => /Open (\S+) in a browser/.exec(demo.output), 50_000);
-    expect(nodesOf(lab, demo)).toHaveLength(2);
-    await until('the queries go on', () => demo.output.includes('The queries go on'), 50_000);
+    expect(nodesOf(lab, demo)).toHaveLength(1);
+    await until('the queries go on', () => demo.output.includes('The queries go on'), 110_000);
+    expect(demo.output).toContain('256 different sets of fields; one row of each came back unchanged.');
     expect(await (await fetch(url)).text()).toContain('<title>Muster</title>');
     demo.signal('SIGINT');
     expect((await within('the demo has ended', 60_000, demo.ended)).code).toBe(0);
+    expect(demo.errors).toMatch(/^.*"ask" in line 9 is no number.*\n$/);
     await leavesNothing(lab);
   });
 
   it('that is killed takes its nodes with it', async () => {
-    const demo = run('main.js', ...oneRow, '--no-kill', '--keep');
+    const demo = run('main.js', ...oneRow, ...small(2), '--no-kill', '--keep');
     const nodes = await until('its nodes are up', () => nodesOf(lab, demo).length === 2 && nodesOf(lab, demo), 30_000);
     demo.signal('SIGKILL');
     await until('its nodes have gone', () => nodes.every(({ pid }) => !isAlive(pid)), 10_000);

@@ -2,11 +2,11 @@ import { equal } from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { operate } from '@muster/coordinator';
+import { type Cluster, type ConnectOptions, operate } from '@muster/coordinator';
 import { formatRoleKey } from '@muster/rexi';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Child, now } from '../harness/child.ts';
-import { edge, place } from '../harness/edge.ts';
+import { edge, place, type Place } from '../harness/edge.ts';
 import { beating, tell } from '../harness/evidence.ts';
 import type { Lab } from '../harness/lab.ts';
 import { root } from '../harness/root.ts';
@@ -60,14 +60,6 @@ describe('A node that dials a service', () => {
     expect(b?.ending).toBeUndefined();
   });
 
-  it('is dialled again on demand after its session has rested', async () => {
-    const { lab, port, accept } = await place(labs);
-    await edge(lab, port, ['a']);
-    const cluster = await lab.cluster([], { accept, minNodes: 1, rest: 1_000 });
-    await until('it rests', () => cluster.nodes()[0]?.state === 'resting');
-    expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
-  });
-
   it('returns by itself when it was killed and started again', async () => {
     const { lab, port, accept } = await place(labs);
     const [first] = await edge(lab, port, ['a']);
@@ -85,11 +77,31 @@ describe('A node that dials a service', () => {
   });
 });
 
-describe('An operator who cannot reach the nodes of a service', () => {
-  it('sees and kills their jobs through the service', async () => {
-    const { lab, port, accept } = await place(labs);
-    await edge(lab, port, ['a', 'b'], ['--set', 'kill=10000']);
-    const cluster = await lab.cluster([], { accept, minNodes: 2 });
+describe('Nodes that serve one service after another', () => {
+  let lab: Lab;
+  let accept: Place['accept'];
+
+  beforeAll(async () => {
+    const made = await place([]);
+    ({ lab, accept } = made);
+    await edge(lab, made.port, ['a', 'b'], ['--set', 'kill=10000']);
+  });
+  afterAll(() => lab.close());
+
+  async function serve(options: Partial<ConnectOptions> = {}): Promise<Cluster> {
+    const cluster = await lab.cluster([], { accept, minNodes: 2, ...options });
+    onTestFinished(() => cluster.close());
+    return cluster;
+  }
+
+  it('are dialled again on demand after their sessions have rested', async () => {
+    const cluster = await serve({ rest: 1_000 });
+    await until('they rest', () => cluster.nodes().every(({ state }) => state === 'resting'));
+    expect(await cluster.call('add', { a: 1, b: 2 })).toBe(3);
+  });
+
+  it('have their jobs seen and killed through the service, by an operator who cannot reach them', async () => {
+    const cluster = await serve();
     await using operator = operate({ nodes: [], through: accept.listen, secret: lab.secret, role: 'operator' });
     const call = failureOf(cluster.call('hold', { beat: lab.beat() }));
     const { ref } = await until('the job is seen', async () => {
@@ -100,11 +112,9 @@ describe('An operator who cannot reach the nodes of a service', () => {
     expect((await call).code).toBe('killed');
   });
 
-  it('uses --through with the key of a role, and hears when the service is gone', async () => {
-    const { lab, port, accept } = await place(labs);
-    await edge(lab, port, ['a']);
-    const near = await lab.node('b');
-    const cluster = await lab.cluster([], { accept, minNodes: 1 });
+  it('are listed by an operator who uses --through with the key of a role, and hears when the service is gone', async () => {
+    const cluster = await serve();
+    const near = await lab.node('near');
     const keyFile = join(lab.dir, 'observer.key');
     writeFileSync(keyFile, formatRoleKey(Buffer.from(lab.secret), 'observer'), { mode: 0o600 });
     const nodes = async (): Promise<Child> => {
@@ -116,11 +126,11 @@ describe('An operator who cannot reach the nodes of a service', () => {
     };
     const both = await nodes();
     expect([(await both.ended).code, both.errors]).toEqual([0, '']);
-    expect(both.output).toMatch(/^b .*\n^a /m);
+    expect(both.output).toMatch(/^near .*\n^[ab] .*\n^[ab] /m);
     await cluster.close();
     const one = await nodes();
     expect((await one.ended).code).toBe(1);
-    expect(one.output).toMatch(/^b /m);
+    expect(one.output).toMatch(/^near /m);
     expect(one.errors).toContain(`${accept.listen} cannot be reached: nothing listens there`);
   });
 });

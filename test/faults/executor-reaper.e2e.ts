@@ -75,6 +75,8 @@ class Agent implements Disposable {
 }
 
 const stubborn = ['spin', 'block', 'daemon'];
+/** For tests that wait for a lease, during which a job would spin in vain. */
+const sleeping = ['block', 'daemon'];
 
 async function started(lease: number, jobs: readonly string[]): Promise<{ agent: Agent; reaper: number }> {
   const agent = new Agent(lease, jobs);
@@ -97,14 +99,14 @@ describe('a reaper', () => {
   });
 
   it('ends them when the agent was stopped for longer than the lease; the agent then goes on with new ones', async () => {
-    const { agent, reaper } = await started(4_000, stubborn);
+    const { agent, reaper } = await started(4_000, sleeping);
     using _ = agent;
     const before = marked(agent.node);
     agent.signal('SIGSTOP');
     await eventually('the jobs are gone', () => before.every((pid) => !isAlive(pid)));
     expect(agent.exited).toEqual([]);
     agent.signal('SIGCONT');
-    await eventually('the agent knows', () => agent.exited.length === stubborn.length);
+    await eventually('the agent knows', () => agent.exited.length === sleeping.length);
     agent.child.send('go on');
     await eventually('it runs a new job', () => agent.running.at(-1) === 'deaf');
     await eventually('it has a new reaper', () => agent.reaper !== undefined && agent.reaper !== reaper);
@@ -149,13 +151,13 @@ describe('a reaper', () => {
   });
 
   it('is replaced when it is stopped, and what waited for it goes on', async () => {
-    const { agent, reaper } = await started(4_000, stubborn);
+    const { agent, reaper } = await started(4_000, sleeping);
     using _ = agent;
     process.kill(reaper, 'SIGSTOP');
     // New executors are needed, which nobody watches yet.
     for (let job = 0; job < 3; job += 1) agent.child.send('go on');
     await eventually('the stopped one is killed', () => !isAlive(reaper));
-    await eventually('the new jobs run', () => agent.running.length === stubborn.length + 3);
+    await eventually('the new jobs run', () => agent.running.length === sleeping.length + 3);
     expect(agent.exited).toEqual([]);
     const next = agent.reaper as number;
     agent.signal('SIGKILL');

@@ -10,7 +10,7 @@ import { frame, RawPeer, samples, sendText, upgrade } from '../harness/raw.ts';
 import { failureOf, throughout, until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
-const lab = new Lab();
+const lab = new Lab({ spares: 0 });
 const peers: RawPeer[] = [];
 let proxy: Proxy;
 let node: Worker;
@@ -22,7 +22,7 @@ beforeAll(async () => {
   proxy = await lab.proxy();
   node = await lab.node('a', { proxy });
   other = await lab.cluster([node.address]);
-  stream = other.stream('tick', { beat: lab.beat() });
+  stream = other.stream('tick', { beat: lab.beat(), every: 50 });
 });
 afterEach(async () => {
   for (const peer of peers.splice(0)) peer.hangUp();

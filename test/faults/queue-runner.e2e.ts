@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../harness/lab.ts';
 import { childrenOf, isAlive } from '../harness/machine.ts';
+import { moduleWith } from '../harness/queues.ts';
 import { until } from '../harness/wait.ts';
 import type { Worker } from '../harness/worker.ts';
 
@@ -189,6 +190,7 @@ describe('a node with a queue', { timeout: 120_000 }, () => {
     node.signal('SIGHUP');
     await until('the node has reloaded', () => node.lines('jobs-reloaded').length > 0);
     expect(await echoAt(await lab.cluster([node.address]))).toBe('echo');
+    node.signal('SIGTERM');
   });
 
   it('needs the certificate of a coordinator with TLS', async () => {
@@ -196,9 +198,12 @@ describe('a node with a queue', { timeout: 120_000 }, () => {
     execFileSync(process.execPath, [muster, 'certs', file(''), '--node', 'safe', '--coordinator', 'coordinator']);
     const tls = { ca: file('ca.pem'), cert: file('coordinator.pem'), key: file('coordinator.key') };
     const args = ['--peers', 'none', '--tls-ca', tls.ca, '--tls-cert', file('safe.pem'), '--tls-key', file('safe.key')];
-    await expect(lab.node('safe', { jobs, args })).rejects.toThrow(/--runner-cert: .* OU=coordinator/);
-    const node = await lab.node('safe', { jobs, args: [...args, '--runner-cert', tls.cert, '--runner-key', tls.key] });
+    const start = (...more: string[]) =>
+      lab.node('safe', { jobs: moduleWith(lab, { work: {} }), args: [...args, ...more] });
+    await expect(start()).rejects.toThrow(/--runner-cert: .* OU=coordinator/);
+    const node = await start('--runner-cert', tls.cert, '--runner-key', tls.key);
     expect(await echoAt(await lab.cluster([node.address], { tls }))).toBe('echo');
+    node.signal('SIGTERM');
   });
 
   it('lets its jobs finish in a drain, and hands its queues to a peer', async () => {

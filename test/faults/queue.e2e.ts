@@ -2,6 +2,7 @@ import type { Queue, QueueOptions } from '@muster/queue';
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { command } from '../../packages/backends/src/testing/redis-servers.ts';
@@ -45,11 +46,12 @@ async function cutPower(node: Worker): Promise<void> {
   await node.ended;
 }
 
+/** Each look starts a command, and a queue takes a snapshot only every 5 s. So a "no" takes its time. */
 async function hasSnapshot({ address }: Worker): Promise<boolean> {
   const show = ['actors', 'show', 'work/queue', '--nodes', address, '--secret', lab.secretFile];
   const muster = join(root, 'packages/muster/dist/bin/muster.js');
   const { stdout } = await promisify(execFile)(process.execPath, [muster, ...show], { maxBuffer: 2 ** 28 });
-  return /^snapshot/m.test(stdout);
+  return /^snapshot/m.test(stdout) || pause(2_500, false);
 }
 
 /** Both in its readiness and in its metrics. */
