@@ -1,5 +1,7 @@
 // Set up before each file of unit tests.
-import { AsyncLocalStorage } from 'node:async_hooks';
+import asyncHooks, { AsyncLocalStorage, type AsyncHook } from 'node:async_hooks';
+import { syncBuiltinESMExports } from 'node:module';
+import { setFlagsFromString } from 'node:v8';
 import fc from 'fast-check';
 import { afterAll, beforeEach } from 'vitest';
 // oxlint-disable-next-line import/no-unassigned-import -- as a file of the set-up, it would add its tester again for each file
@@ -11,6 +13,9 @@ if (process.platform !== 'linux')
     const reason = whyNotHere(task.file.name, task.fullTestName);
     if (reason !== undefined) skip(reason);
   });
+
+// Much code is hot in one file only, and Node 20 spends a fifth of the time to optimise it. Later versions lack the flag.
+if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=600000');
 
 // Elsewhere properties get new cases each time. In CI, a rare old bug would fail a change that has nothing to do with it.
 if (process.env['CI']) fc.configureGlobal({ seed: 1 });
@@ -26,4 +31,28 @@ AsyncLocalStorage.prototype.run = function (this: AsyncLocalStorage<unknown>, ..
 afterAll(() => {
   AsyncLocalStorage.prototype.run = run;
   for (const storage of used) storage.disable();
+});
+
+// An executor turns its async hook off at a later tick. On a virtual clock that tick may never come, and each such hook slows every promise.
+const enabled: Set<AsyncHook> = new Set();
+const { createHook } = asyncHooks;
+asyncHooks.createHook = (callbacks) => {
+  const hook = createHook(callbacks);
+  const enable = hook.enable.bind(hook);
+  return Object.assign(hook, { enable: () => (enabled.add(hook), enable()) });
+};
+syncBuiltinESMExports();
+
+function disableHooks(kept: ReadonlySet<AsyncHook> = new Set()): void {
+  for (const hook of enabled) if (!kept.has(hook)) enabled.delete(hook.disable());
+}
+
+beforeEach(({ task, onTestFinished }) => {
+  const earlier = new Set(enabled);
+  if (task.concurrent !== true) onTestFinished(() => disableHooks(earlier));
+});
+afterAll(() => {
+  disableHooks();
+  asyncHooks.createHook = createHook;
+  syncBuiltinESMExports();
 });
