@@ -294,6 +294,8 @@ describe('In virtual time, dispatch', () => {
   it('ends 10 s after its signal although jobs and broker are deaf, and drops late results', async () => {
     await at.fill(3);
     const [stream, stop] = [await at.consumer({}, () => ({ handBack: never, behind: never })), new AbortController()];
+    // While it is open, each `consumerGroups()` of the process waits 5 s for its lag.
+    onTestFinished(() => at.within(20_000, stream.close()));
     const results: unknown[] = [];
     const onResult = (result: unknown) => void results.push(result);
     const over = dispatch(stream, () => sleep(20_000), { signal: stop.signal, clock: at.clock, onResult });
