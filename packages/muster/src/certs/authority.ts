@@ -1,4 +1,4 @@
-import { createPublicKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
+import { createPublicKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { pinOf } from '@muster/rexi';
 import forge, { type Certificate, type Name } from 'node-forge';
@@ -100,7 +100,9 @@ function blank(key: string, { from, until }: Validity): Certificate {
 }
 
 function signed(certificate: Certificate, key: string): string {
-  certificate.sign(pki.privateKeyFromPem(key), md.sha256.create());
+  // The library would sign in JavaScript, which is slow.
+  const bytes = (): Buffer => Buffer.from(asn1.toDer(certificate.tbsCertificate).getBytes(), 'latin1');
+  certificate.sign({ sign: () => sign('sha256', bytes(), key).toString('latin1') }, md.sha256.create());
   return pki.certificateToPem(certificate).replaceAll('\r\n', '\n');
 }
 

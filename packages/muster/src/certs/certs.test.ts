@@ -1,5 +1,6 @@
-import { X509Certificate } from 'node:crypto';
+import crypto, { X509Certificate, type KeyPairKeyObjectResult } from 'node:crypto';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
@@ -9,15 +10,28 @@ import { readOptions } from './options.ts';
 
 const day = 86_400_000;
 
+const { generateKeyPairSync } = crypto;
+const pairs: KeyPairKeyObjectResult[] = [];
+
+/** A key takes a quarter of a second. So the keys of one test differ, and the next test gets the same ones. */
+function reuseKeys(): void {
+  let count = 0;
+  const next = (...all: ['rsa', { modulusLength: number }]) => (pairs[count++] ??= generateKeyPairSync(...all));
+  vi.spyOn(crypto, 'generateKeyPairSync').mockImplementation(next as typeof generateKeyPairSync);
+  syncBuiltinESMExports();
+}
+
 describe('muster certs', () => {
   let dir = '';
   let said: string[] = [];
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'muster-certs-'));
     said = [];
+    reuseKeys();
   });
   afterEach(() => {
     vi.restoreAllMocks();
+    syncBuiltinESMExports();
     vi.useRealTimers();
     rmSync(dir, { recursive: true });
   });

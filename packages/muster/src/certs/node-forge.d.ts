@@ -9,11 +9,14 @@ declare module 'node-forge' {
     readonly kind: 'forge public key';
   }
   export interface PrivateKey {
-    readonly kind: 'forge private key';
+    /** @returns a character for each byte */
+    sign(): string;
   }
   export interface Certificate {
     publicKey: PublicKey;
     serialNumber: string;
+    /** What is signed. `sign` sets it before it asks the key. */
+    readonly tbsCertificate: unknown;
     readonly validity: { notBefore: Date; notAfter: Date };
     setSubject(names: readonly Name[]): void;
     setIssuer(names: readonly unknown[]): void;
@@ -23,13 +26,12 @@ declare module 'node-forge' {
     readonly subject: { readonly attributes: readonly unknown[] };
   }
   const forge: {
-    readonly asn1: { readonly Type: { readonly UTF8: number } };
+    readonly asn1: { readonly Type: { readonly UTF8: number }; toDer(value: unknown): { getBytes(): string } };
     readonly md: { readonly sha256: { create(): unknown } };
     readonly pki: {
       createCertificate(): Certificate;
       certificateFromPem(pem: string): Certificate;
       certificateToPem(certificate: Certificate): string;
-      privateKeyFromPem(pem: string): PrivateKey;
       publicKeyFromPem(pem: string): PublicKey;
     };
   };
