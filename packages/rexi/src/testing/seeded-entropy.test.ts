@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { Keys } from '../seams.ts';
 import { seededEntropy } from './seeded-entropy.ts';
 
 describe('Seeded entropy', () => {
@@ -13,6 +14,17 @@ describe('Seeded entropy', () => {
     const first = entropy.bytes(32);
     expect(entropy.bytes(32)).not.toEqual(first);
     expect(seededEntropy(2).bytes(32)).not.toEqual(first);
+  });
+
+  it('accepts a signature that it has made only with its key and its bytes', () => {
+    const entropy = seededEntropy(4);
+    const keys = entropy.keys as Keys;
+    const [seed, bytes, other] = [entropy.bytes(32), entropy.bytes(32), entropy.bytes(32)];
+    const [key, signature] = [keys.publicKey(seed), keys.sign(seed, bytes)];
+    expect(keys.verify(key, bytes, signature)).toBe(true);
+    expect(keys.verify(key, other, signature)).toBe(false);
+    expect(keys.verify(keys.publicKey(other), bytes, signature)).toBe(false);
+    expect(keys.verify(key, bytes, signature.fill(0, 0, 8))).toBe(false);
   });
 
   it('returns exactly the requested number of bytes', () => {

@@ -19,10 +19,27 @@ function remembering<T>(read: (key: Uint8Array) => T): (key: Uint8Array) => T {
 const signers = remembering(privateKey);
 const verifiers = remembering(publicKey);
 const publicKeys = remembering((seed) => publicKeyOf(signers(seed)));
+
+const textOf = (...parts: readonly Uint8Array[]): string =>
+  parts.map((part) => Buffer.from(part).toString('base64')).join();
+
+/** The latest signatures, by public key and signed bytes. Tests with the same seed repeat them, and each is verified in this process. */
+const signatures: Map<string, Uint8Array> = new Map();
+
 const keys: Keys = {
   publicKey: (seed) => Buffer.from(publicKeys(seed)),
-  sign: (seed, bytes) => sign(null, bytes, signers(seed)),
-  verify: (key, bytes, signature) => verify(null, bytes, verifiers(key), signature),
+  sign(seed, bytes) {
+    const name = textOf(publicKeys(seed), bytes);
+    const signature = signatures.get(name) ?? sign(null, bytes, signers(seed));
+    if (signatures.size >= mostKeys) signatures.clear();
+    signatures.set(name, signature);
+    return Buffer.from(signature);
+  },
+  verify(key, bytes, signature) {
+    const known = signatures.get(textOf(key, bytes));
+    if (known !== undefined && Buffer.compare(known, signature) === 0) return true;
+    return verify(null, bytes, verifiers(key), signature);
+  },
 };
 
 /** Bytes that only depend on `seed`: SHA-256 in counter mode. Only for tests, because they are not secret. */
