@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import type { MergeBy } from '../contract/options.ts';
 import type { KeyOrder } from './merge.ts';
 import { Heads } from './merge.ts';
@@ -116,7 +117,7 @@ describe('The order of a merge', () => {
 
   it('by code point equals the order of the UTF-8 bytes', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (a, b) => {
+      fc.property(fc.string({ unit: anyCharacter }), fc.string({ unit: anyCharacter }), (a, b) => {
         const byBytes = Buffer.compare(Buffer.from(a), Buffer.from(b));
         expect(Math.sign(comparator<string>({ compare: 'codepoint' })(a, b))).toBe(byBytes);
       }),

@@ -1,6 +1,7 @@
 import type { RefHook } from '@muster/rexi';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import { ObjectRef, refHook } from '../object-ref.ts';
 import { headerBytes, Tag, tagOf, withHeader } from './form.ts';
 import { registerSerializer, unregisterSerializer } from './serializers.ts';
@@ -159,7 +160,13 @@ describe('everything else', () => {
   });
 
   it('is restored equally', () => {
-    const leaf = fc.oneof(fc.string({ unit: 'binary' }), fc.double(), fc.boolean(), fc.constant(null), fc.uint8Array());
+    const leaf = fc.oneof(
+      fc.string({ unit: anyCharacter }),
+      fc.double(),
+      fc.boolean(),
+      fc.constant(null),
+      fc.uint8Array(),
+    );
     const names = fc.string().filter((name) => name !== '__proto__');
     fc.assert(
       fc.property(fc.oneof(leaf, fc.array(leaf), fc.dictionary(names, leaf, { noNullPrototype: true })), (value) => {

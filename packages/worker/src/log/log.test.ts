@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import { oneLine } from './log.ts';
 
 describe('A line about an event', () => {
@@ -8,7 +9,7 @@ describe('A line about an event', () => {
       String.raw`a\nNode b is ready\r\u001b[2J\u0085\u2028\u202ez`,
     );
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), (text) => {
+      fc.property(fc.string({ unit: anyCharacter }), (text) => {
         // oxlint-disable-next-line no-control-regex -- these are what must not be there
         expect(oneLine(text)).not.toMatch(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/);
       }),

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import type { Facts, Log } from './log.ts';
 import { logLevels } from '@muster/rexi';
 import { isLogLevel } from './log.ts';
@@ -48,7 +49,7 @@ describe('a line of the log', () => {
 
   it.each([true, false])('stays one line and cannot control a terminal, whatever it contains (JSON: %s)', (json) => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (text, name) => {
+      fc.property(fc.string({ unit: anyCharacter }), fc.string({ unit: anyCharacter }), (text, name) => {
         const { log: to, lines } = log({ json });
         to.write('info', `${text}\u2028\u009b`, { [name]: text, fields: { [text]: [text] } });
         // oxlint-disable-next-line no-control-regex -- these are what must not be there

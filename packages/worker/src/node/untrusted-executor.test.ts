@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { EventEmitter } from 'node:events';
 import { Duplex } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import { anyCharacter } from '../../../rexi/src/value/testing/characters.ts';
 import { JobsBench } from '../../test/jobs-bench.ts';
 import type { Executors, JobEntry } from '../executor/executor.ts';
 import { ExecutorProcess } from '../pool/executor-process.ts';
@@ -252,8 +253,8 @@ describe('An executor that sends', () => {
       type: fc.constant('failed' as const),
       task,
       code: fc.string(),
-      detail: fc.string({ unit: 'binary' }),
-      message: fc.string({ unit: 'binary', maxLength: 5_000 }),
+      detail: fc.string({ unit: anyCharacter }),
+      message: fc.string({ unit: anyCharacter, maxLength: 5_000 }),
       error: payload,
     }),
     fc.record({ type: fc.constant('stopped' as const), task }),

@@ -1,10 +1,11 @@
 import fc from 'fast-check';
+import { anyCharacter } from './characters.ts';
 
 const halves = fc.array(fc.constantFrom('a', '\ud83d', '\ude00', '\ufeff', '\0', 'é', '語'), { maxLength: 6 });
 
 /** Text of any kind: long, of any script, with half surrogate pairs, with a byte order mark in front. */
 export const text: fc.Arbitrary<string> = fc.oneof(
-  fc.string({ unit: 'binary', maxLength: 100 }),
+  fc.string({ unit: anyCharacter, maxLength: 100 }),
   fc.string({ maxLength: 10 }),
   halves.map((parts) => parts.join('')),
 );
