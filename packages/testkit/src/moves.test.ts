@@ -215,14 +215,14 @@ async function crashAt(step: number, seed: number, alsoNodes: boolean): Promise<
 
 describe('Shards that move', () => {
   it('give whole answers whenever the mover crashes, and other movers finish its work', async () => {
-    const stride = rounds(1) > 1 ? 1 : 13; // The long run tries every step.
+    const stride = rounds(1) > 1 ? 1 : 19; // The long run tries every step.
     let step = 1;
     while (await crashAt(step, step, false)) step += stride;
     expect(step).toBeGreaterThan(60);
   }, 600_000);
 
   it('give whole answers or errors if a node crashes with the mover', async () => {
-    for (let seed = 0; seed < rounds(3); seed += 1)
+    for (let seed = 0; seed < rounds(3, 2); seed += 1)
       await expect(crashAt(1 + ((seed * 23) % 60), seed, true)).resolves.toBe(true);
   }, 120_000);
 

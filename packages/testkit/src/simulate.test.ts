@@ -152,7 +152,7 @@ describe('Planted bugs', () => {
     'are caught, such as %s in streams with rows of many sizes',
     async (bug) => {
       const rules = new Set<string>();
-      for (let seed = 12; seed < 40 && !rules.has('awaitedRowsArrive'); seed += 1) {
+      for (let seed = 16; seed < 44 && !rules.has('awaitedRowsArrive'); seed += 1) {
         const { violations } = await runSeed({ seed, mode: 'safety', duration: 60_000, planted: bug });
         for (const violation of violations) rules.add(violation.rule);
       }

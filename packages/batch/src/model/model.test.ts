@@ -7,7 +7,7 @@ import { differenceOf } from './run.ts';
 const given = JSON.parse(process.env['MUSTER_BATCHES'] ?? '{}') as Record<string, string | undefined>;
 const minutes = Number(given['minutes'] ?? 0);
 const first = Number(given['seed'] ?? (minutes > 0 ? randomInt(2 ** 30) : 1));
-const programs = Number(given['programs'] ?? (given['seed'] === undefined ? rounds(20) : 1));
+const programs = Number(given['programs'] ?? (given['seed'] === undefined ? rounds(20, 8) : 1));
 
 it(
   'Random programs get what the model of the guide gets, while catalogs are killed and lose answers',

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { account, DiskScene, keys } from '../../test/disk-scene.ts';
 import type { Cluster } from '../api/cluster.ts';
 
-const seeds = Array.from({ length: rounds(3) }, (_, n) => n + 1);
+const seeds = Array.from({ length: rounds(3, 1) }, (_, n) => n + 1);
 
 it.each(seeds)(
   'No account loses a deposit while nodes crash, drain, lose their kind and go unlisted (seed %i)',

@@ -1,4 +1,5 @@
 import { getEventListeners } from 'node:events';
+import { rounds } from '@muster/rexi/testing';
 import { describe, expect, it } from 'vitest';
 import type { InProcess } from '../../test/in-process.ts';
 import { up } from '../../test/up.ts';
@@ -72,9 +73,12 @@ async function course(job: string, event: Event, moment: number | undefined, opt
 }
 
 describe('A plain call takes the same course as a whole request', () => {
-  it.each(Object.entries(events))('if %s', { timeout: 60_000 }, async (_name, event) => {
-    for (const job of jobs) {
-      for (const moment of moments) {
+  it.each(Object.entries(events))('if %s', { timeout: 60_000 }, async (name, event) => {
+    const first = Object.keys(events).indexOf(name);
+    for (const [at, job] of jobs.entries()) {
+      // The jobs take turns with the moments. The long run tries each job at each moment.
+      const inTurn = moments.map((_, n) => moments[(first + at + n) % moments.length]);
+      for (const moment of inTurn.slice(0, rounds(1))) {
         const expected = await course(job, event, moment, whole);
         expect(await course(job, event, moment, {}), `${job} at ${moment}`).toEqual(expected);
       }

@@ -1,4 +1,5 @@
 import { count, max, own, sum, top } from '@muster/rexi/reduction';
+import { rounds } from '@muster/rexi/testing';
 import type { JobContext } from '@muster/worker/jobs';
 import { partials } from '@muster/worker/jobs';
 import { describe, expect, it } from 'vitest';
@@ -10,12 +11,12 @@ import type { Group } from '../contract/results.ts';
 const ids = ['w1', 'w2', 'w3'];
 const shards = ids.map((node, id) => ({ id, nodes: [node, ids[(id + 1) % 3] as string] }));
 /** Long names, so that few groups need several reducers. */
-const nameOf = (n: number): string => `${n}`.padStart(5, '0').padEnd(300);
+const nameOf = (n: number, width: number): string => `${n}`.padStart(5, '0').padEnd(width);
 const many = 2_000;
 
 async function cluster3() {
   const runs: unknown[] = [];
-  const data = { offset: 0 };
+  const data = { offset: 0, width: 300 };
   const numbers = (length: number): number[] => Array.from({ length }, (_, n) => n);
   const module = {
     async *sales({ customers }: { customers: number }, ctx: JobContext) {
@@ -25,7 +26,7 @@ async function cluster3() {
         ctx,
         numbers(customers).filter((n) => n % 3 !== shard),
         {
-          by: (n) => [n % 7, nameOf(n + data.offset)],
+          by: (n) => [n % 7, nameOf(n + data.offset, data.width)],
           of: { rows: count(), total: sum((n: number) => `${n % 50}.${shard}0`), last: max((n: number) => BigInt(n)) },
         },
       );
@@ -73,8 +74,11 @@ describe('groups', () => {
     { groupLevel: 0 },
     { where: [['rows', '>', 2]] },
   ])('returns what reduce returns, and leaves no object, with %o', async (options) => {
-    const { world, ask, reduce, objects } = await cluster3();
-    expect(textsOf(await world.run(ask(options).toArray()))).toEqual(textsOf(await reduce(options)));
+    const { world, ask, reduce, objects, data } = await cluster3();
+    const customers = rounds(400);
+    data.width *= many / customers; // The bytes decide the number of reducers.
+    const groups = await world.run(ask(options, customers).toArray());
+    expect(textsOf(groups)).toEqual(textsOf(await reduce(options, customers)));
     await world.clock.pass(10);
     expect(objects()).toBe(0);
   });

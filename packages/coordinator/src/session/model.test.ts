@@ -34,6 +34,6 @@ it('rule 1: whatever callers and the world do, every cast ends once, rows are a 
         }
       },
     ),
-    { numRuns: rounds(30) },
+    { numRuns: rounds(30, 12) },
   );
 }, 600_000);

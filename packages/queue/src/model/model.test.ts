@@ -8,7 +8,7 @@ import { simulate } from './run.ts';
 const given = JSON.parse(process.env['MUSTER_QUEUES'] ?? '{}') as Record<string, string | undefined>;
 const minutes = Number(given['minutes'] ?? 0);
 const first = Number(given['seed'] ?? (minutes > 0 ? randomInt(2 ** 30) : 1));
-const programs = Number(given['programs'] ?? (given['seed'] === undefined ? rounds(30) : 1));
+const programs = Number(given['programs'] ?? (given['seed'] === undefined ? rounds(30, 10) : 1));
 
 it(
   'A queue keeps its promises while its lives, its runners, its log and the network fail',

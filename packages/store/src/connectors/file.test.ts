@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
+import { rounds } from '@muster/rexi/testing';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectorSuite } from '../testing/index.ts';
 import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
@@ -38,7 +39,8 @@ for (const fsync of [false, true]) {
   connectorSuite({ describe, it }, `fileConnector${fsync ? ' with fsync' : ''}`, {
     open: () => fileConnector({ directory: fresh(), fsync }),
     count: (connector) => files(connector.config()['directory'] as string).length,
-    seeds: fsync ? [1] : [1, 2, 3, 4, 5],
+    seeds: fsync ? [1] : [1, 2, 3, 4, 5].slice(0, rounds(1)),
+    batch: fsync ? rounds(200) : undefined,
     faults: {
       open: (report) => fileConnector({ directory: fresh(), fsync, report }),
       faults: fullDisk(50_000),

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '@muster/rexi';
+import { rounds } from '@muster/rexi/testing';
 import { open } from 'lmdb';
 import { afterAll, describe, expect, it } from 'vitest';
 import { fullDisk, lacksFullDisk, withLargestFile } from '../testing/full-disk.ts';
@@ -18,6 +19,7 @@ const stopped = { ...systemClock, now: () => 0 };
 
 connectorSuite({ describe, it }, 'lmdbConnector', {
   open: () => lmdbConnector({ directory: fresh(), fsync: false }),
+  seeds: [1, 2, 3, 4, 5].slice(0, rounds(2)),
   faults: {
     open: (report) => lmdbConnector({ directory: fresh(), fsync: false, report }),
     faults: fullDisk(1_000_000),

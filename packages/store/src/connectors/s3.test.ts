@@ -67,7 +67,8 @@ describe('On an S3 server that checks signatures and parts', () => {
     'a&b=c;d:@,$',
   ])('stores each object under its own key below the prefix %s', async (prefix) => {
     const connector = await open({ prefix });
-    const keys = [await connector.put(pattern(3)), await connector.put(pattern(9_000_000))];
+    const isInParts = rounds(1) > 1 || /[#?%]/.test(prefix); // The long run sends parts below each prefix.
+    const keys = [await connector.put(pattern(3)), await connector.put(pattern(isInParts ? 9_000_000 : 9))];
     const expected = keys.map((key) => `/objects/${prefix}${key.slice('s3.'.length)}`);
     expect([...server.objects.keys()].map(decodeURIComponent)).toEqual(expected);
     expect((await connector.get(keys[0] ?? ''))?.length).toBe(3);

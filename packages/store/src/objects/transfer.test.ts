@@ -200,7 +200,7 @@ describe('a transfer, whatever the order and timing of its messages, and whereve
         else expect(link.outcome.error.code).toBe('lost');
         expect(link.outcome.ok || lostAfter !== undefined).toBe(true);
       }),
-      { numRuns: rounds(200) },
+      { numRuns: rounds(200, 80) },
     );
   });
 

@@ -49,14 +49,23 @@ interface S3Reply {
 }
 
 const failed = (status: number, code: string): S3Reply => ({ status, body: `<Error><Code>${code}</Code></Error>` });
-const etagOf = (bytes: Buffer): string => `"${createHash('md5').update(bytes).digest('hex')}"`;
+const digests: WeakMap<Buffer, Buffer> = new WeakMap();
+
+/** The digest of a part is needed three times. */
+function md5(bytes: Buffer): Buffer {
+  const digest = digests.get(bytes) ?? createHash('md5').update(bytes).digest();
+  digests.set(bytes, digest);
+  return digest;
+}
+
+const etagOf = (bytes: Buffer): string => `"${md5(bytes).toString('hex')}"`;
 
 /** Behaves like a bucket with Object Lock. */
 function wrongChecksum(method: string, headers: IncomingMessage['headers'], bytes: Buffer): string | undefined {
   if (method !== 'PUT') return undefined;
   const said = headers['content-md5'];
   if (said === undefined) return 'InvalidRequest';
-  return said === createHash('md5').update(bytes).digest('base64') ? undefined : 'BadDigest';
+  return said === md5(bytes).toString('base64') ? undefined : 'BadDigest';
 }
 
 /** S3's minimum size of all parts except the last. */

@@ -1,5 +1,5 @@
 import { systemEntropy } from '@muster/base';
-import { virtualClock } from '@muster/rexi/testing';
+import { rounds, virtualClock } from '@muster/rexi/testing';
 import { expect, it } from 'vitest';
 import { SharedLogs } from '../machines/shared-logs.ts';
 import { plantedBug } from '../planted/planted.ts';
@@ -9,7 +9,7 @@ import { Random } from '../simulation/random.ts';
 const run = (seed: number): ReturnType<typeof simulate> =>
   simulate({ seed, scenario: 'bank', duration: 30_000, failpoints: [] });
 
-it.each([13, 17])(
+it.each([13, 17].slice(0, rounds(1)))(
   'A bank keeps its money and all acknowledged transfers, whatever faults occur (seed %i)',
   async (seed) => {
     const { violations, history } = await run(seed);

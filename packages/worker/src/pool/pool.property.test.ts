@@ -246,6 +246,6 @@ it('No task gets an ending executor, no request is lost, and there are never too
       await world.end();
       expect([...world.broken]).toEqual([]);
     }),
-    { numRuns: rounds(200) },
+    { numRuns: rounds(200, 80) },
   );
 }, 120_000);

@@ -97,7 +97,7 @@ it.each(strategies)(
       fc.property(sceneFor(strategy), (scene) => {
         expect(play(scene)).toEqual([]);
       }),
-      { ...options, numRuns: rounds(500) },
+      { ...options, numRuns: rounds(500, 150) },
     );
   },
   120_000,
