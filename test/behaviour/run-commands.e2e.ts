@@ -118,6 +118,11 @@ describe('An attempt on a node with one executor', () => {
     expect(await engine.errors()).toMatchObject([{ message: expect.stringContaining('has no terminal') }]);
   });
 
+  it('goes on if a timer ends its question', async () => {
+    const engine = new Engine(cluster, { run: 'counts' }).register('countsDown');
+    expect((await engine.execute().done).status).toBe('completed');
+  });
+
   it('reads the empty input to its end, also after another has done so', async () => {
     const engine = new Engine(cluster, { run: 'reads' });
     for (const name of ['a', 'b']) engine.register(name, { job: 'asksUntilEnd', timeout: 20_000 });

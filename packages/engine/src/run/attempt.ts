@@ -119,7 +119,7 @@ export async function perform(
   const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
-  const output = Output.capture(spool);
+  const output = Output.capture(spool, () => ctx.watchWork?.(false));
   const unfinished = output && ctx.watchWork?.(!runsScripts);
   const notices = new Notices(spool, (notice) => {
     reportLines(ctx, notice.news ?? []);

@@ -193,6 +193,9 @@ class Pipe {
   }
 }
 
+/** Returns what names the work that has begun since, and is still open. */
+type WatchWork = () => (() => Promise<string>) | undefined;
+
 /** The output of the attempt that runs in this process. */
 let current: Output | undefined;
 let isFollowing = false;
@@ -209,19 +212,19 @@ export class Output {
   #loads: number = 0;
 
   /** Undefined: the process also runs other code, whose output is not that of the attempt. */
-  static capture(spool: Spool): Output | undefined {
+  static capture(spool: Spool, watchWork: WatchWork): Output | undefined {
     if (!isExecutor) return undefined;
     if (!isFollowing) followCommands();
     isFollowing = true;
-    return (current = new Output(spool));
+    return (current = new Output(spool, watchWork));
   }
 
-  private constructor(spool: Spool) {
+  private constructor(spool: Spool, watchWork: WatchWork) {
     this.#spool = spool;
     process.exitCode = undefined; // That of an earlier job.
     this.#streams = [this.#divert(process.stdout, 'info'), this.#divert(process.stderr, 'warn')];
     this.#listen('exit', () => this.flush(true));
-    this.#watchInput();
+    this.#watchInput(watchWork);
     if (spool.forms.length === 0) return;
     // The node logs errors that nobody catches.
     const events: NodeJS.EventEmitter = process;
@@ -294,13 +297,17 @@ export class Output {
   }
 
   /** The input is empty, and a question of `readline` does not end with it. */
-  #watchInput(): void {
+  #watchInput(watchWork: WatchWork): void {
     const warn = (event: unknown): void => {
       if (event !== 'data') return;
       process.stdin.off('newListener', warn);
       this.#spool.write('warn', `The checkpoint reads standard input, which is empty. ${noAnswer}`);
       const { Interface, promises } = process.getBuiltinModule('node:readline');
-      for (const { prototype } of [Interface, promises.Interface]) this.#restores.push(refuseQuestions(prototype));
+      const begun = watchWork();
+      // A timer may end the question, as in a countdown.
+      const isStuck = async (): Promise<boolean> => (await begun?.())?.includes('Timeout') !== true && current === this;
+      for (const { prototype } of [Interface, promises.Interface])
+        this.#restores.push(refuseQuestions(prototype, isStuck));
     };
     process.stdin.on('newListener', warn);
     this.#restores.push(() => process.stdin.off('newListener', warn));
@@ -336,14 +343,14 @@ export class Output {
 const noAnswer = 'Give the answer in `args` or as a secret, or pause the run before this checkpoint.';
 
 /** Makes a question that would wait for ever an uncaught error, which ends the process. Returns what takes that back. */
-function refuseQuestions(prototype: object): () => void {
+function refuseQuestions(prototype: object, isStuck: () => Promise<boolean>): () => void {
   const question = Reflect.get(prototype, 'question') as (...said: unknown[]) => unknown;
   const apply = (_: unknown, asker: NodeJS.EventEmitter, said: [unknown, { signal?: unknown }?]): unknown => {
     const error = new EngineError('failed', { detail: 'it has asked a question, and has no terminal', todo: noAnswer });
     if (Reflect.get(asker, 'input') === process.stdin && said[1]?.signal === undefined)
-      process.nextTick(() => {
+      process.nextTick(async () => {
         // One listener is Node's own. A program with another knows that the input may end.
-        if (asker.listenerCount('close') === 1) throw error;
+        if (asker.listenerCount('close') === 1 && (await isStuck())) throw error;
       });
     return question.apply(asker, said);
   };
