@@ -81,6 +81,12 @@ describe('An owner that finds its run being executed', () => {
   });
 });
 
+it('An owner that has lost its log does not tell a later process that the run was taken from it', async () => {
+  const { claim, saved } = ownerAfter('1@far');
+  saved.mockRejectedValue(new ClusterError('unavailable', 'The actor has lost its log.'));
+  await expect(claim({ by: '2@near', fence: 2 })()).rejects.toThrow('lost its log');
+});
+
 it('A run is busy if each owner that this process starts loses its log while it waits', async () => {
   async function* stream(): AsyncGenerator {
     yield doubt;

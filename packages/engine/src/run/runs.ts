@@ -10,6 +10,7 @@ import { linesAtOnce } from './lines.ts';
 import type { Order, RunView } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { checkLog, doubt, hasEnded, returnMs } from './presence.ts';
+import type { Reply } from './reply.ts';
 import { reply } from './reply.ts';
 import { rowsOf } from './rows.ts';
 import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
@@ -37,6 +38,12 @@ export interface Holding {
 }
 
 type Context = MessageContext<RunEvent>;
+
+/** An owner that has lost its log lives until it notices that, and takes each later process for one that has lost the run. */
+async function confirmed<T>(ctx: Context, answer: Reply<T>): Promise<Reply<T>> {
+  if (answer.is === 'error' && answer.code === 'taken_over') await ctx.saved();
+  return answer;
+}
 
 /** Gives the process that had the run time to come to this owner. */
 async function untilBack(run: LiveRun, signal: AbortSignal): Promise<void> {
@@ -113,18 +120,24 @@ export const runs: Actor = actor({
     },
 
     complete: async ({ state }: LiveRun, { fence, draft, step, lines }: Completion, ctx: Context) =>
-      reply(() => {
-        const events = state.complete(fence, draft, step);
-        if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
-      }),
+      confirmed(
+        ctx,
+        reply(() => {
+          const events = state.complete(fence, draft, step);
+          if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
+        }),
+      ),
 
     /** Records events for the process that executes the run. */
     note: async ({ state }: LiveRun, { fence, events }: { fence: number; events: RunEvent[] }, ctx: Context) =>
-      reply(() => {
-        state.check(fence);
-        const noted = events.flatMap((event) => state.noted(event));
-        if (noted.length > 0) ctx.record(...noted);
-      }),
+      confirmed(
+        ctx,
+        reply(() => {
+          state.check(fence);
+          const noted = events.flatMap((event) => state.noted(event));
+          if (noted.length > 0) ctx.record(...noted);
+        }),
+      ),
 
     async *hold(
       run: LiveRun,
@@ -140,7 +153,7 @@ export const runs: Actor = actor({
               'a later version of Muster has taken the snapshots of this run; upgrade the process that executes it',
           });
       });
-      if (checked.is !== 'value') return void (yield checked);
+      if (checked.is !== 'value') return void (yield await confirmed(ctx, checked));
       const over = new AbortController();
       checkLog(() => ctx.saved(), over.signal).catch(() => undefined);
       try {
