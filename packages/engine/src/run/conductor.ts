@@ -20,6 +20,7 @@ import { repeated } from './lines.ts';
 import type { Order, RunView, StepView, Taken } from './live-run.ts';
 import { formsOf } from './mask.ts';
 import type { Ownership } from './ownership.ts';
+import { jobsEndAfter } from './presence.ts';
 import { RunLog } from './run-log.ts';
 import type { ListedRun, ResourceOptions } from './records.ts';
 import { WayBack } from './way-back.ts';
@@ -108,7 +109,7 @@ export class Conductor {
       }),
     );
     const mayRun = (taken.mayRun ?? false) && taken.leftovers.begun.length > 0;
-    this.#mayRunUntil = mayRun ? clock.now() + surelyDeadAfter(defaults) : -Infinity;
+    this.#mayRunUntil = mayRun ? clock.now() + jobsEndAfter(taken.listed?.by) : -Infinity;
     this.#end = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;

@@ -46,7 +46,8 @@ export class Ownership {
   #batches: number = 0;
   /** Aborted while this process is cut off from the owner. */
   #contact: AbortController = new AbortController();
-  #cutOff: Timer | undefined;
+  /** The timers that abort it, by their milliseconds. */
+  readonly #cutOffs: Map<number, Timer> = new Map();
   readonly #back: WakeUp = new WakeUp();
 
   private constructor(options: OwnershipOptions) {
@@ -81,9 +82,22 @@ export class Ownership {
     return this.#contact.signal;
   }
 
+  #isAway({ code }: ClusterError): void {
+    // The owner has ended or lacks its log, and the next one waits for this process.
+    if (code === 'executor_lost' || code === 'unavailable') return;
+    // So does an owner that has moved, but perhaps on a node that this process does not reach.
+    const ms = code === 'maintenance' ? returnMs : cutOffMs;
+    const cutOff = (): void => this.#contact.abort();
+    if (!this.#cutOffs.has(ms)) this.#cutOffs.set(ms, this.#options.clock.after(ms, cutOff));
+  }
+
+  #stopTimers(): void {
+    for (const timer of this.#cutOffs.values()) timer.cancel();
+    this.#cutOffs.clear();
+  }
+
   #isBack(): void {
-    this.#cutOff?.cancel();
-    this.#cutOff = undefined;
+    this.#stopTimers();
     if (this.#contact.signal.aborted) this.#contact = new AbortController();
     this.#back.all();
   }
@@ -122,7 +136,7 @@ export class Ownership {
   async close(): Promise<void> {
     this.#end.abort();
     await this.#holding;
-    this.#cutOff?.cancel();
+    this.#stopTimers();
   }
 
   /** The owner of the run may move or start again, which changes nothing about who has the run. */
@@ -162,8 +176,7 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        if (this.#fence !== 0 && error instanceof ClusterError && error.code === 'down')
-          this.#cutOff ??= clock.after(cutOffMs, () => this.#contact.abort());
+        if (this.#fence !== 0 && error instanceof ClusterError) this.#isAway(error);
         if (this.#fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
           hasTold = true;
           onWait?.(`Waiting for the log of the run. ${error.text}`);

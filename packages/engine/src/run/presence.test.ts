@@ -1,5 +1,5 @@
 import { ClusterError, systemClock } from '@muster/base';
-import { defaults } from '@muster/rexi';
+import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { virtualClock } from '@muster/rexi/testing';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -141,42 +141,68 @@ it('An execution says once that it waits, and where a run on an unreachable node
   expect(said).toEqual([expect.stringContaining('Waiting up to 36 s')]);
 });
 
-it('A process that is cut off from its run kills what another one would undo, and repeats it when it is back', async () => {
+/** A run whose checkpoint has begun, and whose link to its owner ends with this code. */
+async function cutOff(code: ClusterError['code']) {
   const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const said: string[] = [];
   const here = clusterHere(
     {
       undo: checkpoint(() => void said.push('undone')),
-      work: checkpoint(async (_, { attempt, signal }) => {
-        said.push('begun');
-        if (attempt === 1) await once(signal, 'abort').then(() => said.push('killed'));
+      work: checkpoint(async (_, { signal }) => {
+        if (said.push('begun') === 1) await once(signal, 'abort').then(() => said.push('killed'));
       }),
     },
     dir,
   );
   let link = new AbortController();
+  let failures = 0;
   const actor = (kind: string, key: string) => ({
     ...here.actor(kind, key),
     async *stream(handler: string, args: unknown, { signal = link.signal } = {}) {
       yield* here.actor(kind, key).stream(handler, args, { signal: AbortSignal.any([signal, link.signal]) });
-      throw new ClusterError('down', 'The session with the node was lost.');
+      failures += 1;
+      throw new ClusterError(failures === 1 ? code : 'unavailable', 'The owner does not answer.');
     },
   });
   const clock = virtualClock();
-  const engine = new Engine({ ...here, actor }, { run: 'r', clock });
-  const { done } = engine.register('work', { compensate: 'undo' }).execute();
-  const passUntil = (word: string) =>
-    vi.waitFor(async () => (await clock.pass(cutOffMs), expect(said).toContain(word)), {
-      interval: 5,
-      timeout: 10_000,
-    });
-  await passUntil('begun');
+  const open = (cluster: typeof here) =>
+    new Engine(cluster, { run: 'r', clock }).register('work', { compensate: 'undo' });
+  const { done } = open({ ...here, actor }).execute();
+  done.catch(() => undefined);
+  const until = (check: () => void, ms: number = 0) =>
+    vi.waitFor(async () => (await clock.pass(ms), check()), { interval: 5, timeout: 10_000 });
+  await until(() => expect(said).toContain('begun'), cutOffMs);
   link.abort();
-  await passUntil('killed');
-  await clock.pass(returnMs);
-  expect(said).toEqual(['begun', 'killed']);
-  link = new AbortController();
-  await passUntil('undone');
-  expect([(await done).status, said]).toEqual(['completed', ['begun', 'killed', 'undone', 'begun']]);
+  await until(() => expect(failures).toBe(1));
+  return { said, clock, done, until, other: () => open(here), mend: () => (link = new AbortController()) };
+}
+
+describe('A process that is cut off from its run', () => {
+  it.each([
+    ['down', 5_000],
+    ['lease_lost', 5_000],
+    ['maintenance', returnMs],
+  ] as const)('with %s kills after %d ms what another one would undo, and repeats it later', async (code, ms) => {
+    const { said, clock, done, until, mend } = await cutOff(code);
+    await clock.pass(ms - 1);
+    expect(said).toEqual(['begun']);
+    await until(() => expect(said).toContain('killed'), 1);
+    await clock.pass(returnMs);
+    expect(said).toEqual(['begun', 'killed']);
+    mend();
+    await until(() => expect(said).toContain('undone'), cutOffMs);
+    expect([(await done).status, said]).toEqual(['completed', ['begun', 'killed', 'undone', 'begun']]);
+  });
+
+  it('has time to notice that and to kill its jobs, before another one undoes them', async () => {
+    const { said, clock, done, until, other, mend } = await cutOff('down');
+    const next = other().execute();
+    await next.accepted;
+    await clock.pass(surelyDeadAfter(defaults) + cutOffMs);
+    expect(said).not.toContain('undone');
+    mend();
+    await until(() => expect(said).toContain('undone'), cutOffMs);
+    await Promise.allSettled([done, next.done]);
+  });
 });

@@ -13,10 +13,19 @@ const checkMs = 1_000;
 export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 
 /**
- * Milliseconds for which jobs go on when the node of their owner is down. That owner may live, and give the run to another process, which
- * waits only until the jobs of a dead one have ended.
+ * Milliseconds for which jobs go on after the session with the node of their owner, so that a crashed node can start again. But that
+ * owner may live, and give the run to another process.
  */
-export const cutOffMs: number = 1_000;
+export const cutOffMs: number = 5_000;
+
+/**
+ * Milliseconds after which the jobs of a process that has lost its run have ended. If it lives, it may first have to notice that the node
+ * is down, and then kills them itself.
+ */
+export function jobsEndAfter(by: string = ''): number {
+  const kills = surelyDeadAfter(defaults);
+  return hasEnded(by) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill;
+}
 
 /** A row of `hold`: the owner waits for the process that had the run. */
 export const doubt = { is: 'value', value: 'doubt' } as const;
