@@ -1,8 +1,9 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { Child } from './child.ts';
+import { compileIn } from './compiler.ts';
 import { installMuster } from './installed.ts';
 import { type Lab, withoutSpares } from './lab.ts';
 import { root } from './root.ts';
@@ -34,8 +35,7 @@ export function examplesIn(lab: Lab) {
 
   /** What the compiler says of a project. The test of the pages checks the declarations, with the same options. */
   function compile(project: string): string {
-    const words = [join(root, 'node_modules/typescript-native/bin/tsc'), '--skipLibCheck', '--singleThreaded'];
-    return spawnSync(process.execPath, words, { cwd: join(copies, project), encoding: 'utf8' }).stdout;
+    return compileIn(join(copies, project), '--skipLibCheck');
   }
 
   return { copies, node, wordsOf, start, compile };

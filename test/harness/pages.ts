@@ -1,6 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
+import { compileIn } from './compiler.ts';
 import { installMuster } from './installed.ts';
 import { root } from './root.ts';
 
@@ -128,10 +128,7 @@ export class Printed {
 
   /** What the project's compiler says of them; empty when all is well. Compiles them, too. */
   compile(): string {
-    const tsc = join(root, 'node_modules/typescript-native/bin/tsc');
-    // Each further thread would work out the same types again.
-    const words = [tsc, '-p', this.#dir, '--allowJs', '--pretty', 'false', '--singleThreaded', '--skipDefaultLibCheck'];
-    return spawnSync(process.execPath, words, { encoding: 'utf8', cwd: this.#dir }).stdout;
+    return compileIn(this.#dir, '--allowJs', '--skipDefaultLibCheck');
   }
 
   /** A compiled file. */
