@@ -1,0 +1,38 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import { root } from '../harness/root.ts';
+
+const outputOf = (command: string, ...words: readonly string[]): string =>
+  execFileSync(command, words, { cwd: root, encoding: 'utf8' });
+
+function filesOf(config: string): string[] {
+  const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json', `--config=${config}`];
+  return (JSON.parse(outputOf(process.execPath, ...words)) as { file: string }[]).map(({ file }) =>
+    relative(root, file),
+  );
+}
+
+let [short, long, all]: [string[], string[], string[]] = [[], [], []];
+
+beforeAll(() => {
+  [short, long] = [filesOf('vitest.config.ts'), filesOf('vitest.long.config.ts')];
+  const listed = (...which: readonly string[]): string[] =>
+    outputOf('git', 'ls-files', '--exclude-standard', ...which, 'packages', 'apps', 'test').split('\n');
+  const deleted = listed('--deleted');
+  all = listed('--cached', '--others').filter((file) => !deleted.includes(file));
+});
+
+it('Each test file is in npm test or in the long run', () => {
+  const tests = all.filter((file) => /\.(test|spec|e2e|long)\.[cm]?[jt]sx?$/.test(file));
+  expect(tests.filter((file) => !short.includes(file) && !long.includes(file))).toEqual([]);
+  expect(tests).toEqual(expect.arrayContaining([...short, ...long]));
+});
+
+it('Each file that asks for rounds is in the long run', () => {
+  const asks = (file: string): boolean => /(?<!function )\brounds\(/.test(readFileSync(join(root, file), 'utf8'));
+  const asking = all.filter((file) => /\.(tsx?|mjs)$/.test(file) && asks(file));
+  expect(asking.filter((file) => !long.includes(file))).toEqual([]);
+  expect(asking).not.toEqual([]);
+});
