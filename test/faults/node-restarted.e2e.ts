@@ -38,7 +38,7 @@ describe('A node whose agent and reaper are killed', () => {
   it('while its executors are stopped, leaves them to the next node on its directory, and to no other', async () => {
     const node = await lab.node('a3');
     const cluster = await lab.cluster([node.address]);
-    await callBadJobs(cluster, 'a3', lab.beat(), 'hold');
+    void (await callBadJobs(cluster, 'a3', lab.beat(), 'hold'));
     const reaper = await until('it has a reaper', () => node.reaper);
     // Without what their jobs have started, which comes and goes until all of it is stopped.
     const children = childrenOf(node.pid).filter(({ command }) => command.includes('executor/main.js'));

@@ -23,7 +23,7 @@ async function busy(id: string): Promise<Scene> {
   const node = await lab.node(id, { args: ['--spares', '2'] });
   const cluster = await lab.cluster([node.address]);
   const beat = lab.beat();
-  await callBadJobs(cluster, id, beat);
+  void (await callBadJobs(cluster, id, beat));
   return { node, reaper: node.reaper ?? 0, cluster, beat };
 }
 
