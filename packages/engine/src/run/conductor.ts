@@ -109,7 +109,7 @@ export class Conductor {
       }),
     );
     const mayRun = (taken.mayRun ?? false) && taken.leftovers.begun.length > 0;
-    this.#mayRunUntil = mayRun ? clock.now() + jobsEndAfter(taken.listed?.by) : -Infinity;
+    this.#mayRunUntil = mayRun ? clock.now() + jobsEndAfter(taken.ranBy) : -Infinity;
     this.#end = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -122,7 +122,9 @@ export class Conductor {
   async begin(listed: ListedRun): Promise<void> {
     const { owner, isDryRun, plan, renewed, resources, onStep } = this.#options;
     for (const step of this.#steps.values()) this.#tell(step.name, () => onStep(step, this.#progress.percent));
-    if (!isDryRun) await owner.note([{ is: 'status', status: 'running', renewed, resources: [...resources], listed }]);
+    const mayRun = this.#mayRun;
+    if (!isDryRun)
+      await owner.note([{ is: 'status', status: 'running', mayRun, renewed, resources: [...resources], listed }]);
     else if (this.#hasCopy) await owner.rehearse(plan.kept);
   }
 
@@ -150,13 +152,13 @@ export class Conductor {
   }
 
   async #close(status: RunStatus, listing: Listing): Promise<void> {
-    const { owner, isDryRun, clock } = this.#options;
+    const { owner, isDryRun } = this.#options;
     shared.counter('muster_runs_ended_total').of(status).add();
     await this.#log.flush();
     await this.#report();
     if (isDryRun) return;
     const listed = listing.entry(status);
-    await owner.note([{ is: 'status', status, mayRun: this.#mayRunUntil > clock.now(), listed }]);
+    await owner.note([{ is: 'status', status, mayRun: this.#mayRun, listed }]);
     await listing.send(listed);
   }
 
@@ -173,6 +175,10 @@ export class Conductor {
     this.#reject(error);
     this.#cancel.abort(error);
     this.#take({ is: 'cancel' });
+  }
+
+  get #mayRun(): boolean {
+    return this.#mayRunUntil > this.#options.clock.now();
   }
 
   get #hasCopy(): boolean {

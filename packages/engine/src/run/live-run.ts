@@ -55,6 +55,8 @@ export interface Facts {
   readonly status?: Overview['status'];
   /** An attempt may have outlived its execution. */
   readonly mayRun?: boolean;
+  /** The process of that attempt, if it is known. */
+  readonly ranBy?: string | undefined;
   /** Somebody has begun to remove the run. */
   readonly isRemoved?: boolean;
   readonly listed?: ListedRun | undefined;
@@ -127,10 +129,11 @@ export class LiveRun {
       firstTokens: first,
       status = 'unknown',
       mayRun,
+      ranBy,
       isRemoved,
       listed,
     } = this.state;
-    return { fence, completed, leftovers, tokens, first, node, status, mayRun, isRemoved, listed };
+    return { fence, completed, leftovers, tokens, first, node, status, mayRun, ranBy, isRemoved, listed };
   }
 
   snapshots(): { readonly snapshots: readonly Snapshot[]; readonly resources: Resources } {

@@ -141,6 +141,73 @@ it('An execution says once that it waits, and where a run on an unreachable node
   expect(said).toEqual([expect.stringContaining('Waiting up to 36 s')]);
 });
 
+describe('The jobs of a lost process', () => {
+  /** A run whose checkpoint `work` has begun in a lost process. Each status that is recorded later names a process that has ended here. */
+  async function lost(isHere: boolean = false) {
+    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const undo = vi.fn();
+    const here = clusterHere({ nop: checkpoint(() => undefined), undo: checkpoint(() => void undo()) }, dir);
+    const clock = virtualClock();
+    const by = `${spawnSync(process.execPath, ['--version']).pid}@${hostname()}`;
+    const state = { isKilled: false };
+    const ended = (event: RunEvent) => (event.is === 'status' ? { ...event, listed: { ...event.listed, by } } : event);
+    const actor = (kind: string, key: string) => ({
+      ...here.actor(kind, key),
+      async call(handler: string, args: unknown) {
+        if (handler !== 'note') return here.actor(kind, key).call(handler, args);
+        const { fence, events } = args as { fence: number; events: RunEvent[] };
+        return here.actor(kind, key).call(handler, { fence, events: state.isKilled ? [] : events.map(ended) });
+      },
+    });
+    const engine = new Engine({ ...here, actor }, { run: 'r', clock, command: ['run'] });
+    engine.register('first', { job: 'nop' }).register('work', { job: 'nop', compensate: 'undo' });
+    await engine.markDone('first');
+    const step = { name: 'work', job: 'nop', args: undefined, compensate: 'undo', resources: [], before: {} };
+    const listed = { name: 'r', status: 'running', by: isHere ? by : '1@far', time: 0 };
+    const events = [
+      { is: 'begun', step },
+      { is: 'status', status: 'running', listed },
+    ];
+    await here.actor('runs', 'r').call('note', { fence: 1, events });
+    /** The whole seconds that the next execution waits before it undoes `work`. */
+    const wait = async (): Promise<number> => {
+      const timers = vi.spyOn(clock, 'after');
+      const { accepted, done } = engine.execute();
+      await accepted;
+      const ms = Math.max(...timers.mock.calls.map(([each]) => each));
+      await clock.pass(ms - 1);
+      expect(undo).not.toHaveBeenCalled();
+      await clock.pass(1);
+      await done;
+      expect(undo).toHaveBeenCalledOnce();
+      return Math.ceil(ms / 1_000);
+    };
+    return { engine, state, wait };
+  }
+
+  it('get 6 s if it has ended on this machine', async () => {
+    expect(await (await lost(true)).wait()).toBe(6);
+  });
+
+  it('get 12 s also after a process on this machine has accepted a change', async () => {
+    const { engine, wait } = await lost();
+    await engine.accept('first');
+    expect(await wait()).toBe(12);
+  });
+
+  it('get 12 s also after a process on this machine was killed while it waited for them', async () => {
+    const { engine, state, wait } = await lost();
+    const handle = engine.execute();
+    await handle.accepted;
+    state.isKilled = true;
+    handle.cancel();
+    await handle.done;
+    state.isKilled = false;
+    expect(await wait()).toBe(12);
+  });
+});
+
 /** A run whose checkpoint has begun, and whose link to its owner ends with this code. */
 async function cutOff(code: ClusterError['code']) {
   const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));

@@ -85,7 +85,7 @@ export type RunEvent =
   | {
       readonly is: 'status';
       readonly status: RunStatus;
-      /** An attempt may still run on a node that does not answer. */
+      /** An attempt may still run: on a node that does not answer, or of a process before that of `listed`. */
       readonly mayRun?: boolean;
       /** New fingerprints of completed checkpoints. */
       readonly renewed?: readonly Completed[];

@@ -89,6 +89,11 @@ export class RunState {
     return this.#status === 'running' || this.#mayRun;
   }
 
+  /** The process of those attempts. `undefined`: it may also be one before the last. */
+  get ranBy(): string | undefined {
+    return this.#mayRun ? undefined : this.#listed?.by;
+  }
+
   get listed(): ListedRun | undefined {
     return this.#listed;
   }
