@@ -7,7 +7,7 @@ import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { cutOffMs, doubt, returnMs, thisProcess } from './presence.ts';
+import { cutOffMs, doubt, returnMs, searchMs, thisProcess } from './presence.ts';
 import { explained } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
@@ -83,10 +83,8 @@ export class Ownership {
   }
 
   #isAway({ code }: ClusterError): void {
-    // The owner has ended or lacks its log, and the next one waits for this process.
-    if (code === 'executor_lost' || code === 'unavailable') return;
-    // So does an owner that has moved, but perhaps on a node that this process does not reach.
-    const ms = code === 'maintenance' ? returnMs : cutOffMs;
+    // The owner has ended, lacks its log, or has moved.
+    const ms = ['executor_lost', 'unavailable', 'maintenance'].includes(code) ? searchMs : cutOffMs;
     const cutOff = (): void => this.#contact.abort();
     if (!this.#cutOffs.has(ms)) this.#cutOffs.set(ms, this.#options.clock.after(ms, cutOff));
   }

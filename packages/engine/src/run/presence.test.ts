@@ -249,7 +249,9 @@ describe('A process that is cut off from its run', () => {
   it.each([
     ['down', 5_000],
     ['lease_lost', 5_000],
-    ['maintenance', returnMs],
+    ['maintenance', 30_000],
+    ['executor_lost', 30_000],
+    ['unavailable', 30_000],
   ] as const)('with %s kills after %d ms what another one would undo, and repeats it later', async (code, ms) => {
     const { said, clock, done, until, mend } = await cutOff(code);
     await clock.pass(ms - 1);

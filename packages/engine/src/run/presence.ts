@@ -19,6 +19,12 @@ export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 export const cutOffMs: number = 5_000;
 
 /**
+ * Milliseconds for which jobs go on after their owner has ended. The next one may be on a node that their process does not reach. It waits
+ * `returnMs`, and the next process `jobsEndAfter`, but an owner that is cut off from its log ends only 11 s later.
+ */
+export const searchMs: number = 30_000;
+
+/**
  * Milliseconds after which the jobs of a process that has lost its run have ended. If it lives, it may first have to notice that the node
  * is down, and then kills them itself.
  */
