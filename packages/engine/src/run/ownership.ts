@@ -35,6 +35,9 @@ export interface OwnershipOptions extends WaitOptions {
 /** If so many owners in a row lose their log while they wait, the one of the process that executes the run keeps taking it back. */
 const mostDoubts = 3;
 
+/** Milliseconds without the owner after which people are told. */
+const noticeMs = 5_000;
+
 const waiting = `Waiting up to ${Math.ceil(returnMs / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
 
 export class Ownership {
@@ -48,6 +51,7 @@ export class Ownership {
   #contact: AbortController = new AbortController();
   /** The timers that abort it, by their milliseconds. */
   readonly #cutOffs: Map<number, Timer> = new Map();
+  #notice: Timer | undefined;
   readonly #back: WakeUp = new WakeUp();
 
   private constructor(options: OwnershipOptions) {
@@ -82,16 +86,20 @@ export class Ownership {
     return this.#contact.signal;
   }
 
-  #isAway({ code }: ClusterError): void {
+  #isAway({ code, text }: ClusterError): void {
+    const { clock, onWait } = this.#options;
+    this.#notice ??= clock.after(noticeMs, () => onWait?.(`Waiting for the owner of the run. ${text}`));
     // The owner has ended, lacks its log, or has moved.
     const ms = ['executor_lost', 'unavailable', 'maintenance'].includes(code) ? searchMs : cutOffMs;
     const cutOff = (): void => this.#contact.abort();
-    if (!this.#cutOffs.has(ms)) this.#cutOffs.set(ms, this.#options.clock.after(ms, cutOff));
+    if (!this.#cutOffs.has(ms)) this.#cutOffs.set(ms, clock.after(ms, cutOff));
   }
 
   #stopTimers(): void {
     for (const timer of this.#cutOffs.values()) timer.cancel();
     this.#cutOffs.clear();
+    this.#notice?.cancel();
+    this.#notice = undefined;
   }
 
   #isBack(): void {

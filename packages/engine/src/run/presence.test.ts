@@ -201,8 +201,7 @@ describe('The jobs of a lost process', () => {
     const handle = engine.execute();
     await handle.accepted;
     state.isKilled = true;
-    handle.cancel();
-    await handle.done;
+    await handle.cancel();
     state.isKilled = false;
     expect(await wait()).toBe(12);
   });
@@ -235,14 +234,17 @@ async function cutOff(code: ClusterError['code']) {
   const clock = virtualClock();
   const open = (cluster: typeof here) =>
     new Engine(cluster, { run: 'r', clock }).register('work', { compensate: 'undo' });
-  const { done } = open({ ...here, actor }).execute();
+  const lines: string[] = [];
+  const { done } = open({ ...here, actor })
+    .execute()
+    .on('line', ({ message }) => lines.push(message));
   done.catch(() => undefined);
   const until = (check: () => void, ms: number = 0) =>
     vi.waitFor(async () => (await clock.pass(ms), check()), { interval: 5, timeout: 10_000 });
   await until(() => expect(said).toContain('begun'), cutOffMs);
   link.abort();
   await until(() => expect(failures).toBe(1));
-  return { said, clock, done, until, other: () => open(here), mend: () => (link = new AbortController()) };
+  return { said, lines, clock, done, until, other: () => open(here), mend: () => (link = new AbortController()) };
 }
 
 describe('A process that is cut off from its run', () => {
@@ -262,6 +264,17 @@ describe('A process that is cut off from its run', () => {
     mend();
     await until(() => expect(said).toContain('undone'), cutOffMs);
     expect([(await done).status, said]).toEqual(['completed', ['begun', 'killed', 'undone', 'begun']]);
+  });
+
+  it('says once that it waits for the owner', async () => {
+    const { lines, said, clock, done, until, mend } = await cutOff('executor_lost');
+    await clock.pass(4_999);
+    expect(lines).toEqual([]);
+    await clock.pass(returnMs);
+    expect(lines.filter((line) => line.startsWith('Waiting for the owner of the run'))).toHaveLength(1);
+    mend();
+    await until(() => expect(said).toContain('undone'), cutOffMs);
+    await done;
   });
 
   it('has time to notice that and to kill its jobs, before another one undoes them', async () => {
