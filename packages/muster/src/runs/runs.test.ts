@@ -1,7 +1,8 @@
+import { virtualClock } from '@muster/rexi/testing';
 import { EventEmitter } from 'node:events';
 import { expect, it, vi } from 'vitest';
 import { entryOf } from './run.ts';
-import { endOfFollowing, tellOfOutages } from './runs.ts';
+import { endOfFollowing, tellOfOutages, unlessEnded } from './runs.ts';
 
 it.each([
   ['running', 1],
@@ -10,6 +11,15 @@ it.each([
   const err = vi.fn();
   expect(await endOfFollowing({ overview: async () => ({ status, isHeld: false }) as never }, { err })).toBe(code);
   expect(err).toHaveBeenCalledTimes(code);
+});
+
+it('A command that is to end does not go on waiting for an owner that does not answer', async () => {
+  const [clock, end] = [virtualClock(), new AbortController()];
+  const outcome = unlessEnded(new Promise(() => undefined), end.signal, clock).catch((error: unknown) => error);
+  end.abort();
+  await clock.pass(2_000);
+  expect(await outcome).toMatchObject({ code: 'cancelled' });
+  expect(await unlessEnded(Promise.resolve(0), end.signal, clock)).toBe(0);
 });
 
 it('A command says once for each outage that all nodes are gone', () => {

@@ -1,3 +1,4 @@
+import { ClusterError, onAbort, systemClock, type Clock, type Timer } from '@muster/base';
 import { badUsage } from '@muster/base/cli';
 import { table } from '@muster/base/text';
 import type { Level, Run, RunLine } from '@muster/engine';
@@ -109,8 +110,9 @@ ${nodesUsage}`,
     const dev = existsSync(join('.muster', 'node')) ? null : undefined;
     const args = withPlaces(located(read(argv, { ...nodesOptions, ...own }, 'words'), dev));
     const [verb, name, ...words] = args.words;
-    if (verb === undefined)
-      return withNodes(args, undefined, terminal, (cluster) => list(cluster, args.is('json'), terminal));
+    const look = <T>(work: (cluster: Cluster) => Promise<T>): Promise<T> =>
+      withNodes(args, undefined, terminal, (cluster) => unlessEnded(work(cluster), terminal.end));
+    if (verb === undefined) return look((cluster) => list(cluster, args.is('json'), terminal));
     if (verb === 'remove') return remove(args, terminal);
     const known = Object.hasOwn(verbs, verb) ? verbs[verb] : undefined;
     if (known === undefined && verb !== 'resume')
@@ -123,11 +125,11 @@ ${nodesUsage}`,
     const { listRuns, Run } = await import('@muster/engine');
     const asked: Asked = { words, args, terminal, printed: 0 };
     if (known !== undefined)
-      return withNodes(args, undefined, terminal, (cluster) => {
+      return look((cluster) => {
         if (args.text('nodes') !== undefined) tellOfOutages(cluster, terminal);
         return known(new Run(cluster, { run: name }), asked);
       });
-    const entry = await withNodes(args, undefined, terminal, async (cluster) => {
+    const entry = await look(async (cluster) => {
       const found = await entryOf(cluster, name);
       if (found !== undefined) return found;
       const names = (await listRuns(cluster)).map((run) => run.name).filter((each) => each !== name);
@@ -141,6 +143,27 @@ ${nodesUsage}`,
     return runCommand.run([...entry.command, ...more, ...pause], terminal);
   },
 };
+
+/** Milliseconds for which a command that is to end still waits for its answer. */
+const lastMs = 2_000;
+
+/** The owner of a run may not answer for a long time. @throws ClusterError `cancelled` */
+export async function unlessEnded<T>(work: Promise<T>, end: AbortSignal, clock: Clock = systemClock): Promise<T> {
+  const text = 'The command was ended before the owner of the run answered. Check its node, and the store of its log.';
+  let timer: Timer | undefined;
+  let forget: (() => void) | undefined;
+  const ended = new Promise<never>((_, reject) => {
+    const begin = (): void => void (timer = clock.after(lastMs, () => reject(new ClusterError('cancelled', text))));
+    if (end.aborted) begin();
+    else forget = onAbort(end, begin);
+  });
+  try {
+    return await Promise.race([work, ended]);
+  } finally {
+    forget?.();
+    timer?.cancel();
+  }
+}
 
 /** A verb waits for nodes that are gone. Says so once each time. */
 export function tellOfOutages(cluster: Pick<Cluster, 'on' | 'nodes'>, terminal: Pick<Terminal, 'err'>): void {
