@@ -17,6 +17,7 @@ export interface KeptRun {
   readonly revision: number;
   readonly commits: readonly (readonly [string, number])[];
   readonly fence: number;
+  readonly id?: string | undefined;
   readonly by: string;
   readonly status: RunStatus;
   readonly hasStatus?: boolean;

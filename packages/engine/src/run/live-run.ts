@@ -65,11 +65,15 @@ export interface Facts {
 /** The first message to the process that has taken a run. */
 export interface Taken extends Facts {
   readonly fence: number;
+  readonly id?: string | undefined;
   readonly leftovers: Leftovers;
   /** Snapshots of earlier releases: after the last completed checkpoint, and before any. */
   readonly tokens: Tokens;
   readonly first: Tokens;
 }
+
+/** What the process that has taken a run shows with each message. Processes of earlier releases have no `id`. */
+export type Title = Pick<Taken, 'fence' | 'id'>;
 
 interface Claim {
   readonly isForced: boolean;
@@ -123,6 +127,7 @@ export class LiveRun {
   facts(node: string): Taken {
     const {
       fence,
+      id,
       completed,
       leftovers,
       tokens,
@@ -133,7 +138,7 @@ export class LiveRun {
       isRemoved,
       listed,
     } = this.state;
-    return { fence, completed, leftovers, tokens, first, node, status, mayRun, ranBy, isRemoved, listed };
+    return { fence, id, completed, leftovers, tokens, first, node, status, mayRun, ranBy, isRemoved, listed };
   }
 
   snapshots(): { readonly snapshots: readonly Snapshot[]; readonly resources: Resources } {
@@ -142,8 +147,8 @@ export class LiveRun {
   }
 
   /** Gives a dry run a document of its own. */
-  rehearse(fence: number, kept: number): void {
-    this.state.check(fence);
+  rehearse({ fence, id }: Title, kept: number): void {
+    this.state.check(fence, id);
     this.#copy = this.state.copy(kept);
   }
 
@@ -155,8 +160,8 @@ export class LiveRun {
     throw new EngineError('unavailable', { detail: 'the owner of the run has started again during the dry run' });
   }
 
-  report(fence: number, view: RunView | undefined): void {
-    this.state.check(fence);
+  report({ fence, id }: Title, view: RunView | undefined): void {
+    this.state.check(fence, id);
     if (this.#holder?.isDryRun === true) return;
     this.#view = view;
     this.wakeUp.all();

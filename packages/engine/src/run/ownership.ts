@@ -4,7 +4,7 @@ import type { Draft } from '../document/owner.ts';
 import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
-import type { Order, RunView, Taken } from './live-run.ts';
+import type { Order, RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, returnMs, searchMs, thisProcess } from './presence.ts';
@@ -45,7 +45,7 @@ export class Ownership {
   readonly #client: OwnerClient;
   readonly #end: AbortController = new AbortController();
   #holding: Promise<void> = Promise.resolve();
-  #fence: number = 0;
+  #title: Title = { fence: 0 };
   #batches: number = 0;
   /** Aborted while this process is cut off from the owner. */
   #contact: AbortController = new AbortController();
@@ -70,14 +70,14 @@ export class Ownership {
       forget = signal && onAbort(signal, () => (owner.#end.abort(), reject(new EngineError('cancelled', { todo }))));
       owner.#holding = owner.#hold(resolve).catch((error: unknown) => {
         reject(error);
-        if (owner.#fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
+        if (owner.fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
       });
     }).finally(() => forget?.());
     return { owner, taken };
   }
 
   get fence(): number {
-    return this.#fence;
+    return this.#title.fence;
   }
 
   /** Waits until the run is surely with this process. Resolves with a signal that is aborted when another one may get it. */
@@ -110,7 +110,7 @@ export class Ownership {
 
   /** @throws EngineError `taken_over` */
   async note(events: readonly RunEvent[]): Promise<void> {
-    await this.#client.value('note', { fence: this.#fence, events });
+    await this.#client.value('note', { ...this.#title, events });
   }
 
   /** Adds lines to the log of the run, once, however often the message is repeated. @throws EngineError `taken_over` */
@@ -120,13 +120,13 @@ export class Ownership {
   }
 
   /** @throws EngineError `conflict`, `taken_over`, … */
-  async complete(completion: Omit<Completion, 'fence'>): Promise<void> {
-    await this.#client.value('complete', { fence: this.#fence, ...completion });
+  async complete(completion: Omit<Completion, keyof Title>): Promise<void> {
+    await this.#client.value('complete', { ...this.#title, ...completion });
   }
 
   /** Gives a dry run its own document, in which only the first `kept` checkpoints are completed. */
   async rehearse(kept: number): Promise<void> {
-    await this.#client.value('rehearse', { fence: this.#fence, kept });
+    await this.#client.value('rehearse', { ...this.#title, kept });
   }
 
   /** Changes the document of a dry run. @throws EngineError `conflict`, … */
@@ -135,7 +135,12 @@ export class Ownership {
   }
 
   async report(view: RunView | undefined): Promise<void> {
-    await this.#client.value('report', { fence: this.#fence, view });
+    await this.#client.value('report', { ...this.#title, view });
+  }
+
+  /** Deletes the run. @throws EngineError `taken_over` */
+  async remove(): Promise<void> {
+    await this.#client.value('remove', this.#title);
   }
 
   /** Lets go of the run. */
@@ -155,7 +160,7 @@ export class Ownership {
     while (!signal.aborted) {
       // A process whose owner keeps taking the log back does not hang: it ends its jobs when it has lost the run.
       const waits = isForced !== true || doubts < mostDoubts - 1;
-      const known = this.#fence === 0 ? { isForced, waits } : { fence: this.#fence };
+      const known = this.fence === 0 ? { isForced, waits } : this.#title;
       try {
         let isFirst = true;
         const holding: Holding = { by, isDryRun, inRows: true, ...known };
@@ -172,7 +177,7 @@ export class Ownership {
           if (!isFirst) onOrder?.(value as Order);
           else {
             const first = value as Taken;
-            this.#fence = first.fence;
+            this.#title = { fence: first.fence, id: first.id };
             this.#isBack();
             taken(first);
           }
@@ -182,8 +187,8 @@ export class Ownership {
       } catch (error) {
         if (signal.aborted) return;
         if (!isPassing(error)) throw explained(error);
-        if (this.#fence !== 0 && error instanceof ClusterError) this.#isAway(error);
-        if (this.#fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
+        if (this.fence !== 0 && error instanceof ClusterError) this.#isAway(error);
+        if (this.fence === 0 && !hasTold && error instanceof ClusterError && error.detail === 'log') {
           hasTold = true;
           onWait?.(`Waiting for the log of the run. ${error.text}`);
         }

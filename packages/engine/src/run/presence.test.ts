@@ -141,6 +141,27 @@ it('An execution says once that it waits, and where a run on an unreachable node
   expect(said).toEqual([expect.stringContaining('Waiting up to 36 s')]);
 });
 
+it.each([false, true])(
+  'A process of a removed run gets no new one of its name; snapshot: %s',
+  async (takesSnapshot) => {
+    const cluster = clusterHere({ say: checkpoint(() => undefined) }, 'unused');
+    const { owner, taken } = await Ownership.take({ cluster, run: 'r', clock: systemClock });
+    await owner.close();
+    const engine = new Engine(cluster, { run: 'r' }).register('say');
+    await engine.remove();
+    await engine.execute({ pauseBefore: 'say' }).done;
+    cluster.restart(takesSnapshot);
+    const step = { name: 'old', fingerprint: { job: 'old', code: '', args: '', after: [], uses: '' }, tokens: {} };
+    const draft = { id: 'old', from: 0, operations: [] };
+    const messages = [owner.complete({ draft, step, lines: [] }), owner.note([]), owner.report(undefined)];
+    for (const { status } of await Promise.allSettled([...messages, owner.rehearse(0), owner.remove()]))
+      expect(status).toBe('rejected');
+    const back = cluster.actor('runs', 'r').stream('hold', { by: '1@far', fence: taken.fence, id: taken.id });
+    expect((await back[Symbol.asyncIterator]().next()).value).toMatchObject({ code: 'taken_over' });
+    expect(await engine.overview()).toMatchObject({ status: 'paused', completed: [] });
+  },
+);
+
 describe('The jobs of a lost process', () => {
   /** A run whose checkpoint `work` has begun in a lost process. Each status that is recorded later names a process that has ended here. */
   async function lost(isHere: boolean = false) {

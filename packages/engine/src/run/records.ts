@@ -66,7 +66,8 @@ export interface Begun {
 /** Nodes of earlier releases ignore optional properties, and refuse a log with an event that they do not know. */
 export type RunEvent =
   | { readonly is: 'document'; readonly event: DocumentEvent }
-  | { readonly is: 'owned'; readonly by: string }
+  /** `id`: that of the run, from its first owner on. */
+  | { readonly is: 'owned'; readonly by: string; readonly id?: string }
   | { readonly is: 'begun'; readonly step: Begun }
   | { readonly is: 'cleaned'; readonly name: string }
   /** Follows the event of its commit, unless it `isBare`. */

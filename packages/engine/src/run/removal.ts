@@ -86,7 +86,7 @@ export async function remove(removal: Removal): Promise<void> {
           todo: 'Correct the cause, and remove the run again.',
         });
     }
-    await client.value('remove', { fence: owner.fence });
+    await owner.remove();
   } finally {
     forget?.();
     await owner.close();

@@ -27,6 +27,7 @@ export class RunState {
   readonly document: DocumentOwner;
   readonly #history: History;
   #fence: number;
+  #id: string | undefined;
   #by: string;
   /** `undefined`: no execution has begun. */
   #status: RunStatus | undefined;
@@ -55,6 +56,7 @@ export class RunState {
     this.#history = history;
     this.document = new DocumentOwner(head, kept?.revision, kept?.commits);
     this.#fence = kept?.fence ?? 0;
+    this.#id = kept?.id;
     this.#by = kept?.by ?? '';
     this.#status = (kept?.hasStatus ?? this.#fence > 0) ? kept?.status : undefined;
     this.#mayRun = kept?.mayRun ?? false;
@@ -74,6 +76,11 @@ export class RunState {
 
   get fence(): number {
     return this.#fence;
+  }
+
+  /** Tells the run from a removed one of the same name, which had the same fences. Earlier releases do not record it. */
+  get id(): string | undefined {
+    return this.#id;
   }
 
   get by(): string {
@@ -134,7 +141,9 @@ export class RunState {
   }
 
   /** @throws EngineError `taken_over` */
-  check(fence: number): void {
+  check(fence: number, id?: string): void {
+    if (id !== undefined && this.#id !== undefined && id !== this.#id)
+      throw new EngineError('taken_over', { detail: 'it was removed, and has begun anew' });
     if (fence !== this.#fence) throw new EngineError('taken_over', { detail: `by ${this.#by}` });
   }
 
@@ -142,8 +151,8 @@ export class RunState {
    * The events that complete a checkpoint together with its changes. None: it was completed before, and only the answer was lost.
    * @throws EngineError `conflict`, `taken_over`, …
    */
-  complete(fence: number, draft: Draft, step: Omit<CompletedStep, 'revision'>): RunEvent[] {
-    this.check(fence);
+  complete(fence: number, draft: Draft, step: Omit<CompletedStep, 'revision'>, id?: string): RunEvent[] {
+    this.check(fence, id);
     if (this.#history.has(step.name)) return [];
     const event = this.document.merge(draft);
     if (event === undefined) return [{ is: 'completed', step, isBare: true }];
@@ -187,6 +196,7 @@ export class RunState {
         return this.document.apply(event.event);
       case 'owned':
         this.#fence += 1;
+        this.#id ??= event.id;
         this.#batch = 0;
         this.#by = event.by;
         return;
@@ -272,6 +282,7 @@ export class RunState {
       revision: this.document.revision,
       commits: this.document.commits,
       fence: this.#fence,
+      id: this.#id,
       by: this.#by,
       status: this.#status ?? 'paused',
       hasStatus: this.#status !== undefined,

@@ -1,4 +1,4 @@
-import { systemClock } from '@muster/base';
+import { systemClock, systemEntropy } from '@muster/base';
 import type { Actor, MessageContext } from '@muster/worker/jobs';
 import { actor } from '@muster/worker/jobs';
 import type { Draft } from '../document/owner.ts';
@@ -7,7 +7,7 @@ import { EngineError } from '../errors.ts';
 import type { KeptRun } from './kept-run.ts';
 import type { LineFilter, LogLine } from './lines.ts';
 import { linesAtOnce } from './lines.ts';
-import type { Order, RunView } from './live-run.ts';
+import type { Order, RunView, Title } from './live-run.ts';
 import { LiveRun } from './live-run.ts';
 import { checkLog, doubt, hasEnded, returnMs } from './presence.ts';
 import type { Reply } from './reply.ts';
@@ -16,8 +16,7 @@ import { rowsOf } from './rows.ts';
 import type { CompletedStep, ListedRun, RunEvent } from './records.ts';
 
 /** The arguments of `complete`. */
-export interface Completion {
-  readonly fence: number;
+export interface Completion extends Title {
   readonly draft: Draft;
   readonly step: Omit<CompletedStep, 'revision'>;
   readonly lines: readonly LogLine[];
@@ -28,6 +27,7 @@ export interface Holding {
   readonly by: string;
   /** Of a process that had the run before its owner was lost. */
   readonly fence?: number | undefined;
+  readonly id?: string | undefined;
   readonly isForced?: boolean | undefined;
   /** Although it is forced, the owner first waits for the process that had the run. */
   readonly waits?: boolean | undefined;
@@ -90,8 +90,8 @@ export const runs: Actor = actor({
         return document.committed(draft.id);
       }),
 
-    rehearse: async (run: LiveRun, { fence, kept }: { fence: number; kept: number }) =>
-      reply(() => run.rehearse(fence, kept)),
+    rehearse: async (run: LiveRun, { kept, ...title }: Title & { kept: number }) =>
+      reply(() => run.rehearse(title, kept)),
 
     abort: async ({ state }: LiveRun, draft: string) => reply(() => state.document.abort(draft)),
 
@@ -119,21 +119,21 @@ export const runs: Actor = actor({
       }
     },
 
-    complete: async ({ state }: LiveRun, { fence, draft, step, lines }: Completion, ctx: Context) =>
+    complete: async ({ state }: LiveRun, { fence, id, draft, step, lines }: Completion, ctx: Context) =>
       confirmed(
         ctx,
         reply(() => {
-          const events = state.complete(fence, draft, step);
+          const events = state.complete(fence, draft, step, id);
           if (events.length > 0) ctx.record(...events, { is: 'lines', lines });
         }),
       ),
 
     /** Records events for the process that executes the run. */
-    note: async ({ state }: LiveRun, { fence, events }: { fence: number; events: RunEvent[] }, ctx: Context) =>
+    note: async ({ state }: LiveRun, { fence, id, events }: Title & { events: RunEvent[] }, ctx: Context) =>
       confirmed(
         ctx,
         reply(() => {
-          state.check(fence);
+          state.check(fence, id);
           const noted = events.flatMap((event) => state.noted(event));
           if (noted.length > 0) ctx.record(...noted);
         }),
@@ -141,12 +141,12 @@ export const runs: Actor = actor({
 
     async *hold(
       run: LiveRun,
-      { by, fence, isForced = false, waits = !isForced, isDryRun, inRows }: Holding,
+      { by, fence, id, isForced = false, waits = !isForced, isDryRun, inRows }: Holding,
       ctx: Context,
     ) {
       const isBack = fence !== undefined && fence === run.state.fence;
       const checked = reply(() => {
-        if (fence !== undefined) run.state.check(fence);
+        if (fence !== undefined) run.state.check(fence, id);
         if (isDryRun === undefined && run.state.hasFreshSnapshots)
           throw new EngineError('bad_options', {
             detail:
@@ -162,7 +162,9 @@ export const runs: Actor = actor({
           await untilBack(run, ctx.signal);
         }
         const rows = run.hold({ isForced, isBack, isDryRun: isDryRun === true }, ctx.signal, () => {
-          if (!isBack) ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by });
+          if (isBack) return;
+          const first = run.state.id === undefined && { id: Buffer.from(systemEntropy.bytes(9)).toString('base64url') };
+          ctx.record({ is: 'owned', by: isDryRun === true ? run.state.by : by, ...first });
         });
         for await (const row of rows) {
           if (row.is !== 'value' || row.value !== undefined) yield row;
@@ -174,8 +176,8 @@ export const runs: Actor = actor({
       }
     },
 
-    report: async (run: LiveRun, { fence, view }: { fence: number; view: RunView | undefined }) =>
-      reply(() => run.report(fence, view)),
+    report: async (run: LiveRun, { view, ...title }: Title & { view: RunView | undefined }) =>
+      reply(() => run.report(title, view)),
 
     order: async (run: LiveRun, order: Order) => reply(() => run.order(order)),
 
@@ -190,11 +192,11 @@ export const runs: Actor = actor({
       yield* rowsOf(handler === 'facts' ? run.facts(ctx.node) : run[handler]());
     },
 
-    remove: async ({ state }: LiveRun, { fence }: { fence: number }, ctx: Context) =>
+    remove: async ({ state }: LiveRun, { fence, id }: Title, ctx: Context) =>
       reply(() => {
         // The message may come twice.
         if (state.fence === 0) return;
-        state.check(fence);
+        state.check(fence, id);
         ctx.delete();
       }),
 
