@@ -108,8 +108,7 @@ export class Conductor {
         return [name, { name, state, percent, attempt: 0, node: '', after, text: '' }];
       }),
     );
-    const mayRun = (taken.mayRun ?? false) && taken.leftovers.begun.length > 0;
-    this.#mayRunUntil = mayRun ? clock.now() + jobsEndAfter(taken.ranBy) : -Infinity;
+    this.#mayRunUntil = clock.now() + jobsEndAfter(taken);
     this.#end = new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;

@@ -7,7 +7,7 @@ import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
-import { cutOffMs, doubt, returnMs, searchMs, thisProcess } from './presence.ts';
+import { cutOffMs, doubt, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import { explained } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
@@ -17,7 +17,7 @@ import type { Completion, Holding } from './runs.ts';
 export interface WaitOptions {
   /** Ends the wait; the call then fails with `cancelled`. */
   readonly signal?: AbortSignal | undefined;
-  /** Is told once that the wait begins, with a sentence for people. */
+  /** Is told when a wait begins, with a sentence for people. */
   readonly onWait?: ((message: string) => void) | undefined;
 }
 
@@ -37,8 +37,6 @@ const mostDoubts = 3;
 
 /** Milliseconds without the owner after which people are told. */
 const noticeMs = 5_000;
-
-const waiting = `Waiting up to ${Math.ceil(returnMs / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
 
 export class Ownership {
   readonly #options: OwnershipOptions;
@@ -167,7 +165,7 @@ export class Ownership {
         for await (const value of valuesIn(this.#client.stream('hold', holding, signal))) {
           if (value === doubt.value) {
             doubts += 1;
-            if (doubts === 1) onWait?.(waiting);
+            if (doubts === 1) onWait?.(waiting(returnMs));
             if (doubts < mostDoubts) continue;
             throw new EngineError('busy', {
               detail: 'a process on a node that this one cannot reach',

@@ -204,7 +204,7 @@ describe('The jobs of a lost process', () => {
       expect(undo).toHaveBeenCalledOnce();
       return Math.ceil(ms / 1_000);
     };
-    return { engine, state, wait };
+    return { engine, state, clock, wait };
   }
 
   it('get 6 s if it has ended on this machine', async () => {
@@ -215,6 +215,20 @@ describe('The jobs of a lost process', () => {
     const { engine, wait } = await lost();
     await engine.accept('first');
     expect(await wait()).toBe(12);
+  });
+
+  it('get 12 s before their run is removed, and a signal ends that wait', async () => {
+    const { engine, clock } = await lost();
+    const end = new AbortController();
+    await expect(engine.remove({ signal: end.signal, onWait: () => end.abort() })).rejects.toThrow('cancelled');
+    const onWait = vi.fn();
+    const removed = engine.remove({ onWait });
+    await vi.waitFor(() => expect(onWait).toHaveBeenCalledWith(expect.stringContaining('12 s')), { interval: 5 });
+    await clock.pass(11_000);
+    expect((await engine.overview()).status).toBe('running');
+    await clock.pass(1_000);
+    await removed;
+    expect((await engine.overview()).status).toBe('unknown');
   });
 
   it('get 12 s also after a process on this machine was killed while it waited for them', async () => {

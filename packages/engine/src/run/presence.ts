@@ -5,6 +5,7 @@
 import { pause, systemClock } from '@muster/base';
 import { defaults, surelyDeadAfter } from '@muster/rexi';
 import { hostname } from 'node:os';
+import type { Taken } from './live-run.ts';
 
 /** Milliseconds between two questions for the log. */
 const checkMs = 1_000;
@@ -25,12 +26,18 @@ export const cutOffMs: number = 5_000;
 export const searchMs: number = 30_000;
 
 /**
- * Milliseconds after which the jobs of a process that has lost its run have ended. If it lives, it may first have to notice that the node
- * is down, and then kills them itself.
+ * Milliseconds after which no job of an earlier process changes anything that the run undoes. If that process lives, it may first have to
+ * notice that the node is down, and then kills them itself.
  */
-export function jobsEndAfter(by: string = ''): number {
+export function jobsEndAfter({ mayRun, ranBy = '', leftovers }: Taken): number {
+  if (mayRun !== true || leftovers.begun.length === 0) return 0;
   const kills = surelyDeadAfter(defaults);
-  return hasEnded(by) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill;
+  return hasEnded(ranBy) ? kills : kills + cutOffMs + defaults.killGrace + defaults.kill;
+}
+
+/** What people are told of a wait for an earlier process. */
+export function waiting(ms: number): string {
+  return `Waiting up to ${Math.ceil(ms / 1_000)} s: the process that last executed the run, or its jobs, may still live.`;
 }
 
 /** A row of `hold`: the owner waits for the process that had the run. */
