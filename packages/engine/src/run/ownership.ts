@@ -5,7 +5,7 @@ import { EngineError } from '../errors.ts';
 import { WakeUp } from '../wake-up.ts';
 import type { LogLine } from './lines.ts';
 import type { Order, RunView, Taken, Title } from './live-run.ts';
-import { isPassing, OwnerClient } from './owner-client.ts';
+import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
 import { explained } from './reply.ts';
@@ -38,6 +38,9 @@ const mostDoubts = 3;
 /** Milliseconds without the owner after which people are told. */
 const noticeMs = 5_000;
 
+/** Milliseconds between an answer of the owner and the next question whether it still answers. */
+const askMs = 2_000;
+
 export class Ownership {
   readonly #options: OwnershipOptions;
   readonly #client: OwnerClient;
@@ -47,8 +50,10 @@ export class Ownership {
   #batches: number = 0;
   /** Aborted while this process is cut off from the owner. */
   #contact: AbortController = new AbortController();
-  /** The timers that abort it, by their milliseconds. */
-  readonly #cutOffs: Map<number, Timer> = new Map();
+  /** The timers that abort it: after the session with the owner's node, and after the owner's last answer. */
+  #cutOff: Timer | undefined;
+  #silence: Timer | undefined;
+  /** Set while this process has no stream from the owner. */
   #notice: Timer | undefined;
   readonly #back: WakeUp = new WakeUp();
 
@@ -71,6 +76,7 @@ export class Ownership {
         if (owner.fence !== 0 && !owner.#end.signal.aborted) options.onLoss?.(error);
       });
     }).finally(() => forget?.());
+    if (options.isDryRun !== true) void owner.#keepAsking();
     return { owner, taken };
   }
 
@@ -84,20 +90,31 @@ export class Ownership {
     return this.#contact.signal;
   }
 
+  /** An owner that is cut off from its log answers nothing, and ends only after the `timeout` of that store, which may be long. */
+  async #keepAsking(): Promise<void> {
+    const { cluster, run, clock } = this.#options;
+    const { signal } = this.#end;
+    const actor = cluster.actor(runsKind, run);
+    for (;;) {
+      await pause(askMs, { clock, signal });
+      if (signal.aborted) return;
+      this.#silence ??= clock.after(searchMs - askMs, () => this.#contact.abort());
+      const asked = actor.call('note', { ...this.#title, events: [] }, { signal, timeout: Infinity });
+      if ((await asked.catch(() => undefined)) !== undefined && this.#notice === undefined) this.#isBack();
+    }
+  }
+
   #isAway({ code, text }: ClusterError): void {
     const { clock, onWait } = this.#options;
     this.#notice ??= clock.after(noticeMs, () => onWait?.(`Waiting for the owner of the run. ${text}`));
-    // The owner has ended, lacks its log, or has moved.
-    const ms = ['executor_lost', 'unavailable', 'maintenance'].includes(code) ? searchMs : cutOffMs;
-    const cutOff = (): void => this.#contact.abort();
-    if (!this.#cutOffs.has(ms)) this.#cutOffs.set(ms, clock.after(ms, cutOff));
+    // The owner has ended, lacks its log, or has moved, and the next one waits for this process.
+    if (['executor_lost', 'unavailable', 'maintenance'].includes(code)) return;
+    this.#cutOff ??= clock.after(cutOffMs, () => this.#contact.abort());
   }
 
   #stopTimers(): void {
-    for (const timer of this.#cutOffs.values()) timer.cancel();
-    this.#cutOffs.clear();
-    this.#notice?.cancel();
-    this.#notice = undefined;
+    for (const timer of [this.#cutOff, this.#silence, this.#notice]) timer?.cancel();
+    this.#cutOff = this.#silence = this.#notice = undefined;
   }
 
   #isBack(): void {

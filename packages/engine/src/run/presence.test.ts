@@ -151,7 +151,12 @@ it.each([false, true])(
     await engine.remove();
     await engine.execute({ pauseBefore: 'say' }).done;
     cluster.restart(takesSnapshot);
-    const step = { name: 'old', fingerprint: { job: 'old', code: '', args: '', after: [], uses: '' }, tokens: {} };
+    const step = {
+      name: 'old',
+      fingerprint: { job: 'old', code: '', args: '', after: [], uses: '' },
+      tokens: {},
+      undo: undefined,
+    };
     const draft = { id: 'old', from: 0, operations: [] };
     const messages = [owner.complete({ draft, step, lines: [] }), owner.note([]), owner.report(undefined)];
     for (const { status } of await Promise.allSettled([...messages, owner.rehearse(0), owner.remove()]))
@@ -161,6 +166,31 @@ it.each([false, true])(
     expect(await engine.overview()).toMatchObject({ status: 'paused', completed: [] });
   },
 );
+
+it('A process stops its jobs while its owner waits for the log, however long the timeout of that is', async () => {
+  const here = clusterHere({}, 'unused');
+  const clock = virtualClock();
+  const log = { saved: Promise.resolve(), isBack: (): void => undefined };
+  const actor = (kind: string, key: string) => ({
+    ...here.actor(kind, key),
+    call: (handler: string, args: unknown) => log.saved.then(() => here.actor(kind, key).call(handler, args)),
+  });
+  const { owner } = await Ownership.take({ cluster: { actor }, run: 'r', clock });
+  onTestFinished(() => owner.close());
+  const { signal } = new AbortController();
+  const contact = await owner.contact(signal);
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second += 1) await clock.pass(1_000);
+  };
+  await pass(40);
+  log.saved = new Promise((resolve) => (log.isBack = resolve));
+  await pass(27);
+  expect(contact.aborted).toBe(false);
+  await pass(3);
+  expect(contact.aborted).toBe(true);
+  log.isBack();
+  expect((await owner.contact(signal)).aborted).toBe(false);
+});
 
 describe('The jobs of a lost process', () => {
   /** A run whose checkpoint `work` has begun in a lost process. Each status that is recorded later names a process that has ended here. */
@@ -291,8 +321,11 @@ describe('A process that is cut off from its run', () => {
     ['unavailable', 30_000],
   ] as const)('with %s kills after %d ms what another one would undo, and repeats it later', async (code, ms) => {
     const { said, clock, done, until, mend } = await cutOff(code);
-    await clock.pass(ms - 1);
+    // The longer time counts from the last answer.
+    const early = ms > cutOffMs ? 2_000 : 0;
+    await clock.pass(ms - early - 1);
     expect(said).toEqual(['begun']);
+    await clock.pass(early);
     await until(() => expect(said).toContain('killed'), 1);
     await clock.pass(returnMs);
     expect(said).toEqual(['begun', 'killed']);

@@ -20,8 +20,8 @@ export const returnMs: number = defaults.vouch + surelyDeadAfter(defaults);
 export const cutOffMs: number = 5_000;
 
 /**
- * Milliseconds for which jobs go on after their owner has ended. The next one may be on a node that their process does not reach. It waits
- * `returnMs`, and the next process `jobsEndAfter`, but an owner that is cut off from its log ends only 11 s later.
+ * Milliseconds for which jobs go on after their owner has ended, or has last answered. The next one may be on a node that their process
+ * does not reach. It waits `returnMs`, and the next process `jobsEndAfter`, but a server of the log may answer for a while after it is cut off.
  */
 export const searchMs: number = 30_000;
 
