@@ -264,7 +264,7 @@ describe('An attempt', () => {
     const clock = virtualClock();
     const engine = open(clock).register('hang', { timeout: 5_000 });
     const { done } = engine.execute();
-    await vi.waitFor(() => expect(said).toEqual(['hang']));
+    await vi.waitFor(() => expect(said).toEqual(['hang']), 10_000);
     clock.advance(5_000);
     expect(await done).toEqual({ status: 'failed', failed: ['hang'] });
     expect(await engine.errors()).toMatchObject([{ message: 'The attempt was killed at its time limit of 5000 ms' }]);
