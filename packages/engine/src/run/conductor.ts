@@ -84,6 +84,7 @@ export class Conductor {
   /** Until when a job may still run on a node that does not answer. */
   #mayRunUntil: number;
   #timer: Timer | undefined;
+  #hasFailure: boolean = false;
   #hasListenerFailed: boolean = false;
   readonly #end: Promise<RunResult>;
   #resolve: (result: RunResult) => void = () => undefined;
@@ -186,12 +187,13 @@ export class Conductor {
 
   /** Runs a job without which the run cannot go on. @throws EngineError `failed`, `cancelled` */
   async #must(job: string, checkpoint: string, args: unknown, needsValue: boolean = false): Promise<unknown> {
-    const { clock } = this.#options;
+    const { clock, owner } = this.#options;
     const { signal } = this.#cancel;
     for (let attempt = 1; ; attempt += 1) {
       // Two jobs must never change the same thing.
       const left = this.#mayRunUntil - clock.now();
       if (left > 0) await pause(left, { clock, signal, holdsProcess: true });
+      await owner.confirm(signal);
       signal.throwIfAborted();
       const ended = await this.#call(job, checkpoint, { args, attempt, signal, dropsValue: !needsValue });
       if (ended.is === 'done') return ended.outcome.value;
@@ -279,12 +281,15 @@ export class Conductor {
   }
 
   async #start(name: string, attempt: number): Promise<void> {
-    const { clock, isDryRun } = this.#options;
+    const { clock, isDryRun, owner } = this.#options;
     const checkpoint = this.#checkpoint(name);
     if (attempt > 1 && checkpoint.retryDelay > 0) {
       await pause(checkpoint.retryDelay, { clock, signal: this.#rest.signal, holdsProcess: true });
       if (!this.#execution.mayStart) return this.#take({ is: 'stopped', name });
     }
+    // Without a failure, the owner has just answered: a checkpoint starts when the execution has begun, or another one is completed.
+    if (this.#hasFailure) await owner.confirm(this.#cancel.signal);
+    this.#cancel.signal.throwIfAborted();
     if (!isDryRun) await this.#wayBack.begin(checkpoint);
     this.#cancel.signal.throwIfAborted();
     const began = clock.now();
@@ -358,6 +363,7 @@ export class Conductor {
 
   /** Resources go back at once. Until the next execution, others may write to them. */
   async #failed(name: string, failure: Failure): Promise<void> {
+    this.#hasFailure = true;
     const hasResources = (this.#wayBack.begunOf(name)?.resources.length ?? 0) > 0;
     if (hasResources && !this.#cancel.signal.aborted)
       await this.#wayBack.clean(name).catch((error: unknown) => this.#explain(name, error));

@@ -8,7 +8,7 @@ import type { Order, RunView, Taken, Title } from './live-run.ts';
 import { isPassing, OwnerClient, runsKind } from './owner-client.ts';
 import type { WithActors } from './owner-client.ts';
 import { cutOffMs, doubt, returnMs, searchMs, thisProcess, waiting } from './presence.ts';
-import { explained } from './reply.ts';
+import { explained, valueOf } from './reply.ts';
 import { valuesIn } from './rows.ts';
 import type { RunEvent } from './records.ts';
 import type { Completion, Holding } from './runs.ts';
@@ -90,17 +90,36 @@ export class Ownership {
     return this.#contact.signal;
   }
 
+  /**
+   * Waits until the owner says that the run is with this process, or until the signal is aborted. A process that comes back to the
+   * nodes may get a job started before it hears that it has lost the run. @throws EngineError `taken_over`
+   */
+  async confirm(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      try {
+        return void valueOf(await this.#ask(signal));
+      } catch (error) {
+        if (!signal.aborted && !isPassing(error)) throw explained(error);
+        await pause(50, { clock, signal, holdsProcess: true });
+      }
+    }
+  }
+
+  #ask(signal: AbortSignal): Promise<unknown> {
+    const { cluster, run } = this.#options;
+    return cluster.actor(runsKind, run).call('note', { ...this.#title, events: [] }, { signal, timeout: Infinity });
+  }
+
   /** An owner that is cut off from its log answers nothing, and ends only after the `timeout` of that store, which may be long. */
   async #keepAsking(): Promise<void> {
-    const { cluster, run, clock } = this.#options;
+    const { clock } = this.#options;
     const { signal } = this.#end;
-    const actor = cluster.actor(runsKind, run);
     for (;;) {
       await pause(askMs, { clock, signal });
       if (signal.aborted) return;
       this.#silence ??= clock.after(searchMs - askMs, () => this.#contact.abort());
-      const asked = actor.call('note', { ...this.#title, events: [] }, { signal, timeout: Infinity });
-      if ((await asked.catch(() => undefined)) !== undefined && this.#notice === undefined) this.#isBack();
+      if ((await this.#ask(signal).catch(() => undefined)) !== undefined && this.#notice === undefined) this.#isBack();
     }
   }
 

@@ -356,3 +356,62 @@ describe('A process that is cut off from its run', () => {
     await Promise.allSettled([done, next.done]);
   });
 });
+
+describe('A process that has not heard that its run is taken', () => {
+  /** Another process takes the run during the first call of `job`, which then ends with this error. Resolves with the later jobs. */
+  async function after(job: string, error: Error | undefined, work: (engine: Engine) => Promise<unknown>) {
+    const dir = mkdtempSync(join(tmpdir(), 'muster-presence-'));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    const idle = () => checkpoint((_, { ref }) => ref);
+    const bad = checkpoint(() => Promise.reject(new Error('No.')));
+    const here = clusterHere({ keep: idle(), restore: idle(), discard: idle(), work: idle(), bad }, dir);
+    let later: string[] | undefined;
+    const call: typeof here.call = async (name, order, options) => {
+      if ((order as { readonly do?: string } | undefined)?.do !== 'run') return here.call(name, order, options);
+      later?.push(name);
+      if (name !== job || later !== undefined) return here.call(name, order, options);
+      later = [];
+      // The fence changes, and the stream of the first process says nothing.
+      const { fence } = await here
+        .actor('runs', 'r')
+        .call('facts')
+        .then((facts) => (facts as { readonly value: { readonly fence: number } }).value);
+      await here.actor('runs', 'r').call('note', { fence, events: [{ is: 'owned', by: '1@far' }] });
+      if (error !== undefined) throw error;
+      return here.call(name, order, options);
+    };
+    const engine = new Engine({ ...here, call }, { run: 'r' });
+    for (const name of ['site', 'data'])
+      engine.resource(name, { snapshot: 'keep', restore: 'restore', discard: 'discard' });
+    await expect(work(engine)).rejects.toMatchObject({ code: 'taken_over' });
+    return later;
+  }
+  const lost = new ClusterError('lease_lost', 'The session has ended.');
+  const resources = ['site', 'data'];
+
+  it.each([
+    ['repeats no restore', lost],
+    ['restores no further resource', undefined],
+  ])('%s', async (_, error) => {
+    expect(await after('restore', error, (engine) => engine.register('bad', { resources }).execute().done)).toEqual([]);
+  });
+
+  it('repeats no checkpoint', async () => {
+    expect(await after('work', lost, (engine) => engine.register('work').execute().done)).toEqual([]);
+  });
+
+  it('starts no other checkpoint after a failure', async () => {
+    const work = (engine: Engine) =>
+      engine.register('bad').register('work', { parallel: true }).execute({ stopOnError: false, concurrency: 1 }).done;
+    expect(await after('bad', undefined, work)).toEqual([]);
+  });
+
+  it('discards no further snapshot', async () => {
+    const work = (engine: Engine) =>
+      engine
+        .register('work', { resources })
+        .execute()
+        .done.then(() => engine.remove());
+    expect(await after('discard', undefined, work)).toEqual([]);
+  });
+});

@@ -70,6 +70,8 @@ export async function remove(removal: Removal): Promise<void> {
     if (discards.length > 0) await owner.note([{ is: 'removing' }]);
     const jobs = new JobCalls(cluster, () => undefined);
     for (const [at, { resource, discard, args }] of discards.entries()) {
+      await owner.confirm(signal);
+      signal.throwIfAborted();
       const attempt = { run, checkpoint: `${resource}:discard`, fence: owner.fence, attempt: at + 1 };
       const ended = await jobs.run({
         job: discard,
