@@ -213,13 +213,13 @@ export class Conductor {
       readonly dropsValue: boolean;
     },
   ): Promise<Ended> {
-    const { run, isDryRun, checkpoints, owner, secrets, clock } = this.#options;
+    const { run, isDryRun, checkpoints, owner, taken, secrets, clock } = this.#options;
     const { args, attempt, signal, dropsValue } = call;
     const { reads, writes } = checkpoints.get(checkpoint) ?? {};
     const isUndoing = !checkpoints.has(checkpoint) && checkpoint.endsWith(':undo');
     const copy = { ...(this.#hasCopy && { isDryRun }), ...(isUndoing && { isUndoing }) };
     const scope = { ...(reads && { reads }), ...(writes && { writes }), ...copy };
-    const where = { run, checkpoint, fence: owner.fence, attempt };
+    const where = { run, id: taken.id, checkpoint, fence: owner.fence, attempt };
     this.#seen.set(checkpoint, this.#dry.length);
     const isOutside = !checkpoints.has(checkpoint) || this.#wayBack.begunOf(checkpoint) !== undefined;
     const jobCall: JobCall = {

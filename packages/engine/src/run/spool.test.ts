@@ -147,6 +147,17 @@ describe('A spool', () => {
     expect(spool.end()).toMatchObject([{ message: 'dropping', of: { checkpoint: 'a', attempt: 1, number: 1 } }]);
     expect(readdirSync(join(dir, 'runs'))).toEqual(['new']);
   });
+
+  it('has no lines of a removed run of the same name', async () => {
+    const dir = folder();
+    const left = new Spool(dir, { ...attempt, id: 'removed' });
+    left.write('info', 'dropping');
+    left.end(true);
+    expect(await readSpool(dir, { ...attempt, id: 'new' }, { after: 0 }, false)).toEqual([]);
+    const spool = new Spool(dir, { ...attempt, id: 'new', fence: 2 });
+    await spool.takeLeft();
+    expect(spool.end()).toEqual([]);
+  });
 });
 
 describe('The text of an error', () => {

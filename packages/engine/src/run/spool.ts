@@ -17,6 +17,8 @@ import { masked } from './mask.ts';
 /** Which attempt wrote the lines. */
 export interface Attempt {
   readonly run: string;
+  /** Tells the run from a removed one of the same name. Earlier releases have none. */
+  readonly id?: string | undefined;
   readonly checkpoint: string;
   readonly fence: number;
   readonly attempt: number;
@@ -150,17 +152,17 @@ export class Spool {
 
   /** Copies the lines that earlier executions of the run have left on this node, because their process was killed. */
   async takeLeft(): Promise<void> {
-    const { run, fence } = this.#attempt;
+    const { run, id, fence } = this.#attempt;
     const dir = dirname(this.path);
     if (!fs.existsSync(dir)) return;
     for (const name of quietly(() => fs.readdirSync(dir)) ?? []) {
       const found = join(dir, name);
-      if (!name.startsWith(hashOf(run))) {
+      const header = name.startsWith(hashOf(run)) ? headerOf(found) : undefined;
+      if (header === undefined || (id !== undefined && header.id !== undefined && header.id !== id)) {
         quietly(() => sweep(found));
         continue;
       }
-      const header = headerOf(found);
-      if (header === undefined || header.fence >= fence || name.endsWith(`.${fence}`)) continue;
+      if (header.fence >= fence || name.endsWith(`.${fence}`)) continue;
       // Of several checkpoints that begin together, one gets the file.
       const path = join(dir, `${name.split('.')[0]}.${fence}`);
       if (quietly(() => (fs.renameSync(found, path), true)) === undefined) continue;
@@ -311,8 +313,8 @@ function quietly<T>(work: () => T): T | undefined {
   }
 }
 
-function pathOf(dataDir: string, { run, checkpoint, fence, attempt }: Attempt): string {
-  return join(dataDir, 'runs', `${hashOf(run)}-${fence}-${hashOf(checkpoint)}-${attempt}`);
+function pathOf(dataDir: string, { run, id = '', checkpoint, fence, attempt }: Attempt): string {
+  return join(dataDir, 'runs', `${hashOf(run)}-${fence}-${hashOf(id + checkpoint)}-${attempt}`);
 }
 
 /** Names may be longer than those of files. */
