@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { Document } from './document.ts';
 import { applied } from './operations.ts';
 import { DocumentOwner } from './owner.ts';
+import type { DocumentPort } from './port.ts';
 import { localPort } from './port.ts';
 import { answer } from './queries.ts';
 import { emptyTree, recordIn, rootId } from './tree.ts';
@@ -42,4 +43,36 @@ it('A node that gets one field after another is not copied for each, and its ear
     1_020, 1_020, 1_000,
   ]);
   expect([earlier?.fields['k2'], Object.keys(earlier?.changed ?? {}).length]).toEqual([2, 500]);
+});
+
+/** A document that counts the operations that its questions carry, and the most questions that were on their way. */
+function counted(): { readonly document: Document; readonly counts: { operations: number; atOnce: number } } {
+  const port = localPort();
+  const counts = { operations: 0, atOnce: 0 };
+  let underWay = 0;
+  const ask: DocumentPort['ask'] = (question, draft) => {
+    counts.operations += draft?.operations.length ?? 0;
+    counts.atOnce = Math.max(counts.atOnce, (underWay += 1));
+    return port.ask(question, draft).finally(() => (underWay -= 1));
+  };
+  return { document: new Document({ ...port, ask }), counts };
+}
+
+it('Questions that are asked together carry each change once, and see only the changes before them', async () => {
+  const { document, counts } = counted();
+  const numbers = Array.from({ length: 100 }, (_, at) => at);
+  const seen = await document.update((change) => {
+    const id = change.insert(rootId, { name: 'a' });
+    return Promise.all(numbers.map((n) => (change.set(id, { n }), change.values('/a.n'))));
+  });
+  expect([seen.flat(), counts.operations]).toEqual([numbers, 101]);
+});
+
+it('Many questions of one transaction do not fill the mailbox of the owner, and come before its commit', async () => {
+  const { document, counts } = counted();
+  const change = document.begin();
+  const asked = Array.from({ length: 300 }, () => change.find('/a'));
+  change.insert(rootId, { name: 'a' });
+  await change.commit();
+  expect([(await Promise.all(asked)).flat(), counts.atOnce]).toEqual([[], 64]);
 });

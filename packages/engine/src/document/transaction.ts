@@ -14,6 +14,7 @@ import { Readings } from './readings.ts';
 import type { Scope } from './scope.ts';
 import type { ChildPosition, Fields } from './tree.ts';
 import { rootId } from './tree.ts';
+import { Turns } from './turns.ts';
 import type { Size } from './values.ts';
 import { copiedError, givenFields, storedFields } from './values.ts';
 
@@ -40,6 +41,12 @@ export interface TransactionSeams {
   readonly onAsk?: ((reply: Promise<unknown>) => void) | undefined;
 }
 
+interface Answer {
+  readonly value: unknown;
+  /** The number of the transaction's own operations that it includes. */
+  readonly at: number;
+}
+
 /** Levels of the value of a field: the event around it needs the others. */
 const fieldLevels = valueLimits.depth - 6;
 
@@ -61,6 +68,9 @@ export class Transaction extends Reader {
   readonly #operations: Operation[];
   /** Number of operations that the owner has received. */
   #told: number = 0;
+  /** Number of those that have left for it. No later answer can be without them. */
+  #sent: number = 0;
+  readonly #turns: Turns = new Turns();
   /** By node, the `set` that can take more fields: it has not left this object, and no path has changed since. */
   readonly #sets: Map<string, Assign> = new Map();
   #size: Size = { bytes: 0, items: 0, levels: 0 };
@@ -194,7 +204,11 @@ export class Transaction extends Reader {
     if (this.#state === 'aborted') throw new EngineError('bad_options', { detail: 'the transaction was aborted' });
     this.#state = 'committed';
     if (this.#seams.isOfCheckpoint) return this.#base ?? 0;
-    const first = await this.#seams.port.commit(this.draft());
+    const draft = this.draft();
+    const first = await this.#turns.take(
+      async () => await this.#seams.port.commit(draft),
+      () => false,
+    );
     if (typeof first === 'number') return first;
     this.#told = 0;
     const second = await this.#seams.port.commit(this.draft());
@@ -219,14 +233,14 @@ export class Transaction extends Reader {
     return this.#draft(whole, this.#operations.length > 0 || this.#hasMoved);
   }
 
-  #draft(whole: boolean, hasReadings: boolean): Draft {
+  #draft(whole: boolean, hasReadings: boolean, to?: number): Draft {
     const from = whole ? 0 : this.#told;
     const { scope, port } = this.#seams;
     // The size is a lower bound, so much of the room stays free.
     const room = port.isLocal ? Infinity : Math.max(1_024, (valueLimits.bytes - this.#size.bytes) / 3);
     const read = hasReadings ? this.#readings.pack(room) : undefined;
     this.#sets.clear();
-    const operations = this.#operations.slice(from);
+    const operations = this.#operations.slice(from, to);
     return { id: this.id, base: this.#base, from, operations, ...(scope && { scope }), ...(read && { read }) };
   }
 
@@ -240,15 +254,27 @@ export class Transaction extends Reader {
     );
   }
 
-  /** `at`: the number of its own operations that the answer includes. */
-  async #answer(question: Question): Promise<{ readonly value: unknown; readonly at: number }> {
+  async #answer(question: Question): Promise<Answer> {
     this.#check();
+    const at = this.#operations.length;
+    this.#sets.clear();
+    // Questions wait for one that carries operations, or each of them would carry those again.
+    const reply = this.#turns.take(
+      () => this.#send(question, at),
+      () => at > this.#told,
+    );
+    this.#seams.onAsk?.(reply);
+    return await reply;
+  }
+
+  /** `made`: the number of its operations when it was asked. */
+  async #send(question: Question, made: number): Promise<Answer> {
     let at = 0;
     const send = async (whole: boolean, hasReadings: boolean): Promise<OwnerReply> => {
-      at = this.#operations.length;
+      at = this.#sent = whole ? this.#operations.length : Math.max(made, this.#sent);
       this.#hasMoved ||= hasReadings;
       try {
-        return await this.#seams.port.ask(question, this.#draft(whole, hasReadings));
+        return await this.#seams.port.ask(question, this.#draft(whole, hasReadings, at));
       } catch (error) {
         const code = error instanceof EngineError ? error.code : undefined;
         if (code === 'gone' && !hasReadings && !this.#seams.isReadOnly) return send(true, true);
@@ -257,9 +283,7 @@ export class Transaction extends Reader {
         throw error;
       }
     };
-    const reply = send(false, false);
-    this.#seams.onAsk?.(reply);
-    let answered = await reply;
+    let answered = await send(false, false);
     if ('again' in answered) {
       this.#told = 0;
       answered = await send(true, false);
