@@ -116,7 +116,7 @@ export async function perform(
   runsScripts: boolean,
 ): Promise<Outcome> {
   const { attempt, args, scope, isDryRun, before, dropsValue = false, secrets = {}, takesLeft = false } = order;
-  const spool = new Spool(ctx.dataDir, attempt, formsOf(secrets));
+  const spool = new Spool(ctx.dataDir, { ...attempt, isDryRun }, formsOf(secrets));
   ctx.report?.({ is: 'began', number: attempt.attempt, series: `${attempt.run}/${attempt.checkpoint}` });
   if (takesLeft) await spool.takeLeft();
   const output = Output.capture(spool, () => ctx.watchWork?.(false));

@@ -148,6 +148,16 @@ describe('A spool', () => {
     expect(readdirSync(join(dir, 'runs'))).toEqual(['new']);
   });
 
+  it('says which of the lines that it takes over a dry run has written', async () => {
+    const dir = folder();
+    const left = new Spool(dir, { ...attempt, isDryRun: true });
+    left.write('info', 'dropping');
+    left.end(true);
+    const spool = new Spool(dir, { ...attempt, fence: 2 });
+    await spool.takeLeft();
+    expect(spool.end()).toMatchObject([{ message: 'dropping', of: { isDryRun: true } }]);
+  });
+
   it('has no lines of a removed run of the same name', async () => {
     const dir = folder();
     const left = new Spool(dir, { ...attempt, id: 'removed' });

@@ -22,6 +22,8 @@ export interface Attempt {
   readonly checkpoint: string;
   readonly fence: number;
   readonly attempt: number;
+  /** Only the file says so, for the execution that finds it. */
+  readonly isDryRun?: boolean;
 }
 
 /** A line on its way to the engine. */
@@ -29,7 +31,7 @@ export interface SpooledLine extends JobLine {
   /** Where the next line begins in the file. The last line of a page has it. */
   readonly offset?: number;
   /** An attempt of an earlier execution has written it, with this number. */
-  readonly of?: { readonly checkpoint: string; readonly attempt: number; readonly number: number };
+  readonly of?: Pick<Attempt, 'checkpoint' | 'attempt' | 'isDryRun'> & { readonly number: number };
 }
 
 /** A place in a spool: behind the line with this number. */
@@ -166,10 +168,10 @@ export class Spool {
       // Of several checkpoints that begin together, one gets the file.
       const path = join(dir, `${name.split('.')[0]}.${fence}`);
       if (quietly(() => (fs.renameSync(found, path), true)) === undefined) continue;
-      const { checkpoint, attempt } = header;
+      const { checkpoint, attempt, isDryRun } = header;
       for (let cursor: Cursor = { after: 0 }, lines; (lines = await readRest(path, cursor)).length > 0;) {
         for (const { number, offset: _, ...line } of lines)
-          this.#append({ of: { checkpoint, attempt, number }, ...line });
+          this.#append({ of: { checkpoint, attempt, number, ...(isDryRun && { isDryRun }) }, ...line });
         cursor = behind(lines);
       }
     }
